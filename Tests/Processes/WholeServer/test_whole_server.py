@@ -52,6 +52,11 @@ def test_the_member_simulator_violates_no_rule():
         run(seed, "--only-members")
 
 
+def test_a_cluster_keeps_up_with_a_steady_load_over_slow_links():
+    for seed in range(FIRST, FIRST + (50 if IS_LONG else 1)):
+        run(seed, "--liveness")
+
+
 def test_a_seed_makes_the_same_system_calls_at_the_same_times_again(first_run):
     for seed in range(1, 11 if IS_LONG else 6):
         assert run(seed)[-1] == first_run(seed)[-1], f"seed {seed}"

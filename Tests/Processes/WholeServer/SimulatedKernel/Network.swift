@@ -5,6 +5,7 @@
 //     write --> [ data | data | end ] --after a delay--> input of the other end --> read
 //
 //     a slow reader      The queue and the unread input share a window. When it is full, `write` takes nothing.
+//     a slow link        Data crosses it in segments, and the connections between two machines take turns.
 //     a partition        Packets wait, as TCP repeats them until the partition ends.
 //     a broken link      The connection ends after any byte of a write, with a reset or like a normal end.
 //     a closed peer      Data that arrives there is answered with a reset, and so is unread data at `close`.
@@ -31,6 +32,8 @@ package struct LinkFault {
     package var isCut = false
     /// In microseconds, in addition to the usual time.
     package var delay = 0...0
+    /// The bandwidth in this direction. Nil for no limit.
+    package var bytesPerSecond: Int?
     /// How many of a thousand writes break their connection.
     package var breaksPerMille = 0
 
@@ -45,11 +48,20 @@ package final class Network {
     fileprivate let window: Int
     fileprivate let latency: ClosedRange<Int>
     fileprivate let splitsPerMille: Int
+    /// For each pair of sending and receiving machine: when their link will have carried the segments reserved so far.
+    private var busyUntil: [[Int]: Int] = [:]
 
     init(_ random: inout RandomGenerator) {
         window = random.pick([16 << 10, 64 << 10, 1 << 20])
         latency = random.pick([30...100, 100...1_000, 1_000...5_000])
         splitsPerMille = random.pick([0, 20, 200])
+    }
+
+    /// Reserves a link for one segment, and returns when the segment will have crossed it.
+    fileprivate func reserve(_ link: [Int], for bytes: Int, at bytesPerSecond: Int) -> Int {
+        let end = max(kernel.now, busyUntil[link] ?? 0) + bytes * 1_000_000 / bytesPerSecond
+        busyUntil[link] = end
+        return end
     }
 }
 
@@ -68,7 +80,7 @@ package final class Connection: Descriptor {
     private var isConnected = false
     private var isClosed = false
     private var (sentEnd, receivedEnd) = (false, false)
-    private var queue: [(time: Int, packet: Packet)] = []
+    private var queue: [(time: Int, packet: Packet, isReserved: Bool)] = []
     private var queuedBytes = 0
     private var input = ByteBuffer()
     /// The connections that a listener has not accepted yet.
@@ -131,11 +143,13 @@ package final class Connection: Descriptor {
         let taken = ByteSlice(copying: bytes.prefix(min(space, bytes.count)))
         owner.traffic.output += taken.count
         let cut = kernel.random.roll(taken.count)
-        if kernel.random.happens(perMille: network.fault?(local.machine, remote.machine)?.breaksPerMille ?? 0) {
+        let fault = network.fault?(local.machine, remote.machine)
+        if kernel.random.happens(perMille: fault?.breaksPerMille ?? 0) {
             send(.data(taken.prefix(cut)))
             send(kernel.random.pick([.reset, .end]))
             receive(.reset)
-        } else if kernel.random.happens(perMille: network.splitsPerMille) {
+        } else if fault?.bytesPerSecond == nil, kernel.random.happens(perMille: network.splitsPerMille) {
+            // A slow link keeps the window full, so splitting there would grind the packets down to single bytes.
             send(.data(taken.prefix(cut)))
             send(.data(taken.dropFirst(cut)))
         } else {
@@ -180,16 +194,22 @@ package final class Connection: Descriptor {
         let extra = network.fault?(local.machine, remote.machine)?.delay ?? 0...0
         let delay = pause + kernel.random.roll(network.latency) + kernel.random.roll(extra)
         if case .data(let bytes) = packet { queuedBytes += bytes.count }
-        queue.append((kernel.now + delay, packet))
+        queue.append((kernel.now + delay, packet, false))
         if queue.count == 1 { kernel.events.plan(deliver, after: delay) }
     }
 
     private func deliver() {
         guard let remote else { return }
-        while let (time, packet) = queue.first {
+        while let (time, packet, isReserved) = queue.first {
             if time > kernel.now { return kernel.events.plan(deliver, after: time - kernel.now) }
-            if network.fault?(local.machine, remote.machine)?.isCut == true {
-                return kernel.events.plan(deliver, after: 200_000)
+            let fault = network.fault?(local.machine, remote.machine)
+            if fault?.isCut == true { return kernel.events.plan(deliver, after: 200_000) }
+            if !isReserved, let rate = fault?.bytesPerSecond, case .data(let bytes) = packet {
+                let count = min(bytes.count, 4096)
+                let arrival = network.reserve([local.machine, remote.machine], for: count, at: rate)
+                queue[0] = (arrival, .data(bytes.prefix(count)), true)
+                if count < bytes.count { queue.insert((time, .data(bytes.dropFirst(count)), false), at: 1) }
+                continue
             }
             queue.removeFirst()
             if case .data(let bytes) = packet { queuedBytes -= bytes.count }

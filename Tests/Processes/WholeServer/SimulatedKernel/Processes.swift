@@ -66,7 +66,8 @@ package final class Process {
     /// The thread for jobs does not run before this time. Computing takes no time here, so this makes a job long.
     package var jobsWaitUntil = 0
     /// How many descriptors it may have open.
-    package var descriptorLimit = 1024
+    package static let usualDescriptorLimit = 20_000
+    package var descriptorLimit = usualDescriptorLimit
     /// Called on the thread that makes the step. It may kill the process, or sleep.
     package var observer: ((Step) -> Void)?
     /// The bytes that it has read from sockets, and written to them.

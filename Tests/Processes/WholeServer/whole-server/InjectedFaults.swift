@@ -28,6 +28,7 @@ extension Operator {
             ("BlackholeUntilSnapshot", { [self] server in makeLag(server) }),
             ("DelayPeerNetwork", { [self] in damageLinks(of: $0) { $0.delay = 25 * millisecond...125 * millisecond } }),
             ("DropPeerNetwork", { [self] in damageLinks(of: $0) { $0.breaksPerMille = pick([30, 300]) } }),
+            ("slow links", { [self] in damageLinks(of: $0) { $0.bytesPerSecond = pick([5_000, 50_000, 500_000]) } }),
             ("MemberReplace", replace), ("moved leader", moveLeader),
             ("all crash", { [self] _ in servers.forEach(crash) }),
         ]
@@ -115,7 +116,7 @@ extension Operator {
         server.excusedExits = [1]
         server.process.descriptorLimit = server.process.descriptorCount + roll(0...2)
         kernel.sleep(someTime)
-        server.process.descriptorLimit = 1024
+        server.process.descriptorLimit = Process.usualDescriptorLimit
         // An error that a storage thread has just met still has to reach the event loop.
         kernel.sleep(100 * millisecond)
     }
@@ -151,7 +152,7 @@ extension Operator {
         }
     }
 
-    private func damageLinks(
+    func damageLinks(
         of server: Server, toClients: Bool = false, while action: (() -> Void)? = nil,
         _ change: (inout LinkFault) -> Void
     ) {

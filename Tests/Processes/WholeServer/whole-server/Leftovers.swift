@@ -129,7 +129,10 @@ extension Operator {
             streams.allSatisfy { $0.status?.code == .unavailable }, "SIGTERM ends streams with \(streams.map(\.status))"
         )
         client.pause(5 * second) { range.status != nil }
-        require(range.status?.code == .ok, "SIGTERM interrupts a range stream")
+        // With a small threshold, a large value may not fit in the memory for reads.
+        require(
+            range.status?.code == .ok || range.status?.apiError == .tooManyRequests,
+            "SIGTERM ends a range stream with \(String(describing: range.status))")
         require(client.pause(10 * second) { !server.isRunning }, "\(server.name) does not stop after SIGTERM")
         server.checkExit()
         client.etcd.close()

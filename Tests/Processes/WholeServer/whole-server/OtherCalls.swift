@@ -177,7 +177,7 @@ final class OpenStream: GRPCClientHandler {
     private let receive: (ByteView) -> Void
 
     init(
-        _ path: String, _ request: some WireMessage, of client: Client,
+        _ path: String, _ request: some WireMessage, of client: Client, sendsMore: Bool = false,
         _ receive: @escaping (ByteView) -> Void = { _ in }
     ) {
         self.receive = receive
@@ -185,7 +185,7 @@ final class OpenStream: GRPCClientHandler {
         let metadata = logIn.map { HeaderList([("token", $0.token)]) }
         call = client.etcd.channel.call(path, metadata: metadata, waitsForReady: true, handler: self)
         call.send(request)
-        if !path.hasSuffix("Watch/Watch") { call.finishSending() }
+        if !sendsMore, !path.hasSuffix("Watch/Watch") { call.finishSending() }
     }
 
     func call(_ call: GRPCClientCall, received message: ByteView) {

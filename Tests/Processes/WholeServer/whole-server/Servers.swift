@@ -176,7 +176,8 @@ final class Server {
         run.history.checkDurability(
             of: member.raft, since: exchange(&raftBeforeTurn, with: DurabilityRules.Before(member.raft))!)
         if let broken = member.brokenRule { fail("\(name) has \(broken)") }
-        if !member.isAway, case let applied = member.applied, applied != checkedIndex {
+        let nextCheck = checkedIndex.map { $0 + run.entriesBetweenChecks } ?? .zero
+        if !member.isAway, case let applied = member.applied, applied >= nextCheck {
             run.history.check(member.state, of: name, since: exchange(&checkedIndex, with: applied))
             run.history.checkMembers(in: member.state, of: name, after: applied)
         }

@@ -15,12 +15,17 @@ struct SmallThresholds {
 
     private var random = kernel.random.fork("thresholds")
     private let perMille = pick([0, 100, 300, 300, 1000])
+    /// If set, only these thresholds change. The keys are names as in `isSmall`.
+    private let fixed: [String: Int]?
     /// For each threshold that the server has used: whether it is small in this run.
     private(set) var isSmall: [String: Bool] = [:]
+
+    init(fixed: [String: Int]? = nil) { self.fixed = fixed }
 
     /// A small threshold gets a new value each time, so the members of a cluster differ.
     fileprivate mutating func choose(from least: Int, to usual: Int, in file: String) -> Int {
         let name = "threshold \(file) \(least)...\(usual)"
+        if let fixed { return fixed[name] ?? usual }
         if isSmall[name] == nil {
             isSmall[name] = random.happens(perMille: perMille)
             if isSmall[name] == true { kernel.log("small \(name)") }

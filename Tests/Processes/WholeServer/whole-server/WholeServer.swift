@@ -1,6 +1,7 @@
 // WholeServer.swift: runs complete servers and their clients on a simulated kernel, from one seed. START HERE.
 //
 //     whole-server SEED [--scenario NAME [--power-failures | --lying-disks]]
+//     whole-server SEED --liveness              steady load over slow links, and no other faults (Liveness.swift)
 //     whole-server SEED --only-members          the other simulator, so that one program serves coverage.py and plant.py
 //
 // The simulator in Sources/Simulation runs the pure member. This program also runs everything around it, as it ships:
@@ -51,7 +52,7 @@ final class Run {
     let sharesLeases = chance(500)
     let keyCount = pick([4, 4, 10, 10, 10, 10, 10, 150])
     /// Features that a server has only on request.
-    let optionalFlags = [
+    var optionalFlags = [
         pick([
             ["--auto-compaction-mode=revision", "--auto-compaction-retention=\(Server.retention)"],
             ["--auto-compaction-mode=periodic", "--auto-compaction-retention=\(Server.retentionTime / second)s"],
@@ -72,6 +73,8 @@ final class Run {
     lazy var memoryBytes = hasLargeValues ? pick([4 << 20, 12 << 20]) : 4 << 20
     /// Syncs of the log have no effect. The checks must notice that.
     var hasLyingDisks = false
+    /// How many entries a member applies before all its data is compared with the model again.
+    var entriesBetweenChecks = 1
     var servers: [Server] = []
     /// How often members were started.
     var starts = 0
@@ -125,13 +128,14 @@ struct WholeServer {
     static func main() {
         var reader = OptionReader(CommandLine.arguments.dropFirst(), failure: quit)
         var scenario: Traffic?
-        var (losesPower, hasLyingDisks, hasOnlyMembers) = (false, false, false)
+        var (losesPower, hasLyingDisks, hasOnlyMembers, checksLiveness) = (false, false, false, false)
         while let option = reader.nextOption() {
             switch option {
             case "--scenario":
                 scenario = Traffic(rawValue: reader.value())
                 if scenario == nil { quit("unknown scenario") }
             case "--only-members": hasOnlyMembers = true
+            case "--liveness": checksLiveness = true
             case "--power-failures": losesPower = true
             case "--lying-disks": (losesPower, hasLyingDisks) = (true, true)
             default: quit("unknown option \(option)")
@@ -144,6 +148,7 @@ struct WholeServer {
         _ = Digest.sha1.of("")
         Kernel.boot(seed: seed)
         let run = Run()
+        if checksLiveness { Liveness(run).check() }
         SmallThresholds.current.withLock { $0 = SmallThresholds() }
         if let scenario {
             (run.traffic, run.memberCount) = (scenario, 1)
@@ -173,7 +178,7 @@ struct WholeServer {
     private static func quit(_ reason: String) -> Never {
         let names = Traffic.allCases.map(\.rawValue).joined(separator: "|")
         StandardStream.error.write(
-            "\(reason)\nusage: whole-server SEED [--only-members | --scenario \(names) [--power-failures | --lying-disks]]\n"
+            "\(reason)\nusage: whole-server SEED [--only-members | --liveness | --scenario \(names) [--power-failures | --lying-disks]]\n"
         )
         ThisProcess.exit(2)
     }
