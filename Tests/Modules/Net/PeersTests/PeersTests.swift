@@ -274,7 +274,7 @@ struct PeersTests {
         var accepted = 0
         #expect(
             cluster.loop.run {
-                while member.peers.send(message(.heartbeat, from: 1, to: 5, bytes: 64 * 1024)) != nil { accepted += 1 }
+                while member.peers.send(message(.prop, from: 1, to: 5, bytes: 64 * 1024)) != nil { accepted += 1 }
                 return member.reports.contains(.disconnected(5))
             }, "it reads nothing for too long")
         #expect(accepted > 16 && accepted < 400, "\(accepted)")

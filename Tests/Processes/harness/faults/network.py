@@ -175,7 +175,8 @@ class Network:
 
     def accept(self, target):
         with contextlib.suppress(BlockingIOError, ConnectionError):
-            self.loop.create_task(self.serve(self.listeners[target].accept()[0], target))
+            while True:
+                self.loop.create_task(self.serve(self.listeners[target].accept()[0], target))
 
     async def serve(self, client, target):
         with client, contextlib.suppress(OSError):
@@ -191,13 +192,13 @@ class Network:
         """The member whose process holds the other end of an accepted connection, or None."""
         addresses = client.getpeername(), client.getsockname()
         wanted = f"socket:[{socket_inode(*addresses)}]"
-        # Connections come in bursts, so we search outward from the previous one.
+        # Connections come in bursts, so we start next to the previous one.
         last_member, last_descriptor = self.last_dial
         for member in sorted(self.listeners, key=lambda one: one is not last_member):
             if not (process := member.process):
                 continue
             with contextlib.suppress(OSError):
-                for descriptor in sorted(map(int, os.listdir(f"/proc/{process.pid}/fd")), key=lambda one: abs(one - last_descriptor)):
+                for descriptor in descriptors(process, near=last_descriptor):
                     with contextlib.suppress(OSError):
                         if os.readlink(f"/proc/{process.pid}/fd/{descriptor}") == wanted:
                             self.last_dial = member, descriptor
@@ -292,6 +293,12 @@ def proxy_socket():
     new.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1460)
     new.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return new
+
+
+def descriptors(process, near):
+    """The file descriptors to search, likeliest first. Listing hundreds of them for each new connection would stall the proxy."""
+    yield from range(near + 1, near + 4)
+    yield from sorted(map(int, os.listdir(f"/proc/{process.pid}/fd")), key=lambda one: abs(one - near))
 
 
 def socket_inode(local, remote):
