@@ -19,6 +19,8 @@ import TraceFiles
 enum CrashReport {
     /// Calls `kill`, and adds the event to the trace of this member. Without a trace, it only calls `kill`.
     static func add(to cluster: Cluster, about name: String, killing kill: () -> Void) {
+        // A member writes its trace every 20 ms. In a script, the previous command would otherwise be lost with the process.
+        _ = wait(upTo: 50_000_000) { false }
         let time = TraceTime(monotonic: SystemClock.monotonicNanoseconds, wall: SystemClock.wallNanoseconds)
         kill()
         guard let member = id(of: name, in: cluster) else { return }

@@ -72,7 +72,7 @@ extension Session {
         }
         let (key, end) = command.keys
         // With a first revision, the watch misses nothing that happens before it is connected.
-        let first = (try callLeader(RangeRequest(key: key, countOnly: true)).header?.revision ?? .zero).next
+        let first = (try leader().reply?.header?.revision ?? .zero).next
         let keys = command.words.joined(separator: " to ")
         say("Watching \(keys) from revision \(first). \(isPrompt ? "`watch stop`" : "Ctrl-C") ends this.")
         let request = WatchCreateRequest(key: key, rangeEnd: end, startRevision: first)

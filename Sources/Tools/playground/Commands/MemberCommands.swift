@@ -158,8 +158,10 @@ extension Session {
 extension Cluster {
     /// Stops all members at the same time.
     func stop() {
-        let running = members.filter { $0.process != nil }
-        for member in running { member.terminate() }
-        for member in running { member.stop() }
+        let processes = members.compactMap(\.process)
+        for member in members { member.terminate() }
+        // A second SIGTERM would make a member exit at once, without finishing its shutdown.
+        _ = wait(upTo: 5_000_000_000) { processes.allSatisfy(ChildProcess.hasEnded) }
+        for member in members { member.kill() }
     }
 }
