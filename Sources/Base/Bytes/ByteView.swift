@@ -173,6 +173,16 @@ extension ByteView: Equatable, Comparable, Hashable {
         for index in 0..<count where self[index] == byte { return index }
         return nil
     }
+
+    /// The offset of the first occurrence of `wanted` at or after `start`. An empty pattern never matches.
+    package func find(_ wanted: ByteView, from start: Int = 0) -> Int? {
+        guard !wanted.isEmpty, count - wanted.count >= start else { return nil }
+        let (first, last) = (wanted[0], wanted[wanted.count - 1])
+        for index in start...(count - wanted.count) where self[index] == first {
+            if self[index + wanted.count - 1] == last, dropFirst(index).starts(with: wanted) { return index }
+        }
+        return nil
+    }
 }
 
 // MARK: - Literals

@@ -105,11 +105,15 @@ package struct LineReader {
 
     package init(_ object: JSONValue) { self.object = object }
 
+    /// Traces from earlier versions lack these fields, which then keep their default.
+    private static let newerFields = ["keys_only"]
+
     /// Finds the value of a field and converts it. Returns nil and records an error if it is missing or `convert`
     /// fails.
     private mutating func take<Value>(_ name: StaticString?, _ convert: (JSONValue) -> Value?) -> Value? {
         guard badField == nil else { return nil }
         let found = if let name { object["\(name)"] } else { element }
+        if found == nil, let name, Self.newerFields.contains("\(name)") { return nil }
         guard let found, let value = convert(found) else {
             badField = if let name { "\(name)" } else { "element of a list" }
             return nil

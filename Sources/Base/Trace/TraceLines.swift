@@ -37,6 +37,20 @@ package struct TraceLines: ~Copyable {
 
     package mutating func feed(_ piece: ByteView) { buffer.append(piece) }
 
+    /// Finds events by name without parsing any JSON. For each complete line whose event starts with one of `kinds`, calls
+    /// `found` with the index of the first such kind. A kind may run on into the fields: `fault-injected","fault":"pause`.
+    package static func scan(_ text: ByteView, for kinds: [ByteSlice], _ found: (Int, ByteView) -> Void) {
+        let field: ByteView = #"event":""#
+        var rest = text
+        while let length = rest.firstIndex(of: UInt8(ascii: "\n")) {
+            let line = rest.prefix(length)
+            rest = rest.dropFirst(length + 1)
+            guard let offset = line.find(field) else { continue }
+            let event = line.dropFirst(offset + field.count)
+            if let kind = kinds.firstIndex(where: { event.starts(with: $0.view) }) { found(kind, line) }
+        }
+    }
+
     /// The number of bytes after the last newline.
     package var unfinishedBytes: Int { buffer.count }
 

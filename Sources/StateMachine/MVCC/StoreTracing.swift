@@ -61,7 +61,7 @@ extension Store {
         trace.emit(
             RangeEvaluated(
                 key: TraceBytes(plan.key), rangeEnd: TraceBytes(rangeEnd), revision: Revision(rawValue: plan.at),
-                found: progress.count, returned: progress.returned))
+                found: progress.count, returned: progress.returned, keysOnly: plan.keysOnly))
     }
 
     @inline(never)

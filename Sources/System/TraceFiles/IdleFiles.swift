@@ -5,12 +5,14 @@
 // after the break, so only the routine is removed from them:
 //
 //     before   s...........w..............................e.e.......      . routine
-//     after    s..       ..w..                          ..e.e..
+//     after    s..      i..w..                         i..e.e..    i      i `idle-removed`
 //
-// The numbers of the remaining events show where others are missing, and pictures conclude nothing about those times.
+// An `idle-removed` event stands in for each stretch that was cut. Without it, the timeline couldn't tell a quiet cluster from
+// a lost file, and would have to draw every break as unknown.
 
 import Bytes
 import Disk
+import Trace
 
 enum IdleFiles {
     /// How many of the newest files stay complete, including the one that is being written.
@@ -22,38 +24,44 @@ enum IdleFiles {
         #"responses-sent""#, #"event":"connection-"#,
     ].map { ByteSlice(utf8: $0) }
 
-    /// Leaves a file alone if more than a tenth of it is not routine, because then the member was not idle. Deletes a
-    /// file that has only routine, so that the trace stops growing.
-    static func thin(_ path: String, on disk: some Disk) throws(DiskError) {
+    /// Leaves a file alone if more than a tenth of it is not routine, because then the member was not idle.
+    ///
+    /// If the whole file is routine, returns where that idle stretch began. Pass this as `idleSince` for the next file. If
+    /// that one is all routine too, its `idle-removed` covers both, and the caller can delete the earlier file.
+    static func thin(_ path: String, idleSince: EventSequence?, on disk: some Disk) throws(DiskError) -> EventSequence?
+    {
         let text = try disk.contents(of: path, limit: 128 << 20)
         var (lines, start, newsBytes): ([(text: ByteSlice, isNews: Bool)], Int, Int) = ([], 0, 0)
         while let length = text.view.dropFirst(start).firstIndex(of: UInt8(ascii: "\n")) {
             let line = text[start..<start + length + 1]
             // Every file repeats the first line of its run.
-            let isNews = start > 0 && !routine.contains { occurs($0.view, in: line.view) }
+            let isNews = start > 0 && !routine.contains { line.view.find($0.view) != nil }
             if isNews { newsBytes += line.count }
-            if newsBytes > text.count / 10 { return }
+            if newsBytes > text.count / 10 { return nil }
             lines.append((line, isNews))
             start += line.count
         }
-        if newsBytes == 0 { return try disk.remove(path) }
+        guard lines.count > 1 else { return nil }
         var kept = ByteBuffer()
         kept.append(lines[0].text.view)
+        let record = { (position: Int) in try? TraceRecord(line: lines[position].text.view) }
+        let since = newsBytes == 0 ? idleSince ?? record(1)?.sequence : nil
+        func remove(_ range: Range<Int>) {
+            guard var marker = range.last.flatMap(record), let first = record(range.lowerBound) else { return }
+            (marker.causes, marker.message) = ([], nil)
+            marker.event = .idleRemoved(IdleRemoved(first: since ?? first.sequence))
+            let line = LineTranscoder.lines([marker])
+            kept.append(line.view)
+        }
         var end = 1
         for position in lines.indices where lines[position].isNews {
             let first = max(end, position - context)
+            remove(end..<first)
             end = min(lines.count, position + context + 1)
             for line in lines[first..<end] { kept.append(line.text.view) }
         }
-        if kept.count < text.count { try disk.replace(path, with: kept.view) }
-    }
-
-    private static func occurs(_ pattern: ByteView, in line: ByteView) -> Bool {
-        var rest = line
-        while let position = rest.firstIndex(of: pattern[0]) {
-            if rest.dropFirst(position).starts(with: pattern) { return true }
-            rest = rest.dropFirst(position + 1)
-        }
-        return false
+        remove(end..<lines.count)
+        try disk.replace(path, with: kept.view)
+        return since
     }
 }

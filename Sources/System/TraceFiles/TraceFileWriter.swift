@@ -26,6 +26,8 @@ package struct TraceFileWriter<D: Disk> {
     private var size = 0
     /// The first line of this run.
     private var head = ByteSlice()
+    /// Where the current idle stretch began, if the last file we thinned was all routine.
+    private var idleSince: EventSequence?
 
     /// Creates the first file of an epoch.
     package init(_ disk: D, _ names: TraceNames, _ epoch: BootEpoch, _ settings: TraceSettings) throws(DiskError) {
@@ -45,10 +47,7 @@ package struct TraceFileWriter<D: Disk> {
             size = 0
             try removeOldest()
             try append(head.view)
-            if settings.thinsIdleFiles, number > IdleFiles.completeFiles {
-                // If this fails, the file stays complete, or has been deleted already.
-                try? IdleFiles.thin(names.traceFile(epoch, number - IdleFiles.completeFiles), on: disk)
-            }
+            if settings.thinsIdleFiles, number > IdleFiles.completeFiles { thin(number - IdleFiles.completeFiles) }
         }
         if head.isEmpty {
             var end = 0
@@ -56,6 +55,13 @@ package struct TraceFileWriter<D: Disk> {
             head = ByteSlice(copying: lines.prefix(min(end + 1, lines.count)))
         }
         try append(lines)
+    }
+
+    /// If this fails, the file stays complete, or has been deleted already.
+    private mutating func thin(_ old: Int) {
+        let wasIdle = idleSince != nil
+        idleSince = try? IdleFiles.thin(names.traceFile(epoch, old), idleSince: idleSince, on: disk)
+        if wasIdle, idleSince != nil { try? disk.remove(names.traceFile(epoch, old - 1)) }
     }
 
     private mutating func append(_ lines: ByteView) throws(DiskError) {

@@ -13,15 +13,6 @@ extension UInt8 {
 }
 
 extension ByteView {
-    func find(_ wanted: ByteView, from start: Int = 0) -> Int? {
-        guard !wanted.isEmpty, count - wanted.count >= start else { return nil }
-        let (first, last) = (wanted[0], wanted[wanted.count - 1])
-        for index in start...(count - wanted.count) where self[index] == first {
-            if self[index + wanted.count - 1] == last, dropFirst(index).starts(with: wanted) { return index }
-        }
-        return nil
-    }
-
     func digits(_ start: Int, _ length: Int) -> Int? {
         guard start + length <= count else { return nil }
         var number = 0

@@ -6,6 +6,8 @@
 package enum Event: Hashable, Sendable {
     /// Events were dropped, because the writer thread could not keep up or a trace file could not be written.
     case gap(Gap)
+    /// `--trace-thin-idle` removed events here.
+    case idleRemoved(IdleRemoved)
     /// The member starts.
     case memberStarted(MemberStarted)
     /// The member shuts down in an orderly way.
@@ -157,6 +159,7 @@ package enum Event: Hashable, Sendable {
     package var kind: EventKind {
         switch self {
         case .gap: Gap.kind
+        case .idleRemoved: IdleRemoved.kind
         case .memberStarted: MemberStarted.kind
         case .memberStopped: MemberStopped.kind
         case .faultInjected: FaultInjected.kind
@@ -238,6 +241,7 @@ package enum Event: Hashable, Sendable {
     package var payload: any EventPayload {
         switch self {
         case .gap(let payload): payload
+        case .idleRemoved(let payload): payload
         case .memberStarted(let payload): payload
         case .memberStopped(let payload): payload
         case .faultInjected(let payload): payload
@@ -317,6 +321,7 @@ package enum Event: Hashable, Sendable {
     /// How to read each kind of event.
     package static let table = EventTable([
         EventRow(Gap.self),
+        EventRow(IdleRemoved.self),
         EventRow(MemberStarted.self),
         EventRow(MemberStopped.self),
         EventRow(FaultInjected.self),
@@ -397,6 +402,13 @@ extension Gap: EventCase {
     package var asEvent: Event { .gap(self) }
     package static func payload(of event: Event) -> Self? {
         if case .gap(let payload) = event { payload } else { nil }
+    }
+}
+
+extension IdleRemoved: EventCase {
+    package var asEvent: Event { .idleRemoved(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .idleRemoved(let payload) = event { payload } else { nil }
     }
 }
 

@@ -71,6 +71,25 @@ package struct Gap: EventPayload {
     }
 }
 
+/// `--trace-thin-idle` removed events here. Unlike a `gap`, this hides nothing but heartbeats and status requests.
+/// This event has the `seq` and the time of the last event that was removed.
+package struct IdleRemoved: EventPayload {
+    package static var kind: EventKind { EventKind(2, "idle-removed") }
+    /// The first event that was removed.
+    package var first: EventSequence = .none
+
+    package init() {}
+    package init(
+        first: EventSequence
+    ) {
+        self.first = first
+    }
+
+    package mutating func fields(_ visitor: inout some FieldVisitor) {
+        visitor.field("first", &first)
+    }
+}
+
 /// The member starts. This is the first event of every epoch.
 package struct MemberStarted: EventPayload {
     package static var kind: EventKind { EventKind(10, "member-started") }

@@ -351,6 +351,8 @@ package struct RangeEvaluated: EventPayload {
     package var found: Int = 0
     /// The number of keys in the response.
     package var returned: Int = 0
+    /// Whether the response leaves out the values.
+    package var keysOnly: Bool = false
 
     package init() {}
     package init(
@@ -358,13 +360,15 @@ package struct RangeEvaluated: EventPayload {
         rangeEnd: TraceBytes,
         revision: Revision,
         found: Int,
-        returned: Int
+        returned: Int,
+        keysOnly: Bool = false
     ) {
         self.key = key
         self.rangeEnd = rangeEnd
         self.revision = revision
         self.found = found
         self.returned = returned
+        self.keysOnly = keysOnly
     }
 
     package mutating func fields(_ visitor: inout some FieldVisitor) {
@@ -373,6 +377,7 @@ package struct RangeEvaluated: EventPayload {
         visitor.field("revision", &revision)
         visitor.field("found", &found)
         visitor.field("returned", &returned)
+        visitor.field("keys_only", &keysOnly)
     }
 }
 

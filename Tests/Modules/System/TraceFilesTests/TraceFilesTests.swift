@@ -138,8 +138,14 @@ struct TraceFilesTests {
         }
         files.close()
         let paths = try TraceNames(member: Self.member, directory: directory.path).traceFiles(on: disk)
-        #expect(paths.count == 4, "the two files with other events, and the two newest")
-        let numbers = Set(try records(directory.path).map { Int($0.sequence.rawValue) })
+        #expect(paths.count == 6, "the two files with other events, one for each idle stretch, and the two newest")
+        var (numbers, next): (Set<Int>, UInt64) = ([1], 2)
+        for record in try records(directory.path) where record.sequence.rawValue > 1 {
+            let removed = IdleRemoved.payload(of: record.event)
+            #expect((removed?.first ?? record.sequence).rawValue == next, "every removed event is accounted for")
+            next = record.sequence.rawValue + 1
+            if removed == nil { numbers.insert(Int(record.sequence.rawValue)) }
+        }
         #expect(numbers.isSuperset(of: [1, 2, 1500, count]) && numbers.isDisjoint(with: 103..<1400))
     }
 

@@ -1,4 +1,4 @@
-// EventWords.swift: one sentence for each event, for the timeline, the replay and the detailed logs.
+// EventWords.swift: one sentence for each event, for the event list, the replay and the detailed logs.
 //
 // All sentences are short and have the same structure, so that a page of them can be scanned quickly. The name of the
 // member is put in front of them. Each sentence has a sign for the member's column, which shows the kind of event
@@ -35,7 +35,7 @@ struct Sentence: Hashable, Sendable {
     /// What happened, without the name of the member.
     var words: String
     var ink: TextInk
-    /// Whether the event gets a line of its own in the timeline. Minor events are only counted.
+    /// Whether the event gets a line of its own in the event list. Minor events are only counted.
     var isMajor = true
 
     init(_ sign: EventSign, _ words: String, _ ink: TextInk = .plain) {
@@ -59,6 +59,7 @@ struct EventWords: Sendable {
         switch record.event {
         case .gap(let gap):
             Sentence(.question, "events \(gap.first.rawValue) to \(gap.last.rawValue) were not recorded", .failure)
+        case .idleRemoved: .minor("was idle; its heartbeats were removed from the trace")
         case .memberStarted(let started):
             Sentence(.start, "starts" + (started.version.isEmpty ? "" : " (\(started.version))"), .quiet)
         case .memberStopped(let stopped): Sentence(.failure, "stops: \(stopped.reason)", .failure)
@@ -358,7 +359,7 @@ extension RaftStarted {
 }
 
 extension TraceRecord {
-    /// The line of the timeline, for a run that has no history yet. Nil for a minor event.
+    /// The line of the event list, for a run that has no history yet. Nil for a minor event.
     package func sentence(naming names: [MemberID: String]) -> String? {
         let words = EventWords(names: MemberNames(names))
         let sentence = words.sentence(self)
