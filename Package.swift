@@ -344,7 +344,8 @@ let visualizer: [Target] = [
             "Protobuf", "RaftMessages", "StateMachine", "TLS", "Trace", "TraceModel", "WriteAheadLog", "Zlib",
         ], path: "Visualizer/Incidents/Evidence"),
     .target(
-        name: "Diagnosis", dependencies: ["Catalogue", "Diagrams", "Evidence", "GoText"],
+        name: "Diagnosis",
+        dependencies: ["Catalogue", "Diagrams", "Evidence", "GoText", "Identifiers", "Trace", "TraceModel"],
         path: "Visualizer/Incidents/Diagnosis", swiftSettings: unoptimized),
     .target(
         name: "KubernetesStory",

@@ -12,6 +12,7 @@
 #     use      write and read keys
 #     crash    kill the leader (kill -9) while clients write, and check that no confirmed write is lost
 #     look     draw that election and one write
+#     timeline draw the whole run
 #     clean    end the cluster and remove its data; the pictures are kept
 #
 # The exit code is 0 if every step had the expected result. Otherwise, the last lines explain what went wrong. This
@@ -124,7 +125,13 @@ expect 'elected' playground draw election
 show playground draw election "$pictures/election.svg"
 expect 'ok, revision' playground put /lesson/3 written by two of three members
 show playground draw write "$pictures/write.svg"
-for picture in election write; do
+
+# ---- timeline -------------------------------------------------------------------------------------
+chapter 'look back: the whole run'
+echo 'The timeline shows everything that just happened. Each number in brackets is an episode with a diagram of its own.'
+expect 'crashes' playground draw
+show playground draw "$pictures/timeline.svg"
+for picture in election write timeline; do
     [[ $(head -c 600 "$pictures/$picture.svg") == *'<svg'* ]] || fail "$pictures/$picture.svg is not an SVG picture"
 done
 
@@ -133,7 +140,7 @@ chapter 'clean up'
 expect 'removed' playground clean --tag quickstart
 echo
 echo "No confirmed write was lost. $(grep 'longest time' "$work/load")"
-echo "The pictures are $pictures/election.svg and $pictures/write.svg. Open them in a browser."
+echo "The diagrams are timeline.svg, election.svg and write.svg in $pictures. Open them in a browser."
 echo
 printf 'Now try it yourself, with a prompt:  %q\n' "$programs/playground"
 if [[ -e .toolchain/usr && -z $archive ]]; then

@@ -4,7 +4,7 @@
 //     what the member does          "n2 confirms without waiting for its disk."
 //     what the client receives      "Client gets OK for x"
 //
-// The timeline supplies the words for elections, heartbeats and faults (EventWords.swift). This file adds what no
+// The event list supplies the words for elections, heartbeats and faults (EventWords.swift). This file adds what no
 // event says: what a member does not do, and how it differs from the others. It also describes entries, because these
 // pictures name an entry by its key, and show no index.
 //

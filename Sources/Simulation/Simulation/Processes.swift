@@ -70,7 +70,8 @@ extension Cluster {
         if let setting = versions.settings[id] { options.version = setting }
         options.clientURLs = settings.announces ? ["http://\(host(of: id)):2379"] : []
         let isRestart = member.generation > 0
-        let origin = TraceOrigin(member: id, epoch: BootEpoch(rawValue: UInt64(member.generation + 1)))
+        member.epoch += 1
+        let origin = TraceOrigin(member: id, epoch: BootEpoch(rawValue: member.epoch))
         let trace = traceSink.map { Tracer(to: TraceRecorder(origin, sink: $0)) } ?? .off
         do throws(StorageStop) {
             try member.startProcess(options, requestSeed: UInt64(now) + 1_700_000_000_000, trace: trace)

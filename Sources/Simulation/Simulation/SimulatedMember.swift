@@ -95,6 +95,8 @@ package final class SimulatedMember {
     package static let hangs = Int.max...Int.max
     /// Incremented at each start and at each crash. Events that were planned for an earlier process are ignored.
     var generation = 0
+    /// How many times it was started. A skipped number would look like a missing trace file.
+    var epoch: UInt64 = 0
     /// Whether the last crash was a kill, after which the operating system still has the unsynced writes in memory.
     var wasKilled = false
     /// The data that must survive any crash.

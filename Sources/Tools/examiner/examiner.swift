@@ -130,7 +130,7 @@ struct Examiner {
             let window = ["--window", "0-\(50 + max(6 * run.stepCount, run.trace?.eventsBeforeWait ?? 0))"]
             Self.say("")
             for command in [
-                ["timeline"]
+                ["timeline", "--details"]
                     + (run.finding?.isStandstill == true ? window : run.transcript.count < 30 ? ["--all"] : []),
                 ["election", "--details", "--format", "svg", "-o", joinPath(output, "election.svg")],
                 ["replication", "--details", "--format", "svg", "-o", joinPath(output, "replication.svg")],

@@ -31,7 +31,7 @@ struct Arguments {
             case "--slow-motion": options.isSlow = true
             case "--page": servesPage = true
             case "--kubernetes": runsKubernetes = true
-            case "--lecture", "--details": ofCommand.append(option)
+            case "--lecture", "--details", "--figure": ofCommand.append(option)
             case "--rev": ofCommand += [option, try reader.value()]
             case "--tls": options.hasTLS = true
             case "--help", "-h": words = ["help"]

@@ -144,6 +144,6 @@ extension Session {
     fileprivate func introduce() {
         if !isPrompt || !StandardStream.output.isTerminal { try? status([]) }
         say("From another terminal:\n  \(cluster.etcdctl("get color"))")
-        if isPrompt { say("Try `put color blue`, `kill leader` and `draw election`. `help` lists all commands.") }
+        if isPrompt { say("Try `put color blue`, `kill leader` and `draw`. `help` lists all commands.") }
     }
 }

@@ -226,7 +226,7 @@ def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(d
     assert len(re.findall(r"^   n\d .*\bt\d", repair, re.M)) == 5, f"each member should have entries:\n{repair}"
     paused = re.match(r"\w+", desk.run("pause follower"))[0]
     time.sleep(3)
-    wait_for(lambda: f"{paused} was frozen" in " ".join(desk.run("draw read --details").split()), "a member whose pause began before the picture")
+    wait_for(lambda: f"{paused} was paused" in " ".join(desk.run("draw read --details").split()), "a member whose pause began before the picture")
     load.kill()
     desk.run("clean")
 

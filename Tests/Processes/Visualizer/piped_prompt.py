@@ -27,6 +27,8 @@ class Prompt:
         threading.Thread(target=lambda: [*map(self.lines.put, self.process.stdout), self.lines.put(None)], daemon=True).start()
         self.directory, self.names = f"{self.desk.directory}/run", [f"n{number + 1}" for number in range(members)]
         self.traces, self.truth = ["--from", f"{self.directory}/trace"], Truth(self.directory, self.names)
+        #: Each command with its output, in order.
+        self.transcript = []
         self.greeting = self.type("")
 
     def __enter__(self):
@@ -48,6 +50,7 @@ class Prompt:
             assert line is not None, f"the playground has ended at `{command}`: {output}"
             output += line * (line != f"> {command}\n")
         if command:
+            self.transcript.append((command, output))
             self.truth.learn(command, output, typed, time.time())
         return output
 
@@ -69,7 +72,9 @@ class Prompt:
         """Gives the text to `etcdctl txn`, for the first member, and returns what it prints."""
         endpoint = re.search(r"--endpoints=[^,\s]+", self.greeting)[0]
         # This command of etcdctl ignores --command-timeout.
-        return subprocess.run(["timeout", str(seconds), ETCDCTL, endpoint, "txn"], input=text, text=True, capture_output=True).stdout
+        output = subprocess.run(["timeout", str(seconds), ETCDCTL, endpoint, "txn"], input=text, text=True, capture_output=True).stdout
+        self.transcript.append(("txn", output))
+        return output
 
     def history(self):
         return "; ".join(command for command in self.typed if command and not command.startswith(("draw", "replay")))

@@ -44,4 +44,4 @@ def test_a_commit_that_comes_too_early_is_not_credited_to_a_later_leader():
     events[events.index(earlier)] = {**commit, **{field: earlier[field] for field in ("seq", "wall", "mono")}, "causes": []}
     events.remove(commit)
     words = pictures("".join(json.dumps(event, separators=(",", ":")) + "\n" for event in events), "write")
-    assert "later leader" not in words and "only 0 of 3 disks" in words, words
+    assert "committed later" not in words and "at first" not in words and "only 0 of 3 disks" in words, words

@@ -41,7 +41,7 @@ def test_each_view_agrees_with_the_text_picture_of_its_moment(browser):
     for name, steps in (("leader-dies", (211, 300)), ("follower-repair", range(150, 700, 120)), ("snapshot", (300, 9999))):
         browser.demo(name)
         if name == "leader-dies":
-            replay_moments.sentences(browser, printed("demo", name, "--picture", "timeline", "--width", 500))
+            replay_moments.sentences(browser, printed("demo", name, "--picture", "timeline", "--details", "--width", 500))
         trace = Trace(printed("demo", name, "--format", "ndjson"), os.path.join(pictures_folder(), "moment.ndjson"))
         for step in steps:
             assert trace.compare(browser, min(step, browser.evaluate("viewer.stage.last"))) > 0, f"{name}: no entry was compared"

@@ -47,7 +47,8 @@ def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(brow
         browser.search("text", words)
         replay_moments.request(browser, "--from", folder, "--color", "never")
     major = browser.evaluate("viewer.stage.chapter.steps.filter((step) => step.isMajor).map((step) => step.words)")
-    assert [plain(words) for words in major] == replay_moments.timeline(printed("timeline", "--from", folder, "--width", 500)), "the sentences"
+    events = printed("timeline", "--details", "--from", folder, "--width", 500)
+    assert [plain(words) for words in major] == replay_moments.timeline(events), "the sentences"
     browser.press("Home")
     browser.search("text", "sends watcher")
     browser.search("text", "sends watcher")

@@ -11,6 +11,7 @@ import time
 
 import pytest
 from piped_prompt import Prompt, flat
+from timeline_rows import check_timeline
 
 from harness.members import PATIENCE, wait_for
 from harness.servers import wanted_seeds
@@ -175,14 +176,14 @@ def test_the_keys_of_long_traces_do_not_come_from_a_member_that_is_cut_off():
 def test_two_faults_that_end_together_are_one_repair():
     with Prompt("together") as prompt:
         prompt.until("put color blue", "ok, revision")
-        _, (frozen, successor) = roles(prompt)
-        prompt.until(f"cut {frozen} {successor}", "heal")
-        prompt.until(f"pause {frozen}", "heal")
+        _, (paused, successor) = roles(prompt)
+        prompt.until(f"cut {paused} {successor}", "heal")
+        prompt.until(f"pause {paused}", "heal")
         for value in range(3):
             prompt.until(f"put color {value}", "ok, revision")
         prompt.type(f"transfer {successor}")
         settle(prompt)
-        expect(prompt, "replication", rf".*{frozen} .*(missed \d writes|discarded)")
+        expect(prompt, "replication", rf".*{paused} .*(missed \d writes|discarded)")
 
 
 def test_heal_reaches_the_others_while_a_restarted_member_is_cut_off():
@@ -193,10 +194,10 @@ def test_heal_reaches_the_others_while_a_restarted_member_is_cut_off():
         prompt.until("heal", "All faults have ended")
 
 
-def test_a_restart_of_one_end_does_not_repair_a_link_to_a_frozen_member():
+def test_a_restart_of_one_end_does_not_repair_a_link_to_a_paused_member():
     with Prompt("one-end") as prompt:
-        _, (frozen, isolated) = roles(prompt)
-        prompt.until(f"pause {frozen}", "heal")
+        _, (paused, isolated) = roles(prompt)
+        prompt.until(f"pause {paused}", "heal")
         prompt.until(f"isolate {isolated}", "heal")
         time.sleep(1)
         prompt.type(f"restart {isolated}")
@@ -220,7 +221,8 @@ def test_a_successor_that_is_left_alone_steps_down_in_the_picture(command, sente
         prompt.type(f"stop {leader}")
         prompt.until("status", rf"{last} +follower.*no leader")
         prompt.type(command.format(leader=leader, last=last))
-        expect(prompt, "election", ".*" + sentence.format(last=last))
+        # Stopping the last member makes this a shutdown, which is only drawn if we ask for that member.
+        prompt.until(f"draw election {last}" if command.startswith("stop") else "draw election", r"\s+".join(sentence.format(last=last).split()))
 
 
 def test_a_part_of_long_traces_knows_the_members_and_the_request_that_failed():
@@ -291,6 +293,7 @@ def random_run(seed):
             for command in ["heal", "start", "load stop"]:
                 prompt.type(command)
         settle(prompt)
+        check_timeline(prompt)
         if failed:
             def effect():
                 has_effect = failed[1] in prompt.until(f"get {failed[0]}", " = .*|no such key")[0]

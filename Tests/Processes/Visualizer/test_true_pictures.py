@@ -41,8 +41,8 @@ def test_a_pause_is_drawn_above_the_timeout_that_it_causes():
             time.sleep(1)
             prompt.type("heal")
             picture = prompt.until("draw election --details", r".*Votes for.*")[0]
-            if re.search(rf"^The leader {old} froze.*had not heard from {old} for [\d.]+ m?s", flat(picture)):
-                assert 0 < picture.find("frozen leader") < picture.rfind("RequestVote"), f"the pause should come first:\n{picture}"
+            if re.search(rf"^The leader {old} was paused.*had not heard from {old} for [\d.]+ m?s", flat(picture)):
+                assert 0 < picture.find("paused leader") < picture.rfind("RequestVote"), f"the pause should come first:\n{picture}"
                 if (rounds := rounds + 1) == (3 if IS_LONG else 1):
                     return
         pytest.fail(f"the pause should be named as the cause:\n{picture}")
@@ -214,7 +214,7 @@ def judge_election(prompt):
 def judge_write(key, prompt):
     truth, path = prompt.truth, f"{prompt.desk.directory}.svg"
     reply = prompt.type(f"draw write {key} {path} --details")
-    if "The picture is" not in reply or "This is request" not in pathlib.Path(path).read_text():
+    if "The diagram is" not in reply or "This is request" not in pathlib.Path(path).read_text():
         # The last events of a killed member are lost.
         is_told = key in [key for key, _ in truth.revisions.values()]
         assert not is_told or any(truth.had(name, "crash") for name in truth.names), f"the write of {key} is missing: {reply}"
@@ -287,7 +287,7 @@ def judge_plain(kind, prompt):
     truth, picture = prompt.truth, prompt.type(f"draw {kind}")
     words = flat(picture)
     assert max(map(len, picture.splitlines())) <= 80 and picture.count("\n") <= 46 or "More:" not in picture, f"too large:\n{picture}"
-    for fault, pattern in [("crash", r"(n\d) (?:crashed|was down)"), ("pause", r"(n\d) (?:froze\b|was frozen)"), ("cut", r"(n\d) was cut off"),
+    for fault, pattern in [("crash", r"(n\d) (?:crashed|was down)"), ("pause", r"(n\d) was paused"), ("cut", r"(n\d) was cut off"),
                            ("slow", r"disk of (?:the leader )?(n\d) (?:became|was) slow"), ("hang", r"(n\d) (?:began to hang|hung)")]:
         for member in re.findall(pattern, words):
             assert truth.had(member, fault), f"no {fault} was done to {member}:\n{picture}"

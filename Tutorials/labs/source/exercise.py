@@ -65,17 +65,6 @@ def with_body(text, name, body):
     return "\n".join(lines)
 
 
-def last_election(lab):
-    """A script ends where its promise breaks. Left to itself, the visualizer may prefer an earlier election, which went well."""
-    last = None
-    for episode in range(1, 100):
-        status, picture = lab.run("visualizer", "election", "--from", "run.ndjson", "--episode", str(episode))
-        if status != 0:
-            break
-        last = picture
-    return last
-
-
 class Exercise:
     def __init__(self, name):
         self.definition = labs.load(f"source/exercises/{name}.py")
@@ -149,10 +138,9 @@ class Exercise:
         if not trace.strip() or not visualizer:
             return ""
         lab.write("run.ndjson", trace.strip() + "\n")
-        status, picture = lab.run("visualizer", self.definition.PICTURE, "--from", "run.ndjson")
-        if self.definition.PICTURE == "election":
-            picture = last_election(lab) or picture
-        if self.definition.PICTURE == "timeline":
+        is_event_list = self.definition.PICTURE == "timeline"
+        status, picture = lab.run("visualizer", self.definition.PICTURE, *["--details"] * is_event_list, "--from", "run.ndjson")
+        if is_event_list:
             picture = "The last events, with one column for each member:\n\n" + "".join(picture.splitlines(True)[-14:])
         return f"\n{picture if status == 0 else ''}\nEvery event: visualizer timeline --all --from run.ndjson"
 

@@ -9,14 +9,15 @@
 //     write            WriteEpisode      WriteSteps             the same, with Durations.swift
 //     read             ReadEpisode       ReadSteps              the same, with Durations.swift
 //     mvcc             KeyLives          KeySteps               the same
-//     timeline         Chronicle                                TimelinePicture
+//     timeline         RunSummary        Timeline               EventList
 //
-// There are two layouts. A picture of steps puts one episode into words, and a timeline lists single events. The folders, in
-// reading order:
+// There are three layouts. The timeline shows a whole run and numbers its episodes, a step diagram explains one episode, and
+// the event list has a line for every event. The directories, in reading order:
 //
 //     Steps         the form that the pictures of episodes share, and the five that fill it in
 //     Canvas        the drawing kit
 //     Words         a sentence for each event, message and request
-//     Timeline      one line for each event
+//     Timeline      the whole run
+//     EventList     one line for each event
 //
 // READ NEXT  Picture.swift

@@ -2,7 +2,7 @@
 //
 // Filter.swift has the rules. This file adds the names of members, and the errors for a filter that selects nothing.
 //
-// READ NEXT  TimelinePicture.swift
+// READ NEXT  Timeline.swift
 
 import Identifiers
 import Trace
@@ -68,7 +68,7 @@ extension PictureRequest {
     /// The requests that match the filter, newest first.
     func newest(_ methods: Set<TraceMethod>) -> [Int] {
         let members = filter.members.isEmpty ? names.members : filter.members.flatMap { names.members(called: $0) }
-        return history.newestRequests(methods, filter, at: members)
+        return history.newestRequests(methods, filter, at: subjects.isEmpty ? members : subjects)
     }
 }
 

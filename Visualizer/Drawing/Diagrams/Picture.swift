@@ -20,10 +20,13 @@ package struct PictureRequest: Sendable {
     /// Replaces the picture's own headline. Scenarios of the simulator have a title.
     package var title: String?
     package var level = PictureLevel.details
-    /// The number of the episode to draw, from 1.
-    package var episode: Int?
-    /// Whether the picture is about what happened last, as at a prompt, and not about what is most remarkable.
-    package var prefersLatest = false
+    /// The episode or the members that the user chose (Choosing.swift).
+    package internal(set) var episode: Episode?
+    var subjects: [MemberID] = []
+    /// Whether the user typed `draw`, rather than running `visualizer`.
+    package var isAtPrompt = false
+    /// Whether to leave out the title and captions, for use in someone else's slides.
+    package var isFigureOnly = false
 
     package init(_ history: CausalHistory, filter: Filter = Filter(), title: String? = nil) {
         self.history = history
@@ -41,6 +44,32 @@ package struct Picture: Sendable {
     package var text: TextPage
     /// What the picture states. The tests compare it with what the simulator knows.
     package var claims: [Claim] = []
+    var mermaid: String?
+
+    package func mermaidSource() throws(PictureError) -> String {
+        guard let mermaid else {
+            throw PictureError("only elections, reads and writes can be Mermaid sequence diagrams")
+        }
+        return mermaid
+    }
+}
+
+/// What `visualizer` and `draw` can write.
+package enum OutputFormat: String, CaseIterable, Sendable {
+    case svg, png, pdf, dot, txt, mermaid, html, ndjson, tla
+
+    package static let diagramExtensions = ".svg, .png, .pdf, .dot, .txt or .mmd (Mermaid)"
+
+    /// Whether the format is a picture and not a trace.
+    package var isPicture: Bool { self != .ndjson && self != .tla }
+
+    /// The format that a file's extension stands for.
+    package init?(ofFile path: String) {
+        guard path.contains("." as Character), let ending = path.split(separator: ".").last?.lowercased() else {
+            return nil
+        }
+        self.init(rawValue: ending == "mmd" ? "mermaid" : ending)
+    }
 }
 
 /// Explains why there is nothing to draw, and what the user can do.
@@ -59,7 +88,7 @@ package struct MemberNames: Sendable {
     /// name.
     private let shared: Set<String>
 
-    init(_ names: [MemberID: String]) {
+    package init(_ names: [MemberID: String]) {
         self.names = names
         members = names.sorted { $0.value < $1.value }.map(\.key)
         shared = []
@@ -79,6 +108,13 @@ package struct MemberNames: Sendable {
         guard let name = names[member] else { return "\(member)" }
         let id = shared.contains(name) ? ":\("\(member)".prefix(4))" : ""
         return Lettering.printable(name) + id
+    }
+
+    /// Host names without their domain, if that keeps them distinct.
+    var short: MemberNames {
+        var short = self
+        short.names = names.mapValues { $0.count > 16 ? String($0.prefix { $0 != "." }) : $0 }
+        return Set(short.names.values).count == Set(names.values).count ? short : self
     }
 
     /// Finds members by their name or ID, as given in a filter.

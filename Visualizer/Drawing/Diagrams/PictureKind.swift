@@ -1,6 +1,6 @@
 // PictureKind.swift: the available pictures, by the names used on the command line.
 //
-// READ NEXT  StepPicture.swift
+// READ NEXT  Choosing.swift
 
 package import TraceModel
 
@@ -25,7 +25,7 @@ package enum PictureKind: String, CaseIterable, Sendable {
     case read
     /// All keys with their revisions.
     case mvcc
-    /// All events, one per line.
+    /// The whole run, or with `--details` every event.
     case timeline
 
     /// A short description for the command's help.
@@ -36,7 +36,7 @@ package enum PictureKind: String, CaseIterable, Sendable {
         case .write: "did a write succeed, and which disks decided that?"
         case .read: "what did a read return, and why is that up to date?"
         case .mvcc: "which values did a key have, and which can still be read?"
-        case .timeline: "all events, one per line"
+        case .timeline: "what happened in the whole run? Numbers the episodes"
         }
     }
 
@@ -45,6 +45,9 @@ package enum PictureKind: String, CaseIterable, Sendable {
     package func rejection(of filter: Filter) -> String? {
         if filter.showsAll, [.write, .read, .mvcc].contains(self) {
             return "`\(rawValue)` does not support --all: it leaves out no repeated events"
+        }
+        if filter.time != nil, self != .timeline {
+            return "only the timeline takes a time range; choose an episode by its number"
         }
         if self == .read, filter.terms != nil || filter.indexes != nil {
             return "`read` does not support --terms and --indexes: a read has no log entry"
@@ -58,13 +61,16 @@ package enum PictureKind: String, CaseIterable, Sendable {
         return switch self {
         case .write, .read, .mvcc: false
         case .election, .replication: isOfEvents || filter.showsAll || !filter.keys.isEmpty || !filter.members.isEmpty
-        case .timeline: true
+        case .timeline: isOfEvents || filter.showsAll
         }
     }
 
     package func draw(_ request: PictureRequest, width: Int) throws(PictureError) -> Picture {
         switch self {
-        case .timeline: try TimelinePicture.draw(request, width: width)
+        // Without clocks there is no time axis, only an order.
+        case .timeline where request.level == .details || !request.history.hasTimes:
+            try EventList.draw(request, width: width)
+        case .timeline: try Timeline(request).picture(width: width, isFigureOnly: request.isFigureOnly)
         case .election: try VotingSteps.draw(request).picture(request, width: width)
         case .replication: try RepairSteps.draw(request).picture(request, width: width)
         case .write: try WriteSteps.draw(request).picture(request, width: width)

@@ -13,7 +13,8 @@
 // message is sent before it is received.
 //
 // Chronicle.swift tells the history one event at a time, and Episodes.swift joins the answers into elections, writes, reads,
-// repairs and the lives of keys. `Diagrams` and `Replay` draw these, and search no events themselves.
+// repairs and the lives of keys. Run.swift summarizes the whole run and numbers its episodes.
+// `Diagrams` and `Replay` draw these, and search no events themselves.
 // `TLAExport` writes the history as a trace that the public TLA+ specification of etcd's Raft can check.
 //
 // READ NEXT  CausalHistory.swift

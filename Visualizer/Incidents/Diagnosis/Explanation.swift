@@ -5,7 +5,7 @@
 //
 // Logs and keys can contain any bytes. Control characters are escaped before they reach a terminal.
 //
-// READ NEXT  IncidentPicture.swift
+// READ NEXT  LogTimeline.swift
 
 import Catalogue
 import Diagrams

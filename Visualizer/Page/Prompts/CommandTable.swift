@@ -46,8 +46,9 @@ struct Syntax: Sendable {
             "endpoint status|health", "ask each member, as with etcdctl", "endpoint status -w table",
             flags: "--cluster --write-out=simple|table", only: .sandbox),
         Syntax(
-            "draw election|replication|write|read|mvcc|key|timeline|kubernetes [KEY] [FILE] [--lecture|--details]",
-            "draw what just happened; with a FILE, as .svg, .png or .pdf", "draw election"),
+            "draw [timeline|election|replication|write|read|mvcc|key|kubernetes|EPISODE|FROM-TO] [KEY|MEMBER] [FILE] "
+                + "[--lecture|--details] [--figure]",
+            "show the timeline; `draw 3` opens an episode, and a FILE saves it", "draw"),
         Syntax("replay [FILE]", "write a web page that steps through what happened", "replay run.html"),
         Syntax("logs [MEMBER] [follow]", "show the last lines of the logs, or follow them", "logs n1"),
         Syntax("commands", "show how to start these members by hand", "commands"),

@@ -92,6 +92,10 @@ package struct Grammar {
             let list = (choices.count == 1 ? "" : "one of ") + choices.joined(separator: ", ")
             throw Mistake("\(suggestion(for: word, among: choices))\(name) needs \(list), not `\(word)`")
         }
+        if kind == "EPISODE", word.allSatisfy(\.isLetter) {
+            throw Mistake(
+                "there is no diagram `\(word)`; \(suggestion(for: word, among: choices))`help draw` lists all")
+        }
         if let range = Syntax.numbers[kind] { return "\(try Self.number(word, in: range))" }
         if name == "--endpoints", let comma = word.firstIndex(of: ",") {
             let others = try value(String(word[comma...].dropFirst()), as: argument, of: name)

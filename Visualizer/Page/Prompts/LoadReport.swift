@@ -6,9 +6,6 @@ import Diagrams
 
 /// What a load has done so far.
 package struct LoadReport: Sendable {
-    /// All keys of a load begin with this. Pictures of keys leave them out.
-    package static let prefix = "load/"
-
     package private(set) var writes = 0
     package var reads = 0
     package var errors = 0

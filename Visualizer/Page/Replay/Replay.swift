@@ -4,7 +4,7 @@
 //                                                          +--> one file that needs no network
 //     ReplayPage: HTML, CSS, JavaScript -------------------'
 //
-// The page decides nothing about the cluster. A STEP is one event, in the order of the timeline, and a FACT is
+// The page decides nothing about the cluster. A STEP is one event, in the order of the event list, and a FACT is
 // something that holds from one step until another: "n2 is a candidate in term 3", "entry 7 is in the log of n1". This
 // module computes all facts with the code that the pictures use. To show a moment, the page only looks up those that
 // hold then.

@@ -9,6 +9,7 @@
 
 import Prompts
 import Simulation
+import TraceModel
 
 final class Load {
     /// The line that prints the result.
@@ -58,7 +59,7 @@ extension Sandbox {
         guard cluster.now < load.end else { return }
         automaticWrites += 1
         load.openRequests += 2
-        let key = "\(LoadReport.prefix)\(automaticWrites)"
+        let key = "\(LoadRequest.prefix)\(automaticWrites)"
         sendAutomatic(["put", key, "x"]) { [unowned self] output in
             load.openRequests -= 1
             guard output != nil else { return load.report.errors += 1 }
@@ -74,7 +75,7 @@ extension Sandbox {
     }
 
     private func checkKeys(of load: Load) {
-        sendAutomatic(["get", LoadReport.prefix, "--prefix", "--keys-only"]) { [unowned self] output in
+        sendAutomatic(["get", LoadRequest.prefix, "--prefix", "--keys-only"]) { [unowned self] output in
             if let output {
                 load.report.lost = load.confirmed.subtracting(output.split(separator: "\n").map { String($0) }).count
             }

@@ -1,7 +1,7 @@
 // Film.swift: what the page shows of a run: the data of a replay, and what the client has sent and printed.
 //
 // A run can last for hours, so the trace keeps only the last seconds completely. Of older events it keeps those that
-// still matter for the picture. Their number depends on the entries of the log, and not on the time.
+// still matter for the picture. Their number depends on the entries of the log and on the elections, not on the time.
 //
 // This is the last file of the module.
 
@@ -111,8 +111,15 @@ extension Sandbox {
         let limit = Int64(cluster.now - Self.memory) * 1_000_000
         var newest: [MemberID: Set<UInt8>] = [:]
         var followed: Set<Link> = []
-        let isKept = trace.records.reversed().map { record in
-            guard let time = record.time, time.wall < limit else { return true }
+        // The timeline needs every change of role, but not each new attempt of a member that keeps campaigning.
+        var roles: [MemberID: TraceRole] = [:]
+        let isNewRole = trace.records.map { record in
+            if case .raftStarted = record.event { roles[record.member] = nil }
+            guard case .roleChanged(let change) = record.event else { return false }
+            return roles.updateValue(change.role, forKey: record.member) != change.role || change.role == .follower
+        }
+        let isKept = zip(trace.records, isNewRole).reversed().map { record, isNewRole in
+            guard let time = record.time, time.wall < limit, !isNewRole else { return true }
             switch record.event {
             case .raftMessageSent, .raftMessageReceived, .timeoutFired, .voteCounted, .voteIgnored, .writeIssued,
                 .applyIssued, .readIndexRequested, .readRoundStarted, .proposalRejected, .quorumLost:
@@ -120,7 +127,7 @@ extension Sandbox {
             case .progressChanged(let change):
                 return followed.insert(Link(from: record.member, to: change.peer)).inserted
             // Each of these replaces the earlier ones of its kind.
-            case .roleChanged, .leaderKnown, .timeoutDrawn, .voteDecided, .commitAdvanced, .writeDurable,
+            case .roleChanged, .timeoutDrawn, .voteDecided, .commitAdvanced, .writeDurable,
                 .logSynced, .entriesApplied, .pagesIssued, .pagesDurable, .diskOverdue:
                 return newest[record.member, default: []].insert(record.event.kind.number).inserted
             default: return true

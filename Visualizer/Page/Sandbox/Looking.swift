@@ -1,7 +1,7 @@
 // Looking.swift: the commands `draw` and `logs`, which show what has just happened.
 //
 // The trace has all messages only of the last seconds (Film.swift). A picture of an earlier event would lack them, so
-// it is refused. Only the picture of the keys needs no messages.
+// it is refused. The timeline and the diagram of the keys need no messages.
 //
 // READ NEXT  Film.swift
 
@@ -15,32 +15,31 @@ import TraceModel
 extension Sandbox {
     private static let columns = 80
 
-    /// `draw election`, `draw write KEY`, and each of them with `--lecture` or `--details`.
     func draw(_ arguments: [String]) throws(Mistake) {
-        var words = arguments
-        let level = PictureLevel(takenFrom: &words)
-        let key = words.dropFirst().first
-        guard let kind = words[0] == "key" ? .mvcc : PictureKind(rawValue: words[0]),
-            words.count <= ([.write, .read, .mvcc].contains(kind) ? 2 : 1)
-        else { throw Mistake("only `playground` can draw this; this page has no files and no Kubernetes") }
-        if words[0] == "key", key == nil { throw Mistake("name a key, such as `draw key color`") }
-        var request = PictureRequest(latest: kind, in: history, key: key, level: level)
-        request.history.typedRequests = recentRequests
+        let refusal = Mistake("only `playground` can draw this; this page has no files and no Kubernetes")
+        if arguments.first == "kubernetes" { throw refusal }
+        var command = try DrawCommand(arguments)
+        if command.file != nil { throw refusal }
+        var history = history
+        history.typedRequests = typedRequests
+        var request: PictureRequest
+        do throws(PictureError) { request = try command.request(in: history) } catch { throw Mistake(error.reason) }
+
+        let kind = command.kind
         let limit = Int64(cluster.now - Self.memory) * 1_000_000
-        guard kind != .mvcc, let old = request.history.shown().filter({ $0.moment < limit }).map(\.position).max()
-        else { return print(try text(of: kind, request)) }
-        let advice = "This page keeps the messages of \(Self.memory / 1000) s; drag the time back for earlier ones"
-        let isOfElection = kind == .election || kind == .timeline
-        let start = isOfElection ? request.history.elections.last { $0.election != nil }?.window.lowerBound ?? 0 : 0
-        if kind == .election, start <= old { throw Mistake("the last election is too old. \(advice)") }
-        if start <= old { request.filter.window = (old + 1)...max(old + 1, request.history.count) }
-        do throws(Mistake) { print(try text(of: kind, request)) } catch {
-            throw Mistake("\(error.description). \(advice)")
+        if kind == .timeline, command.level == .details, limit > 0 {
+            request.filter.time = request.filter.time ?? limit...Int64.max
         }
+        if kind != .mvcc, kind != .timeline, request.focus(of: kind).time.lowerBound < limit {
+            throw Mistake(
+                "that episode is too old. This page keeps the messages of \(Self.memory / 1000) s; drag the time back for earlier ones"
+            )
+        }
+        print(try text(of: kind, request))
     }
 
-    private var recentRequests: [TypedRequest] {
-        lines.filter { $0.member != nil && !$0.isAutomatic && $0.time > cluster.now - Self.memory }.compactMap { line in
+    private var typedRequests: [TypedRequest] {
+        lines.filter { $0.member != nil && !$0.isAutomatic }.compactMap { line in
             let output = line.outputs.first
             let reply: ClientReply? = output.map {
                 $0.isError ? .failure(String($0.text.dropFirst("Error: ".count))) : .success

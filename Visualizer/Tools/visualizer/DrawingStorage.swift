@@ -5,6 +5,7 @@
 // It changes no file. Like `etcdutl`, it refuses the database of a running server, whose pages change during the walk.
 
 import Bytes
+import Diagrams
 import Disk
 import Files
 import StorageMap

@@ -1,4 +1,4 @@
-// Explaining.swift: the command `explain`.
+// Explaining.swift: the commands that read server logs: `explain`, and `timeline` for a cluster without traces.
 //
 //     sources, --endpoints --> Evidence --> Diagnosis --+--> text, or html with the picture
 //                                                       '--> canvas --Graphviz--> svg, png, pdf
@@ -12,12 +12,22 @@ import Evidence
 import Files
 
 extension Visualizer {
-    static func explain(_ options: Options) throws(Failure) {
-        let evidence: Evidence
-        do { evidence = try Evidence(paths: options.sources, endpoints: options.endpoints) } catch {
+    private static func evidence(_ options: Options) throws(Failure) -> Evidence {
+        do { return try Evidence(paths: options.sources, endpoints: options.endpoints) } catch {
             throw Failure(reason: error.description)
         }
-        let diagnosis = Diagnosis(evidence)
+    }
+
+    /// `timeline`, when the sources are server logs. If they aren't logs either, fails with `failure`.
+    static func drawLogs(_ options: Options, else failure: Failure) throws(Failure) {
+        guard let evidence = try? evidence(options), evidence.hasTimeline else { throw failure }
+        var timeline = try drawing { try evidence.timeline(options.filter) }
+        timeline.title = options.title ?? timeline.title
+        try write(timeline.picture(width: textWidth(options), isFigureOnly: options.isFigureOnly), options)
+    }
+
+    static func explain(_ options: Options) throws(Failure) {
+        let diagnosis = Diagnosis(try evidence(options))
         let special = options.key.map(diagnosis.story(ofKey:)) ?? diagnosis.difference
         var output = ByteBuffer()
         switch options.format ?? .txt {
@@ -26,9 +36,9 @@ extension Visualizer {
             output.append((special ?? diagnosis.explanation).text(width: max(width, 40)))
         case _ where special != nil: throw Failure(reason: "a key or a difference is explained only as text", code: 2)
         case .html:
-            let picture = try encoded(diagnosis.picture, as: .svg)
+            let picture = try encoded(drawing(diagnosis.picture), as: .svg)
             output.append(diagnosis.explanation.html(title: diagnosis.title, svg: picture.view.lossyText))
-        case let format: output = try encoded(diagnosis.picture, as: format)
+        case let format: output = try encoded(drawing(diagnosis.picture), as: format)
         }
         try write(output.view, options)
         guard special == nil else { return }

@@ -57,9 +57,7 @@ enum Visualizer {
         case .ruleList: listRules()
         case .withoutRule(let name): try show(without: name, options)
         case .demo(let name): try show(demo: name, options)
-        case .picture(let kind):
-            let request = PictureRequest(try load(options.sources), filter: options.filter, title: options.title)
-            try draw(kind, request, options)
+        case .picture(let kind): try draw(kind, options)
         case .replay:
             try replay(PictureRequest(try load(options.sources), filter: options.filter, title: options.title), options)
         case .messageList: StandardStream.output.write(Catalogue.page)
@@ -72,22 +70,40 @@ enum Visualizer {
 
     // MARK: Input
 
-    private static func load(_ sources: [String]) throws(Failure) -> CausalHistory {
-        var loader = HistoryLoader()
+    /// With `outlinesLongTraces`, reads them as a playground does (RunReader.swift), so that both number the episodes alike.
+    private static func load(_ sources: [String], outlinesLongTraces: Bool = false) throws(Failure) -> CausalHistory {
         let disk = FileSystem()
-        for source in sources {
-            // The folder of a playground has its traces one level down.
-            let inner = joinPath(source, "trace")
-            let isPlayground = [inner, joinPath(source, "flags")].allSatisfy { (try? disk.status(of: $0)) != nil }
-            do { try loader.load(isPlayground ? inner : source, on: disk) } catch {
-                throw Failure(reason: "\(source): \(error)")
+        // A playground's directory has its traces one level down.
+        let playground = sources.first { source in
+            ["trace", "flags"].allSatisfy { (try? disk.status(of: joinPath(source, $0))) != nil }
+        }
+        var history: CausalHistory
+        do throws(DiskError) {
+            var files: [String] = []
+            for source in sources {
+                files += try HistoryLoader.files(
+                    at: source == playground ? joinPath(source, "trace") : source, on: disk)
             }
+            let areFromMembers = files.allSatisfy { $0.contains(/[0-9a-f]-\d{6}-\d{6}\.ndjson$/) }
+            if outlinesLongTraces, areFromMembers, case let reader = try RunReader(files, on: disk), reader.isLong {
+                history = try reader.overview()
+            } else {
+                var loader = HistoryLoader()
+                for file in files { try loader.load(file, on: disk) }
+                history = loader.finish()
+            }
+        } catch { throw Failure(reason: "\(error)") }
+        guard history.count > 0 else {
+            let first = history.problems.list.first.map { " The first problem: \($0)." } ?? ""
+            throw Failure(
+                reason: "found no trace events in `\(sources.joined(separator: "`, `"))`.\(first)\n"
+                    + "Start each member with `etcd --trace-dir DIRECTORY`, and pass that directory to --from. Without traces, "
+                    + "`visualizer timeline --from LOG...` draws the members' roles from ordinary server logs.")
         }
-        if loader.count == 0 {
-            let first = loader.problems.list.first.map { " The first problem: \($0)." } ?? ""
-            throw Failure(reason: "no event in \(sources.joined(separator: ", ")).\(first)")
+        if let playground, let typed = try? disk.contents(of: joinPath(playground, "requests"), limit: 1 << 22) {
+            history.typedRequests = typed.lossyText.split(separator: "\n").compactMap { TypedRequest(line: String($0)) }
         }
-        return loader.finish()
+        return history
     }
 
     private static func show(demo name: String, _ options: Options) throws(Failure) {
@@ -100,7 +116,8 @@ enum Visualizer {
         let (format, request) = (options.format ?? .txt, runs.changed ?? runs.original)
         guard format.isPicture else { return try export(request.history, format, options) }
         if format == .html { return try replay(runs.original, otherFuture: runs.changed, options) }
-        try draw(options.picture ?? PictureKind(rawValue: demo.picture) ?? .timeline, request, options)
+        let usual = options.episode == nil ? PictureKind(rawValue: demo.picture) : nil
+        try draw(options.picture ?? usual ?? .timeline, request, options)
     }
 
     /// Runs a scenario. Its trace is written and read as lines, in the same way as the traces of real members.
@@ -123,27 +140,51 @@ enum Visualizer {
 
     // MARK: Output
 
-    private static func draw(_ kind: PictureKind, _ request: PictureRequest, _ options: Options) throws(Failure) {
+    private static func draw(_ kind: PictureKind, _ options: Options) throws(Failure) {
+        let isOverview =
+            kind == .timeline && options.episode == nil && options.level != .details
+            && !kind.needsDetails(for: options.filter)
+        let history: CausalHistory
+        do { history = try load(options.sources, outlinesLongTraces: isOverview || options.episode != nil) } catch {
+            guard isOverview else { throw error }
+            return try drawLogs(options, else: error)
+        }
+        var request = PictureRequest(history, filter: options.filter, title: options.title)
+        if kind != .mvcc, kind != .timeline || options.episode != nil, options.filter.request == nil {
+            request.filter.hiddenKeys = [LoadRequest.prefix]
+        }
+        try draw(kind, request, options)
+    }
+
+    private static func draw(_ named: PictureKind, _ request: PictureRequest, _ options: Options) throws(Failure) {
+        var (kind, request) = (named, request)
+        if let number = options.episode {
+            kind = try drawing { try request.choose(episode: number, as: named) }
+            // These traces may come from machines whose clocks disagree, so we can't cut out the episode by time.
+            if request.history.isExcerpt { request.history = try load(options.sources) }
+        }
+        if let subject = options.subject { try drawing { try request.choose(subject: subject, for: kind) } }
         if let reason = kind.rejection(of: options.filter) { throw Failure(reason: reason, code: 2) }
-        let picture: Picture
-        var request = request
         let needsDetails = kind.needsDetails(for: options.filter)
-        if needsDetails, options.level == .lecture {
+        if needsDetails || kind == .timeline, options.level == .lecture {
             throw Failure(reason: "--lecture draws a whole episode, and not a timeline or a filtered part", code: 2)
         }
-        request.level = needsDetails ? .details : options.level
-        request.episode = options.episode
-        if options.episode != nil, kind == .mvcc || kind == .timeline {
-            throw Failure(reason: "`\(kind.rawValue)` has no episodes", code: 2)
-        }
+        (request.level, request.isFigureOnly) = (needsDetails ? .details : options.level, options.isFigureOnly)
         // A short picture begins with its answer, and not with the title of a scenario.
         if request.level != .details { request.title = options.title }
-        do { picture = try kind.draw(request, width: textWidth(options)) } catch {
-            throw Failure(reason: error.reason)
-        }
+        try write(drawing { try kind.draw(request, width: textWidth(options)) }, options)
+    }
+
+    /// Turns a `PictureError` into a failure of the program.
+    static func drawing<Value>(_ body: () throws -> Value) throws(Failure) -> Value {
+        do { return try body() } catch { throw Failure(reason: "\(error)") }
+    }
+
+    static func write(_ picture: Picture, _ options: Options) throws(Failure) {
         var output = ByteBuffer()
         switch options.format ?? .txt {
         case .txt: output.append(printed(picture.text, options))
+        case .mermaid: output.append(try drawing(picture.mermaidSource))
         case let format: output = try encoded(picture.canvas, as: format)
         }
         try write(output.view, options)
@@ -170,7 +211,7 @@ enum Visualizer {
         case .pdf: output = try rendered(canvas, .pdf)
         case .html: throw Failure(reason: "a picture cannot be html; use `replay` for a page", code: 2)
         default:
-            throw Failure(reason: "a picture can be svg, png, pdf, dot or txt; use `export` for traces", code: 2)
+            throw Failure(reason: "this diagram can be svg, png, pdf, dot or txt; use `export` for traces", code: 2)
         }
         return output
     }

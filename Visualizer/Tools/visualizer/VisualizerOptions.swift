@@ -16,13 +16,6 @@ struct UsageError: Error {
     init(_ reason: String) { self.reason = "\(reason)\nRun `visualizer --help` for a list of commands and options." }
 }
 
-enum OutputFormat: String, CaseIterable {
-    case svg, png, pdf, dot, txt, html, ndjson, tla
-
-    /// Whether the format is a picture and not a trace.
-    var isPicture: Bool { self != .ndjson && self != .tla }
-}
-
 struct Options {
     enum Command {
         case help
@@ -59,6 +52,9 @@ struct Options {
     var predicts = false
     var level = PictureLevel.plain
     var episode: Int?
+    /// The member or key whose latest episode is drawn.
+    var subject: String?
+    var isFigureOnly = false
     var endpoints: [String] = []
     var key: String?
     var story = StoryChoice()
@@ -83,6 +79,7 @@ struct Options {
             case "--all": filter.showsAll = true
             case "--lecture": level = .lecture
             case "--details": level = .details
+            case "--figure": isFigureOnly = true
             case "--episode": episode = max(0, try reader.number(Int.self))
             case "--from":
                 sources += reader.values()
@@ -93,8 +90,13 @@ struct Options {
             default: try set(option, reader.value())
             }
         }
-        if format == nil, let parts = output?.split(separator: "."), parts.count > 1 {
-            format = parts.last.flatMap { OutputFormat(rawValue: $0.lowercased()) }
+        if format == nil, let name = output?.split(separator: "/").last, name.contains(".") {
+            guard let known = OutputFormat(ofFile: String(name)) else {
+                throw UsageError(
+                    "can't tell the format of `\(name)`; a diagram ends in \(OutputFormat.diagramExtensions), a replay in .html "
+                        + "and a trace in .ndjson, unless you give --format")
+            }
+            format = known
         }
         try choose(reader.arguments, isList: isList, given)
     }
@@ -113,7 +115,13 @@ struct Options {
         case "--window":
             let range = try Self.range(option, value)
             filter.window = Int(clamping: range.lowerBound)...Int(clamping: range.upperBound)
-        case "--keys": filter.keys += value.split(separator: ",").map(String.init)
+        case "--time":
+            filter.time = Filter.timeRange(value)
+            if filter.time == nil {
+                throw UsageError(
+                    "--time needs a range as on the axis, such as 10-20 or 07:51:40-07:52:00, not `\(value)`")
+            }
+        case "--keys": filter.keys += value.split(separator: ",").map { String($0.hasSuffix("*") ? $0.dropLast() : $0) }
         case "--members": filter.members += value.split(separator: ",").map(String.init)
         case "--skip-event":
             guard skippedEvent == nil else { throw UsageError("--skip-event can be given only once") }
@@ -163,7 +171,7 @@ struct Options {
         var allowed: Set = ["--format", "--output", "-o"]
         let drawing: Set = [
             "--all", "--terms", "--indexes", "--window", "--keys", "--members", "--request", "--width", "--color",
-            "--title", "--lecture", "--details", "--episode",
+            "--title", "--lecture", "--details", "--episode", "--time", "--figure",
         ]
         guard let verb = names.first else {
             if given.isEmpty { return }
@@ -217,17 +225,25 @@ struct Options {
             allowed.formUnion(["--width", "--color"])
         case "help": return
         default:
-            guard let kind = PictureKind(rawValue: verb) else {
+            guard let kind = Int(verb) == nil ? PictureKind(rawValue: verb) : .timeline else {
                 throw UsageError("unknown command `\(verb)`; use \(Self.pictures), replay, explain, demo or export")
             }
             command = .picture(kind)
+            if episode != nil, names != [kind.rawValue] { throw UsageError("choose an episode only once") }
+            if kind != .mvcc, let number = Int(names[names.count - 1]) {
+                episode = number
+            } else {
+                subject = names.dropFirst().first
+            }
             allowed.formUnion(drawing.union(["--from"]))
         }
         if let other = given.first(where: { !allowed.contains($0) }) {
             throw UsageError("`\(verb)` does not support \(other)")
         }
         if ["demo", "explain", "kubernetes", "storage"].contains(verb) { return }
-        if names.count > 1 { throw UsageError("unexpected argument `\(names[1])`; name traces with --from") }
+        if let extra = names.dropFirst(PictureKind(rawValue: verb) == nil || sources.isEmpty ? 1 : 2).first {
+            throw UsageError("unexpected argument `\(extra)`; name traces with --from")
+        }
         if sources.isEmpty { throw UsageError("`\(verb)` needs traces: --from FILE-OR-DIRECTORY...") }
     }
 
@@ -247,7 +263,14 @@ struct Options {
     static let help = """
         visualizer: draws what happened in a cluster, from the traces of its members
 
-          visualizer PICTURE --from SOURCE...       draw traces: files, directories of .ndjson files, or a playground's folder
+        A member records a trace if you start it with `etcd --trace-dir DIRECTORY`. A SOURCE is such a directory, a
+        file in it, or a playground's directory.
+
+          visualizer timeline --from SOURCE...      the whole run, with numbered episodes
+          visualizer timeline --from LOG...         the members' roles, from the ordinary logs of any etcd
+          visualizer N --from SOURCE...             episode N of that timeline
+          visualizer PICTURE [MEMBER|KEY] --from SOURCE...
+                                                    the latest episode of that kind, member or key
           visualizer replay --from SOURCE... -o FILE.html
                                                     write one page in which you step through the traces
           visualizer explain SOURCE...              what happened to this etcd? From logs of 3.3 to 3.7, saved metrics,
@@ -277,17 +300,20 @@ struct Options {
 
         OPTIONS
           --format svg|png|pdf|dot|txt    the default is txt; demo can also write html (a replay) and the formats of export
+          --format mermaid                an election, read or write as an editable sequence diagram (.mmd)
+          --figure                        leave out the title and captions
+          --time FROM-TO                  timeline: zoom in, such as 10-20 (seconds) or 07:51:40-07:52:00 (logs)
           --output FILE, -o FILE          write to a file instead of standard output; its ending chooses the format
           --picture PICTURE               demo: draw another picture of the scenario
-          --episode N                     draw another episode than the most remarkable one; the text lists them
+          --episode N                     draw the episode with this number on the timeline, instead of the latest
           --lecture                       draw the messages, indexes and terms of the Raft paper, still on one screen
-          --details                       draw every step, or where the time of a request went. The next
-                                          five options imply it, unless they choose a write, a read or the keys of mvcc
+          --details                       draw every step or event, or where the time of a request went. The filters
+                                          below imply it, unless they only choose a request, keys or a timeline's lanes
           --terms A-B  --indexes A-B      draw only the part from the first event about them to the last
           --window A-B                    draw only these positions of the merged history
           --members A,B                   draw only these members
           --keys PREFIX,...  --request N  draw only events about these keys or this request; replay has --keys, too
-          --all                           also draw heartbeats in a timeline, and more than 60 steps
+          --all                           also list heartbeats among the events, and more than 60 steps
           --width N  --color auto|always|never   for the text form
           --predict                       replay: hide each vote and commit until the viewer has predicted it
           --title TEXT                    replace the title

@@ -2,7 +2,8 @@
 //
 // It reads the traces of real members, or runs a scenario in the simulator, and writes a picture or a merged trace:
 //
-//     visualizer timeline --from DIRECTORY                      everything that happened, in the terminal
+//     visualizer timeline --from DIRECTORY                      the whole run, from traces or server logs
+//     visualizer 3 --from DIRECTORY                             episode 3 of that timeline
 //     visualizer election --from DIRECTORY --format svg -o election.svg
 //     visualizer replay --from DIRECTORY -o run.html            a page in which you step through it
 //     visualizer explain LOG...                                 what happened to any etcd (Explaining.swift)

@@ -240,12 +240,13 @@ package struct KnownScenario: Hashable, Sendable {
                 elect n1
                 put n1 x=1
                 run 20
-                read n3 x
-                run 20
-                partition n3 | n1 n2
-                read n3 x
+                partition n2 | n1 n3
+                read n2 x
                 run 50
                 heal
+                run 5
+                read n3 x
+                run 20
                 """),
     ]
 }

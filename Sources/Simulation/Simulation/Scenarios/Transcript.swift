@@ -1,6 +1,6 @@
 // Transcript.swift: the lines of a transcript that no member reports: lost messages, replies, and `show`.
 //
-// The events of the members get the sentences of the timeline (EventWords.swift).
+// The events of the members get the sentences of the event list (EventWords.swift).
 //
 // READ NEXT  KnownScenarios.swift
 

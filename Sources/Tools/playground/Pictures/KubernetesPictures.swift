@@ -18,8 +18,10 @@ extension Session {
     /// is the name of an object. A file may also end in .html.
     func drawKubernetes(_ words: ArraySlice<String>) throws(Problem) {
         var words = words
-        let file = words.last.flatMap { Self.format(of: $0) != nil || $0.hasSuffix(".html") ? words.popLast() : nil }
-        guard words.count < 2 else { throw Problem("the name of the file must end in .svg, .png, .pdf or .html") }
+        let file = words.last.flatMap { [nil, .mermaid].contains(OutputFormat(ofFile: $0)) ? nil : words.popLast() }
+        guard words.count < 2 else {
+            throw Problem("the name of the file must end in .svg, .png, .pdf, .dot, .txt or .html")
+        }
         var choice = StoryChoice()
         (choice.isLastCommand, choice.name) = (words.isEmpty, words.first == "all" ? nil : words.first)
         // The controllers need a moment to answer a command.
@@ -30,7 +32,9 @@ extension Session {
             StandardStream.output.write(Self.isColored ? text.colored : text.plain)
             return
         }
-        guard file.hasSuffix(".html") else { return try save(story.picture, file) }
+        guard file.hasSuffix(".html") else {
+            return try save(story.picture, text: story.text(width: 100).plain, as: file)
+        }
         let page = ByteSlice(utf8: story.html(svg: try Self.svg(of: story)))
         try FileSystem().publish(page.view, as: file)
         say("The replay is \(file). Open it in a browser.")

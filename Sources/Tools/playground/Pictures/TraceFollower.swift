@@ -60,7 +60,7 @@ struct TraceFollower {
             do { try loader.add(line: text.view) } catch { loader.note("a line cannot be read: \(error)") }
         }
         var request = PictureRequest(loader.finish(), title: title)
-        request.filter.hiddenKeys = [LoadReport.prefix]
+        request.filter.hiddenKeys = [LoadRequest.prefix]
         return request
     }
 
@@ -109,7 +109,7 @@ struct TraceFollower {
     /// Without these, a member that is down would seem to have the indexes with which it started.
     private static let progressKinds = [WriteDurable.kind, CommitAdvanced.kind, EntriesApplied.kind]
     private static let (eventField, keyField) = (ByteSlice(utf8: #""event":""#), ByteSlice(utf8: #""key":""#))
-    private static let loadPrefix = ByteSlice(utf8: LoadReport.prefix)
+    private static let loadPrefix = ByteSlice(utf8: LoadRequest.prefix)
 
     private mutating func keepIfLandmark(_ line: Line) {
         guard let kind = Self.text(after: Self.eventField, in: line.text), let limit = Self.landmarkLimits[kind]

@@ -14,13 +14,7 @@ extension Cluster {
     fileprivate var requestsFile: String { joinPath(directory, "requests") }
 
     var typedRequests: [TypedRequest] {
-        (FileSystem().lines(of: requestsFile) ?? []).compactMap { line in
-            let fields = line.split(separator: "\t", omittingEmptySubsequences: false).map(String.init)
-            guard fields.count > 3, let start = Int64(fields[0]), let end = Int64(fields[1]) else { return nil }
-            let message = fields[2].isEmpty ? nil : fields[2]
-            let reply: ClientReply = fields[2] == "ok" ? .success : .failure(message)
-            return TypedRequest(Array(fields[3...]), from: start, to: end, reply: reply)
-        }
+        (FileSystem().lines(of: requestsFile) ?? []).compactMap { TypedRequest(line: $0) }
     }
 }
 

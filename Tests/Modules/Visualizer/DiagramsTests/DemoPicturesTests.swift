@@ -24,6 +24,14 @@ enum Played {
         return trace.records
     }
 
+    /// Runs scenario commands in a cluster that n1 leads.
+    static func commands(_ commands: String, members: Int = 3) throws -> [TraceRecord] {
+        let trace = ClusterTrace()
+        let start = "members " + (1...members).map { "n\($0)" }.joined(separator: " ") + "; elect n1; run 20; "
+        _ = try Scenario(tracingTo: trace).run((start + commands).split(separator: "; ").joined(separator: "\n"))
+        return trace.records
+    }
+
     static func history(_ records: [TraceRecord], isComplete: Bool = true) -> CausalHistory {
         var loader = HistoryLoader()
         loader.isComplete = isComplete

@@ -122,11 +122,11 @@ struct LayoutTests {
         }
         filter = Filter()
         filter.indexes = 6...6
-        let entry = try TimelinePicture.draw(PictureRequest(history, filter: filter), width: 100)
+        let entry = try EventList.draw(PictureRequest(history, filter: filter), width: 100)
         #expect(entry.text.plain.contains("Append 3/6") && !entry.text.plain.contains("Append 2/4"))
         filter.indexes = 99...99
         #expect(throws: PictureError.self) {
-            try TimelinePicture.draw(PictureRequest(history, filter: filter), width: 100)
+            try EventList.draw(PictureRequest(history, filter: filter), width: 100)
         }
         filter = Filter()
         filter.window = 0...100

@@ -39,8 +39,8 @@ struct NodePicturesTests {
             let (methods, isLast): (Set<TraceMethod>, Bool)
             switch self {
             case .writeCompact: (methods, isLast) = ([.compact], true)
-            case .readRefused, .readLost: (methods, isLast) = ([.range], true)
-            case .readThree: (methods, isLast) = ([.range], false)
+            case .readRefused, .readThree: (methods, isLast) = ([.range], true)
+            case .readLost: (methods, isLast) = ([.range], false)
             case .keysOfRequest: (methods, isLast) = ([.put], false)
             default: return nil
             }

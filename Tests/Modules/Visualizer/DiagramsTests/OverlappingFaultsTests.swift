@@ -1,4 +1,4 @@
-// OverlappingFaultsTests.swift: if faults overlap, a picture names the right one, at the right member and time.
+// OverlappingFaultsTests.swift: if faults overlap, a picture names each of them, at the right member and time.
 
 import Diagrams
 import Simulation
@@ -8,20 +8,46 @@ import TraceModel
 
 @Suite("Pictures of overlapping faults")
 struct OverlappingFaultsTests {
-    /// Runs the commands in a cluster that n1 leads.
     private func records(_ commands: String, members: Int = 3) throws -> [TraceRecord] {
-        let trace = ClusterTrace()
-        let start = "members " + (1...members).map { "n\($0)" }.joined(separator: " ") + "; elect n1; run 20; "
-        _ = try Scenario(tracingTo: trace).run((start + commands).split(separator: "; ").joined(separator: "\n"))
-        return trace.records
+        try Played.commands(commands, members: members)
     }
 
     /// What a prompt would draw, as one line.
     private func words(_ kind: PictureKind, _ records: [TraceRecord], _ level: PictureLevel = .plain) throws -> String {
         var request = PictureRequest(Played.history(records))
         request.level = level
-        request.prefersLatest = true
+        request.isAtPrompt = true
         return try kind.draw(request, width: 80).text.plain.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+    }
+
+    @Test("a write that takes effect in a later term shows the quorum that committed it")
+    func laterQuorum() throws {
+        let picture = try words(
+            .write, records("crash n2; crash n3; put n1 x=1; tick 25; restart n2; elect n1; tick 5"))
+        #expect(
+            picture.contains(/no majority.*n2 started again and n1 won term 3.*n1 and n2 had it on disk. 2 of 3/),
+            "\(picture)")
+    }
+
+    @Test("a member that returns in time for a read isn't drawn as paused when it replies")
+    func resumedBeforeReply() throws {
+        let picture = try words(.read, records("crash n3; pause n2; run 5; read n1 x; tick 3; resume n2; tick 3"))
+        #expect(picture.contains(/paused.*do I lead.*follower.*yes.*During the wait, n2 resumed/), "\(picture)")
+    }
+
+    @Test("an election doesn't show a copy on a slow disk before that disk has it")
+    func slowCopy() throws {
+        let picture = try words(.election, records("disk n3 slow 600; tick 4; put n1 x=1; tick 20"))
+        #expect(picture.ranges(of: "has a copy").count == 1, "\(picture)")
+    }
+
+    @Test("a headline doesn't call a member the leader after it has stepped down, or claim that it lasted")
+    func formerLeader() throws {
+        let run = try records("crash n3; tick 20; crash n2; tick 30; crash n1; tick 3")
+        #expect(try words(.election, run).hasPrefix("n3 was still down, n2 crashed, and n1 crashed."))
+        var request = PictureRequest(Played.history(run))
+        let kind = try request.choose(episode: 2, as: .election)
+        #expect(try kind.draw(request, width: 80).canvas.title == "n3 crashed. n1 stayed leader for the next 2 s.")
     }
 
     @Test("a write stays before the crash of a follower that could not record its last replies")
@@ -35,7 +61,7 @@ struct OverlappingFaultsTests {
         #expect(picture.hasPrefix("n2 crashed.") && !picture.contains("`put x"))
     }
 
-    @Test("a frozen leader steps down in the picture, although another fault began during its pause")
+    @Test("a paused leader steps down in the picture, although another fault began during its pause")
     func sequel() throws {
         let run = try records("pause n1; tick 30; crash n5; tick 3; resume n1; tick 5", members: 5)
         let picture = try words(.election, run)
@@ -93,7 +119,7 @@ struct OverlappingFaultsTests {
         #expect(picture.contains("It was discarded.") && picture.contains("a copy on 2 of 5 disks"))
     }
 
-    @Test("an old leader that is still frozen is introduced in the picture of a later election")
+    @Test("an old leader that is still paused is introduced in the picture of a later election")
     func oldRival() throws {
         let picture = try words(
             .election,
@@ -136,14 +162,14 @@ struct OverlappingFaultsTests {
         #expect(try words(.replication, run).contains("added its entry 5, n2 and n3 were down."))
     }
 
-    @Test("an election is blamed on the fault that took the leader's majority, and not on a change of members")
+    @Test("an election lists the faults that were active, and not an earlier change of members")
     func lastStraw() throws {
         let run = try records(
             "cut n1 -> n2; cut n2 -> n1; tick 3; change n1 -n5; tick 3; pause n3; tick 60", members: 5)
-        #expect(try words(.election, run).contains(/^The network cut .*, and n3 froze\. n. was elected/))
+        #expect(try words(.election, run).contains(/^The network cut .*, and n3 was paused\. n. was elected/))
     }
 
-    @Test("an election is blamed on the cut that isolated the leader, and not on one that it had survived")
+    @Test("two cuts that together isolate the leader are described as one")
     func secondCut() throws {
         // The winner must be n2, which has waited since the first cut.
         let run = try records(
@@ -155,14 +181,15 @@ struct OverlappingFaultsTests {
     @Test("a disk that begins to hang during a pause is not dated at the end of that pause")
     func faultDuringPause() throws {
         let run = try records("pause n2; tick 3; disk n2 hangs; tick 20; resume n2; tick 1; disk n2 normal; tick 3")
-        #expect(try words(.election, run).contains("n2 froze. During that pause, the disk of n2 began to hang."))
+        #expect(try words(.election, run).contains("n2 was paused. During that pause, the disk of n2 began to hang."))
     }
 
     @Test("a fault that ends while a write waits for it has a step")
     func endedFault() throws {
         let run = try records("crash n3; disk n1 hangs; put n1 x=1; tick 2; disk n1 normal; tick 3")
         #expect(
-            try words(.write, run).contains(/only n2 stored it.*Later, the disk of n1 recovered.*n1 wrote the entry/))
+            try words(.write, run).contains(
+                /only n2 stored it.*During the wait, the disk of n1 recovered.*n1 wrote the entry/))
     }
 
     @Test("a member whose disk hangs does not seem to confirm a write")
@@ -194,7 +221,8 @@ struct OverlappingFaultsTests {
         let run = try records(
             "partition n4 n5 | n1 n2 n3; run 5; put n1 x=1; tick 1; crash n5; heal; tick 4; restart n5; tick 5",
             members: 5)
-        #expect(try words(.replication, run, level).contains("ended just before step 1: n4 was cut off"))
+        let picture = try words(.replication, run, level)
+        #expect(picture.contains("ended just before step 1: n4 was cut off"))
     }
 
     @Test("a request for a vote that is lost without a fault gets a sentence, and one that a fault explains gets none")
@@ -221,10 +249,11 @@ struct OverlappingFaultsTests {
         #expect(try words(.election, run).contains("×: it did not arrive") && !words(.election, run).contains("?:"))
     }
 
-    @Test("an election that waited for a majority is blamed on the fault that took it, and not on a later one")
+    @Test("an election that waited for a majority lists both faults")
     func laterFault() throws {
         let run = try records("crash n2; tick 30; pause n1; tick 5; resume n1; restart n2; tick 40", members: 2)
-        #expect(try words(.election, run).hasPrefix("n2 crashed. Only after the repair was"))
+        #expect(
+            try words(.election, run).hasPrefix("n2 crashed, and n1 was paused. Only after the repair was"))
     }
 
     @Test("a slow disk is late with an entry, and has not failed to store it")
@@ -311,6 +340,6 @@ struct OverlappingFaultsTests {
     func lateCommit() throws {
         let picture = try words(
             .election, records("crash n2; run 20; pause n3; run 20; put n1 x=1; run 300; resume n3; tick 3"))
-        #expect(picture.contains(/n3 woke up.*`put x 1` was committed/))
+        #expect(picture.contains(/n3 resumed.*`put x 1` was committed/))
     }
 }

@@ -8,6 +8,7 @@ import Foundation
 import Simulation
 import TestSupport
 import Testing
+import Trace
 import TraceModel
 
 @Suite("Plain pictures")
@@ -40,16 +41,26 @@ struct PlainPicturesTests {
             var request = PictureRequest(Played.history(records, isComplete: false))
             request.level = level
             let judge = Judge(run: run, history: request.history)
-            for kind in [PictureKind.election, .replication, .write, .read, .mvcc] {
-                let episodes: [Int?] =
-                    kind == .mvcc ? [] : kind == .write || kind == .read ? [9, 40, 70] : [1, 2, 3, 4]
-                for episode in [nil] + episodes {
-                    request.episode = episode
-                    guard let picture = try? kind.draw(request, width: 80) else { break }
-                    let wrong = picture.claims.filter { !judge.isTrue($0) }.map { "\($0)" } + Self.excesses(of: picture)
-                    if !wrong.isEmpty { Issue.record("\(wrong) in\n\(picture.text.plain)") }
-                    stated.formUnion(picture.claims.map(Judge.name))
+            var choices = [PictureKind.election, .replication, .write, .read, .mvcc].map { ($0, request) }
+            for episode in RunSummary(request.history).episodes.prefix(8) {
+                var chosen = request
+                let kind = try chosen.choose(episode: episode.number, as: .timeline)
+                choices.append((kind, chosen))
+            }
+            // These runs are one long load, whose requests have no episode numbers.
+            for (kind, method) in [(PictureKind.write, TraceMethod.put), (.read, .range)] {
+                let arrivals = request.history.requests([method])
+                for index in stride(from: 9, to: arrivals.count, by: 40) {
+                    var chosen = request
+                    chosen.filter.request = "\(request.history.sequences[arrivals[index]])"
+                    choices.append((kind, chosen))
                 }
+            }
+            for (kind, request) in choices {
+                guard let picture = try? kind.draw(request, width: 80) else { continue }
+                let wrong = picture.claims.filter { !judge.isTrue($0) }.map { "\($0)" } + Self.excesses(of: picture)
+                if !wrong.isEmpty { Issue.record("\(wrong) in\n\(picture.text.plain)") }
+                stated.formUnion(picture.claims.map(Judge.name))
             }
         }
         // These seeds show that the check is not empty. In other runs, the episodes may have no committed entry.
@@ -71,8 +82,8 @@ struct PlainPicturesTests {
         #expect(LogStates(request.history).repairs.count == 1)
     }
 
-    @Test("an election is blamed on the crash of the leader, and not on an earlier fault of a follower")
-    func culprit() throws {
+    @Test("the headline of an election lists all faults that overlap")
+    func overlap() throws {
         let trace = ClusterTrace()
         let script = [
             "members n1 n2 n3 n4 n5", "elect n1", "run 20", "partition n5 | n1 n2 n3 n4", "tick 25", "crash n1",
@@ -81,7 +92,9 @@ struct PlainPicturesTests {
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
         var request = PictureRequest(Played.history(trace.records))
         request.level = .plain
-        #expect(try PictureKind.election.draw(request, width: 80).canvas.title.hasPrefix("The leader n1 crashed."))
+        #expect(
+            try PictureKind.election.draw(request, width: 80).canvas.title.hasPrefix(
+                "The network was still cut, and the leader n1 crashed."))
     }
 
     @Test("the lack of a leader is not blamed on a member that runs again")
@@ -108,13 +121,13 @@ struct PlainPicturesTests {
         ]
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
         let picture = try PictureKind.write.draw(PictureRequest(Played.history(trace.records)), width: 200)
-        #expect(picture.text.plain.contains("a copy on 1 of 3 disks"))
+        #expect(picture.text.plain.contains("1 of 3 copies"))
     }
 
     @Test("a detailed picture exceeds the limits")
     func planted() throws { #expect(Self.excesses(of: try Played.picture("minority-leader")).count >= 3) }
 
-    private static func excesses(of picture: Picture) -> [String] {
+    static func excesses(of picture: Picture) -> [String] {
         let lines = picture.text.plain.split(separator: "\n", omittingEmptySubsequences: false).dropLast()
         let size = extent(of: picture.canvas.dot)
         let limits = [

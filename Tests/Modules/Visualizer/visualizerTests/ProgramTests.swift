@@ -46,7 +46,7 @@ struct ProgramTests {
         let first = try visualizer("demo", "split-vote", "--format", "dot")
         let others = try (2...5).map { try visualizer("demo", "split-vote", "--format", "dot", "--seed", "\($0)") }
         #expect(others.contains { $0.status == 0 && $0.output != first.output })
-        let timeline = try visualizer("demo", "split-vote", "--picture", "timeline")
+        let timeline = try visualizer("demo", "split-vote", "--picture", "timeline", "--details")
         #expect(timeline.status == 0 && timeline.text.contains("ms  n1"))
     }
 
@@ -152,7 +152,8 @@ struct ProgramTests {
         for kind in ["election", "replication", "timeline", "write"] {
             let chosen = try visualizer("demo", "leader-dies", "--picture", kind, "--keys", "x")
             #expect(chosen.status == 0 && !chosen.text.isEmpty, "\(kind): \(chosen.errors)")
-            #expect(try chosen.output == visualizer("demo", "leader-dies", "--picture", kind, "--request", "42").output)
+            let numbered = try visualizer("demo", "leader-dies", "--picture", kind, "--request", "42")
+            #expect(kind == "timeline" ? !chosen.text.contains("put y") : chosen.output == numbered.output)
             let none = try visualizer("demo", "leader-dies", "--picture", kind, "--keys", "never")
             #expect(none.status == 1 && none.output.isEmpty && none.errors.contains("visualizer: no "), "\(kind)")
         }
@@ -171,7 +172,7 @@ struct ProgramTests {
             ["demo", "election", "--picture", "sunset"], ["--format", "svg"],
             ["timeline", "--from", "x", "--seed", "3"],
             ["demo", "election", "--fromat", "svg"], ["demo", "read-index", "--terms", "2"],
-            ["demo", "read-index", "--all"], ["demo", "election", "--picture=timeline", "--episode=1"],
+            ["demo", "read-index", "--all"], ["demo", "election", "--time=1-2"], ["demo", "election", "-o", "x.jpg"],
         ])
     func usage(arguments: [String]) throws {
         let process = try runCommand([builtProgram("visualizer")] + arguments)
@@ -186,7 +187,7 @@ struct ProgramTests {
         try withFile("empty.ndjson") { file in
             try "not a line\n".write(toFile: file, atomically: true, encoding: .utf8)
             let empty = try visualizer("election", "--from", file)
-            #expect(empty.status == 1 && empty.errors.contains("no event") && empty.errors.contains("line 1"))
+            #expect(empty.status == 1 && empty.errors.contains("--trace-dir") && empty.errors.contains("line 1"))
         }
         let stranger = try visualizer("demo", "election", "--members", "n7")
         #expect(stranger.status == 1 && stranger.errors.contains("n1 n2 n3"))

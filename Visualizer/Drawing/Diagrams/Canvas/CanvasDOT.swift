@@ -11,6 +11,7 @@
 //
 //     quoted label    \ and " get a backslash             & starts an entity, so it becomes &amp;
 //     HTML label      & < > " become entities             otherwise the label is a syntax error
+//                     \ gets a backslash                  otherwise \N is replaced by the node's name
 //     both            `Lettering.printable` has already replaced control characters
 //
 // Because the tests compare the output with golden files, it has one element per line, at most three decimals, and
@@ -116,7 +117,7 @@ extension Canvas {
     private static func html(_ run: Run, in words: Words) -> String {
         // Graphviz reports an empty element as a syntax error.
         guard !run.text.isEmpty else { return "" }
-        var text = entities(Lettering.printable(run.text), alsoBrackets: true)
+        var text = quoted(entities(Lettering.printable(run.text), alsoBrackets: true))
         if run.isBold { text = "<B>\(text)</B>" }
         let size = Lettering.decimal(run.size ?? words.size, 1)
         return "<FONT POINT-SIZE=\"\(size)\" COLOR=\"\((run.color ?? words.color).hex)\">\(text)</FONT>"

@@ -236,6 +236,15 @@ package enum Palette {
     static let faulty = BoxLook.rounded(fill: Color("#FDECEA"), line: fault)
     static let wall = BoxLook(fill: fault)
 
+    // The timeline.
+
+    /// A lease that is alive, or a lock that is held.
+    static let held = BoxLook(fill: Color("#CFEDE4"))
+    static let value = BoxLook(fill: Color("#E9EDF2"))
+    static let rate = Color("#6CC3A8")
+    static let outage = BoxLook(fill: Color("#C4332B24"))
+    static let fold = BoxLook(fill: Color("#00000012"))
+
     // Terms.
 
     /// An entry of a log. It is white and dashed until it is on disk.

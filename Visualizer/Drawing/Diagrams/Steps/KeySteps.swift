@@ -71,24 +71,23 @@ struct KeySteps {
         words = PlainWords(request)
         filter = request.filter
         names = KeyNames(self.keys)
-        compose(prefersLatest: request.prefersLatest)
+        compose()
         addNotes(all: records)
     }
 
-    private mutating func compose(prefersLatest: Bool) {
-        let changes = { [shown] (key: ByteSlice) in prefersLatest ? 0 : shown.count { $0.key == key } }
-        let subject = shown.reversed().map(\.key).max { changes($0) < changes($1) } ?? keys[0]
+    private mutating func compose() {
+        let subject = shown[shown.count - 1].key
         picture.answer = answer(about: subject)
         picture.summary = [
             "A write does not overwrite. Each change gets a number, its revision, and the old values are kept."
         ]
-        // The user's own read of an old revision, or else one that is worth trying.
+        // Only a read that a client really made is marked: the last one of these keys at an old revision.
         let readable = revisions.dropLast().filter { $0 >= space.compacted }
-        let own = lives.lookups.map(\.request.revision).last(where: readable.contains)
-        let newest = space.records(of: subject).last
-        let old = readable.last { space.record(of: subject, at: $0).map { result($0) != newest.map(result) } == true }
-        let read =
-            own ?? old ?? readable.last { revision in keys.contains { space.record(of: $0, at: revision) != nil } }
+        let own = lives.lookups.last { lookup in
+            guard case .found = lookup.result, readable.contains(lookup.request.revision) else { return false }
+            return keys.contains(where: KeyRange(lookup.request.key, lookup.request.rangeEnd).contains)
+        }
+        let read = own?.revision
         for start in stride(from: 0, to: revisions.count, by: Self.blockSize) {
             picture.table +=
                 (start > 0 ? [.init()] : []) + block(Array(revisions[start...].prefix(Self.blockSize)), read: read)
@@ -102,12 +101,13 @@ struct KeySteps {
             picture.step(
                 "A compaction has freed space, so revisions before \(space.compacted) cannot be read any more.\(rule)")
         }
-        if let read {
-            let key = ([subject] + keys).first { lives.record(of: $0, at: read)?.written.change == .put } ?? subject
-            let example = lives.record(of: key, at: read).map {
-                ": `get \(name(key)) --rev=\(read)` returns \(result($0))"
-            }
-            picture.step("A read at revision \(read) sees the values in that column\(example ?? "").")
+        if let own {
+            picture.step("`\(RequestWords.spelled(own.request, limit: 48))` saw the values in the marked column.")
+        } else if let old = readable.last(where: { lives.record(of: subject, at: $0)?.written.change == .put }),
+            let record = lives.record(of: subject, at: old)
+        {
+            picture.step(
+                "Old values can still be read: `get \(name(subject)) --rev=\(old)` would return \(result(record)).")
         }
         if words.level == .details { listClients() }
     }

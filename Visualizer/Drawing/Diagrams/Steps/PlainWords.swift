@@ -133,7 +133,7 @@ struct PlainWords {
     func clause(ending obstacle: Obstacle, of members: [MemberID]) -> String {
         switch obstacle {
         case .down, .removed: "\(list(members)) started again"
-        case .frozen: "\(list(members)) woke up"
+        case .paused: "\(list(members)) resumed"
         case .cutOff, .noLink: "the network was repaired"
         case .hangingDisk, .slowDisk: "the \(Set(members).count == 1 ? "disk" : "disks") of \(list(members)) recovered"
         }
@@ -170,7 +170,7 @@ struct PlainWords {
             case .slowDisk: "the disk of \(name) became slow"
             case .hangingDisk: "the disk of \(name) began to hang"
             case .process where history.isStopAfterRemoval(fault.begin): "\(name) was removed"
-            case .process where history.isPause(fault): "\(name) froze"
+            case .process where history.isPause(fault): "\(name) was paused"
             case .process where fault.member != leader && history.handover(before: fault.begin) != nil:
                 "the old leader \(name) stopped after a handover"
             case .process:
@@ -198,29 +198,12 @@ extension MemberNames {
     package func label(_ obstacle: Obstacle) -> String {
         switch obstacle {
         case .down: "down"
-        case .frozen: "frozen"
+        case .paused: "paused"
         case .removed: "removed"
         case .cutOff: "cut off"
         case .noLink(let peer): "no link to \(self[peer])"
         case .hangingDisk: "disk hangs"
         case .slowDisk: "slow disk"
         }
-    }
-}
-
-extension PictureRequest {
-    /// The episode that `--episode` names, or else the newest of those with the highest weight. Also returns a line for
-    /// each of the most remarkable others, unless its weight is 0 or less.
-    func choose<Episode>(
-        among episodes: [Episode], weight: (Episode) -> Int, title: (Episode) -> String
-    ) throws(PictureError) -> (episode: Episode, others: [String]) {
-        let weights = episodes.map(weight)
-        let ranking = episodes.indices.sorted { (weights[$0], $0) > (weights[$1], $1) }
-        guard let chosen = episode.map({ $0 - 1 }) ?? ranking.first, episodes.indices.contains(chosen) else {
-            throw PictureError("these traces have \(Lettering.counted(episodes.count, "episode")) for this picture")
-        }
-        let others = ranking.filter { $0 != chosen && weights[$0] > 0 && !prefersLatest }
-        let lines = others.prefix(2).sorted().map { "--episode \($0 + 1): \(title(episodes[$0]))" }
-        return (episodes[chosen], lines + (others.count > 2 ? ["There are \(episodes.count) episodes."] : []))
     }
 }

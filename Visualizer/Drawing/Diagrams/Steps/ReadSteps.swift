@@ -9,27 +9,20 @@ import TraceModel
 struct ReadSteps {
     private let words: PlainWords
     private let read: ReadEpisode
-    private let columns: Columns
+    private var figure: RequestFigure
+    private var columns: Columns { figure.columns }
     private var picture = StepPicture()
     private var path: ReadPath { read.path }
     private var asked: MemberID { read.members.asked }
     private var leader: MemberID { read.members.leader }
-    private var term: Term { read.members.replicas[leader]?.term ?? .zero }
+    private let term: Term
     private var look: ArrowLook { Palette.message(ofTerm: term) }
 
     static func draw(_ request: PictureRequest) throws(PictureError) -> StepPicture {
         let words = PlainWords(request)
         let history = request.history
-        return try request.drawRequest("read", [[.range]]) { arrivals throws(PictureError) in
-            let (path, others) = try request.choose(among: arrivals.compactMap(history.readPath)) { path in
-                guard path.replied != nil || path.rejected != nil || history.isLongAgo(path.received) else { return 1 }
-                if path.queued == nil { return 2 }
-                if path.known == nil { return 5 }
-                return history.isComplete(path) ? 4 : 3
-            } title: {
-                answer(ReadEpisode($0, in: history), words)
-            }
-            return ReadSteps(ReadEpisode(path, in: history), words, others: others).picture
+        return try request.drawRequest(.read) { arrival in
+            history.readPath(from: arrival).map { ReadSteps(ReadEpisode($0, in: history), words).picture }
         }
     }
 
@@ -44,23 +37,40 @@ struct ReadSteps {
             return
                 "\(command) found\(client.time) that \(key) \(read.path.request.revision == .zero ? "does" : "did") not exist."
         }
-        let result = read.value.map { "`\(PlainWords.value($0))`" } ?? Lettering.counted(range.returned, "key")
+        if range.returned == 0 {
+            return
+                "\(command) counted \(Lettering.counted(range.found, "key"))\(client.time), and returned only that count."
+        }
+        let keys =
+            range.returned < range.found
+            ? "\(range.returned) of \(range.found) keys" : Lettering.counted(range.returned, "key")
+        let result = read.value.map { "`\(PlainWords.value($0))`" } ?? keys
         return "\(command) returned \(result)\(client.time)."
     }
 
-    private init(_ read: ReadEpisode, _ words: PlainWords, others: [String]) {
+    private init(_ read: ReadEpisode, _ words: PlainWords) {
         let heartbeats = read.fates(of: .heartbeat)
-        let figure = RequestFigure(read.members, words) {
+        let end = read.client.isReplyRecorded ? read.path.rejected ?? read.path.replied : nil
+        let start = read.isAbandoned ? nil : read.path.roundStarted
+        term =
+            (start.map { read.members.later(at: $0, in: words.history) } ?? read.members).replicas[read.members.leader]?
+            .term ?? .zero
+        figure = RequestFigure(
+            read.members, stages: read.isAbandoned ? [] : [start, read.path.roundConfirmed, end], words
+        ) {
             read.agreeing.contains($0) ? "counted" : heartbeats[$0]?.rawValue ?? "unsent"
         }
         self.words = words
         self.read = read
-        columns = figure.columns
         picture = StepPicture(
-            answer: Self.answer(read, words), heads: figure.heads, others: others, claims: read.claims)
+            answer: Self.answer(read, words), heads: figure.heads, claims: read.claims)
         arrive()
+        picture.steps[0].rows.insert(contentsOf: figure.opening.tiles.isEmpty ? [] : [figure.opening], at: 0)
         if !read.isAbandoned {
+            addChanges(until: start)
+            askLeader()
             confirm()
+            addChanges(until: end)
             wait()
         }
         if read.client.reply == .success, read.client.isReplyRecorded {
@@ -77,7 +87,7 @@ struct ReadSteps {
                 path.queued != nil && (path.known == nil || read.isAbandoned) && read.client.reply != .success
             let name = words.names[asked]
             let reason =
-                read.members.obstacles[asked] == .frozen
+                read.members.obstacles[asked] == .paused
                 ? "\(name) did not answer in time."
                 : "\(name) could not make sure that its data was the newest, so it returned none."
             picture.summary = isUnsure ? [reason] : []
@@ -110,7 +120,14 @@ struct ReadSteps {
             }
             picture.step("The client asked \(name), which cannot know alone whether its data is the newest.", row)
         }
-        guard !read.isAbandoned, let fate = read.fates(of: .readIndex)[leader] else { return }
+    }
+
+    private mutating func addChanges(until event: Int?) {
+        if let (sentence, row) = figure.changes(until: event) { picture.continueStep(sentence, row) }
+    }
+
+    private mutating func askLeader() {
+        guard let fate = read.fates(of: .readIndex)[leader] else { return }
         picture.step(
             words.say(
                 "It asked the leader how far the log, the list of all writes, is committed.",
@@ -130,6 +147,7 @@ struct ReadSteps {
             ),
             columns.row(words.level == .plain ? [:] : [leader: .outlined("read index \(round.commit)", term)]),
             columns.send(words.say("do I lead?", or: "heartbeat"), from: leader, read.fates(of: .heartbeat), look))
+        addChanges(until: path.roundConfirmed)
         let replies = columns.replies(words.say("yes", or: "still term \(term)"), from: read.agreeing, to: leader, look)
         guard read.isConfirmed else {
             let sentence =

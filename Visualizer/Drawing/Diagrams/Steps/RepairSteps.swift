@@ -27,17 +27,13 @@ struct RepairSteps {
                 or: "A follower accepts entries only if it has the one before them, with the same term (§5.3).")
         ]
         if let warning = drawing.words.warning { drawing.picture.summary = [warning] }
-        if repairs.isEmpty, request.episode == nil {
-            if let spread = drawing.logs.lastSpread(request.filter) { drawing.tell(spread, request.filter) }
-        } else {
-            let (repair, others) = try request.choose(among: repairs) { repair in
-                if request.prefersLatest || repair.hasConflict { return 2 }
-                return repair.missedWrites == 0 ? 0 : 1
-            } title: {
-                drawing.trouble($0)
-            }
-            drawing.tell(repair, besides: request.prefersLatest ? repairs.last(where: repair.isSimultaneous) : nil)
-            drawing.picture.others = others
+        let members = request.episode?.members ?? request.subjects
+        if let repair = request.chosen(among: repairs) {
+            drawing.tell(repair, besides: repairs.last { $0.obstacle != nil && repair.isSimultaneous(with: $0) })
+        } else if !members.isEmpty {
+            drawing.tellNothingMissed(by: members, at: request.episode?.start ?? .max)
+        } else if let spread = drawing.logs.lastSpread(request.filter) {
+            drawing.tell(spread, request.filter)
         }
         if request.level == .details { try drawing.tellEveryChange(Excerpt(request)) }
         if drawing.picture.steps.isEmpty { throw PictureError("these traces contain no log entry") }
@@ -223,7 +219,8 @@ struct RepairSteps {
         if !repair.hasConflict, end.deletion != nil { sentence += " They replaced what \(name) had added meanwhile." }
         // Under a load, the newest entries are always on their way to the healthy followers.
         let others = repair.differences.filter { $0.value <= indexes.last ?? .zero }.keys.filter {
-            !members.contains($0) && repair.catchingUp(of: $0) != nil
+            guard !members.contains($0), let theirs = repair.catchingUp(of: $0) else { return false }
+            return history.moment(of: theirs.end.event) - history.moment(of: end.end.event) < 1_000_000_000
         }
         if !others.isEmpty { sentence += " \(words.list(others)) caught up, too." }
         guard let log = end.settled.state[end.member] else { return }
@@ -259,6 +256,18 @@ struct RepairSteps {
     }
 
     // MARK: No log differs
+
+    /// For example, a member was away, but the entries it missed were discarded later.
+    private mutating func tellNothingMissed(by members: [MemberID], at time: Int64) {
+        guard let state = logs.moment(at: time)?.state,
+            let leader = state.values.leader ?? state.values.max(by: { ($0.last, $0.member) < ($1.last, $1.member) }),
+            leader.last > .zero
+        else { return }
+        picture.answer = "The traces show no catch-up by \(words.list(members))\(time == .max ? "" : " at this point")."
+        showEntries(around: leader.last, of: leader, leader)
+        picture.step(
+            "The logs at \(time == .max ? "the end" : "that moment").", rows(state, leader: leader, labels: [:]))
+    }
 
     private mutating func tell(_ spread: LogStates.Spread, _ filter: Filter) {
         let leader = spread.leader

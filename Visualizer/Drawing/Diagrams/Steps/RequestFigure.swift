@@ -4,6 +4,9 @@
 //
 // If there are too many members for a level, those with the same part share a column.
 //
+// A member can change while a request waits: it resumes, restarts or wins an election. Its heading then shows only its name,
+// and its state is drawn in the steps, at the moments when it held.
+//
 // READ NEXT  WriteSteps.swift
 
 import Identifiers
@@ -16,48 +19,105 @@ struct RequestFigure {
     /// What was wrong with members when the request arrived, as sentences.
     private(set) var troubles: [String] = []
 
-    /// `part` tells members apart that must not share a column, and orders them.
-    init(_ members: Participants, _ words: PlainWords, part: (MemberID) -> String) {
+    /// The state at the arrival, for the members whose headings don't show it.
+    private(set) var opening = StepPicture.Row()
+    /// The members as the steps so far have shown them.
+    private var shown: Participants
+    private let words: PlainWords
+
+    /// `stages` are the events at which the diagram will ask for `changes`. `part` tells members apart that must not share a
+    /// column, and orders them.
+    init(_ members: Participants, stages: [Int?], _ words: PlainWords, part: (MemberID) -> String) {
+        (shown, self.words) = (members, words)
+        let moments =
+            [members]
+            + stages.compactMap(\.self).filter { !words.history.isSuspended($0) }.map {
+                members.later(at: $0, in: words.history)
+            }
+        let states = { (member: MemberID) in moments.map { Self.tile(of: [member], named: false, in: $0, words) } }
         let leader = members.leader
         let first = members.asked == leader ? [leader] : [members.asked, leader]
         let others = Set(members.voters + members.learners).subtracting(first).sorted {
             (part($0), words.names[$0]) < (part($1), words.names[$1])
-        }
-        func role(_ member: MemberID) -> String {
-            if members.replicas.values.leader?.member == member { return "leader" }
-            return members.learners.contains(member) ? "learner" : "follower"
         }
         let isCrowded = words.level != .details && others.count > (words.level == .plain ? 2 : 4)
         columns.groups += first.map { [$0] }
         for member in others {
             let alike = columns.groups.indices.dropFirst(1 + first.count).first { column in
                 let other = columns.groups[column][0]
-                return part(other) == part(member) && members.trouble(of: other) == members.trouble(of: member)
-                    && role(other) == role(member)
+                return part(other) == part(member) && states(other) == states(member)
             }
             if isCrowded, let alike { columns.groups[alike].append(member) } else { columns.groups.append([member]) }
         }
         for group in columns.groups.dropFirst() {
-            let name = words.names.list(group)
-            let trouble = members.trouble(of: group[0]).map(words.names.label)
-            if let replica = members.replicas[group[0]], group.count == 1, replica.role == .leader,
-                replica.activity != .down
-            {
-                let role = members.isReplaced(replica) ? "old leader" : "leader"
-                let title = words.say("\(name)\n\(role)", or: "\(name), \(role)\nterm \(replica.term)")
-                heads.append(.filled(title + (trouble.map { "\n" + $0 } ?? ""), replica.term))
-            } else {
-                let roles = role(group[0]) + (group.count > 1 ? "s" : "")
-                heads.append(
-                    trouble.map { .fault("\(name)\n\($0)") } ?? .neutral(group == [leader] ? name : "\(name)\n\(roles)")
-                )
-            }
+            let isSteady = Set(states(group[0])).count == 1
+            if !isSteady { opening.tiles[heads.count] = states(group[0])[0] }
+            heads.append(
+                isSteady
+                    ? Self.tile(of: group, named: true, in: members, words)
+                    : .init(text: words.names.list(group), isBold: true))
         }
         let obstacles = members.obstacles.filter { (first + others).contains($0.key) }
-        troubles = words.clauses(obstacles, towards: leader).map(PlainWords.sentence)
+        let clauses = words.clauses(obstacles, towards: leader)
+        troubles = clauses.map(PlainWords.sentence)
+        if !clauses.isEmpty, !opening.tiles.isEmpty { troubles = ["At first, \(PlainWords.list(clauses))."] }
         if members.isLeaderless, members.voters.count > 1 {
             troubles.append("When the request arrived, the cluster had no leader.")
         }
+    }
+
+    private static func tile(of group: [MemberID], named: Bool, in members: Participants, _ words: PlainWords)
+        -> StepPicture.Tile
+    {
+        let name = named ? words.names.list(group) : ""
+        let lines = { (parts: [String?]) in parts.compactMap(\.self).filter { !$0.isEmpty }.joined(separator: "\n") }
+        let trouble = members.trouble(of: group[0]).map(words.names.label)
+        if let replica = members.leading(group[0]) {
+            let role = members.isReplaced(replica) ? "old leader" : "leader"
+            let title = words.say(
+                lines([name, role]), or: (named ? name + ", " : "") + "\(role)\nterm \(replica.term)")
+            return .filled(lines([named || trouble == nil ? title : role, trouble]), replica.term)
+        }
+        if let trouble { return .fault(lines([name, trouble])) }
+        let role = (members.learners.contains(group[0]) ? "learner" : "follower") + (group.count > 1 ? "s" : "")
+        return .neutral(named && group == [members.leader] ? name : lines([name, role]))
+    }
+
+    /// What has changed for the members between the last step and an event. Nil if nothing has.
+    mutating func changes(until event: Int?) -> (sentence: String, row: StepPicture.Row)? {
+        guard let event, !words.history.isSuspended(event) else { return nil }
+        let (old, new) = (shown, shown.later(at: event, in: words.history))
+        shown = new
+        var tiles: [MemberID: StepPicture.Tile] = [:]
+        var (ended, begun): ([Obstacle: [MemberID]], [Obstacle: [MemberID]]) = ([:], [:])
+        // Each clause is dated by the first change after which it held. In a tie, faults come before roles.
+        let between = old.changes(until: event, in: words.history)
+        var clauses: [(order: Int, text: String)] = []
+        func add(_ text: String, _ holds: (Participants) -> Bool) {
+            clauses.insert((between.firstIndex(where: holds) ?? .max, text), at: 0)
+        }
+        for member in columns.groups.joined() {
+            let tile = Self.tile(of: [member], named: false, in: new, words)
+            if tile != Self.tile(of: [member], named: false, in: old, words) { tiles[member] = tile }
+            let (before, after) = (old.trouble(of: member), new.trouble(of: member))
+            if let after, after != before { begun[after, default: []].append(member) }
+            if let before, after == nil, new.obstacles[member] == nil {
+                ended[before.isOfLink ? .cutOff : before, default: []].append(member)
+            }
+            if let term = new.leading(member)?.term, term != old.leading(member)?.term {
+                add("\(words.names[member]) won term \(term)") { $0.leading(member)?.term == term }
+            } else if old.leading(member) != nil, new.leading(member) == nil, after != .down {
+                add("\(words.names[member]) stepped down") { $0.leading(member) == nil }
+            }
+        }
+        for (obstacle, members) in begun.sorted(by: { $0.key < $1.key }) {
+            add(words.clause(obstacle, of: members)) { $0.trouble(of: members[0]) == obstacle }
+        }
+        for (obstacle, members) in ended.sorted(by: { $0.key < $1.key }) {
+            add(words.clause(ending: obstacle, of: members)) { $0.trouble(of: members[0]) == nil }
+        }
+        let list = PlainWords.list(clauses.sorted { $0.order < $1.order }.map(\.text))
+        return clauses.isEmpty ? nil : ("During the wait, \(list).", columns.row(tiles))
     }
 
     static func request(_ label: String) -> StepPicture.Row {
@@ -101,10 +161,7 @@ extension StepPicture {
         let history = words.history
         let faults = history.faults(during: typed)
         let members = words.names.members
-        let reason =
-            history.mayContinue
-            ? "It is not in the part of the traces that was read." : "No member recorded its arrival."
-        self.init(answer: "`\(PlainWords.command(typed))` \(typed.reply.verb). \(reason)")
+        self.init(answer: "`\(PlainWords.command(typed))` \(typed.reply.verb). No member recorded its arrival.")
         // A prompt knows the message of its own errors, and not of those of etcdctl.
         if case .failure(_?) = typed.reply {
             summary = ["The prompt sends a request only when it has found a leader."]
@@ -135,43 +192,21 @@ extension StepPicture {
 }
 
 extension PictureRequest {
-    /// Finds the requests that a picture can be about, and passes them to `draw`, oldest first. At a prompt, that is only
-    /// the last one. Hidden keys, and the later sets of `methods`, count only if there are no other requests.
-    func drawRequest(
-        _ noun: String, _ methods: [Set<TraceMethod>], draw: ([Int]) throws(PictureError) -> StepPicture
-    ) throws(PictureError) -> StepPicture {
-        let all = Set(methods.joined())
-        let wall = { (event: Int) in history.time(of: event)?.wall ?? 0 }
-        let typed = history.typedRequests.last { typed in
-            all.contains(typed.method)
-                && filter.keys.allSatisfy { typed.words.dropFirst().first?.hasPrefix($0) == true }
+    /// Passes the arrival of the chosen write or read to `draw`.
+    func drawRequest(_ kind: PictureKind, draw: (Int) -> StepPicture?) throws(PictureError) -> StepPicture {
+        let (arrival, typed) = chosenRequest(kind)
+        guard let arrival, var picture = draw(arrival) else {
+            if let typed { return StepPicture(unrecorded: typed, PlainWords(self)) }
+            let isNone = history.requests(kind == .read ? [.range] : WriteEpisode.methods).isEmpty
+            throw PictureError(
+                isNone
+                    ? "these traces contain no \(kind.rawValue)"
+                    : "no \(kind.rawValue) in these traces matches the filter")
         }
-        var unhidden = self
-        unhidden.filter.hiddenKeys = []
-        if let typed {
-            let own = history.requests([typed.method]).filter { history.typedRequest(at: $0) == typed }
-            let later = newest(methods[0]).filter {
-                wall($0) > typed.time.upperBound && history.typedRequest(at: $0) == nil
-            }
-            guard let last = (own + later).max(by: { wall($0) < wall($1) }) else {
-                return StepPicture(unrecorded: typed, PlainWords(self))
-            }
-            var picture = try draw([last])
-            if !later.isEmpty {
-                picture.summary.append(
-                    "Another client sent this \(noun), after your `\(PlainWords.command(typed))`.")
-            }
-            return picture
+        if let typed, history.typedRequest(at: arrival) == nil {
+            picture.summary.append(
+                "Another client sent this \(kind.rawValue), after your `\(PlainWords.command(typed))`.")
         }
-        for wanted in methods {
-            let own = newest(wanted).sorted {
-                (history.moment(of: $0), $0) < (history.moment(of: $1), $1)
-            }
-            if !own.isEmpty { return try draw(prefersLatest ? own.suffix(1) : own) }
-            let hidden = unhidden.newest(wanted)
-            if !hidden.isEmpty { return try draw(hidden.prefix(20).reversed()) }
-        }
-        if history.requests(all).isEmpty { throw PictureError("these traces contain no \(noun)") }
-        throw PictureError("no \(noun) in these traces matches the filter")
+        return picture
     }
 }

@@ -84,8 +84,6 @@ struct StepPicture {
     var steps: [Step] = []
     /// Explanations of signs, and of omissions.
     var notes: [String] = []
-    /// The other episodes, each with the option that draws it. Only the text has them.
-    var others: [String] = []
     /// Where the time went. Only the third level has it.
     var waterfall = Waterfall()
     var claims: [Claim] = []
@@ -117,17 +115,31 @@ struct StepPicture {
     }
 
     func picture(_ request: PictureRequest, width: Int) -> Picture {
-        let whole = annotated(for: request)
-        guard request.level == .details else {
-            var page = whole.text(width: min(width, 80))
-            let more = request.level == .plain ? "More: --lecture, --details." : "More: --details."
-            page.paragraph((whole.notes + [more]).joined(separator: " "), .quiet)
-            for other in others { page.paragraph(other, .quiet, indent: 4) }
-            return Picture(canvas: Slide(fitting: whole).canvas, text: page, claims: claims)
+        let whole = request.isFigureOnly ? figure : annotated(for: request)
+        var picture = whole.laidOut(request, width: width)
+        picture.mermaid = whole.mermaid
+        return picture
+    }
+
+    /// The same without any sentences. The steps keep their numbers, so a teacher can refer to them.
+    private var figure: StepPicture {
+        let steps = steps.filter { !$0.rows.isEmpty }.map { Step(sentence: "", rows: $0.rows) }
+        return StepPicture(heads: heads, hasLanes: hasLanes, isLong: isLong, table: table, steps: steps)
+    }
+
+    private func laidOut(_ request: PictureRequest, width: Int) -> Picture {
+        if request.isFigureOnly {
+            return Picture(canvas: Slide(self, size: 12, spacing: 3).canvas, text: text(width: width))
         }
-        var slide = Slide(whole, size: 9.5, spacing: 3)
-        var page = whole.text(width: width)
-        for note in whole.notes + others { page.paragraph(note, .quiet) }
+        guard request.level == .details else {
+            var page = text(width: min(width, 80))
+            let more = request.level == .plain ? "More: --lecture, --details." : "More: --details."
+            page.paragraph((notes + [more]).joined(separator: " "), .quiet)
+            return Picture(canvas: Slide(fitting: self).canvas, text: page, claims: claims)
+        }
+        var slide = Slide(self, size: 9.5, spacing: 3)
+        var page = text(width: width)
+        for note in notes { page.paragraph(note, .quiet) }
         let bottom = waterfall.add(to: &slide.canvas, &page, at: Point(4, slide.bottom + 8), width: Slide.width - 10)
         return Picture(slide.canvas, page, Footnotes(request.history, request.names), below: bottom, stating: claims)
     }
@@ -156,7 +168,7 @@ struct StepPicture {
             (fates.contains(.lost) || fates.contains(.neverSent), "×: it did not arrive."),
             (fates.contains(.notRecorded), "?: not known to have arrived by then."),
             (steps.contains { $0.sentence.contains("§" as Character) }, "§: a section of the Raft paper."),
-            (used.contains("frozen"), "Frozen: the member does nothing, but has not crashed."),
+            (used.contains("paused"), "Paused: the member does nothing, but has not crashed."),
             (texts.contains("maybe lost"), "Maybe lost: not known to be on disk when the member went down."),
             (used.contains("hangs"), "Disk hangs: the member runs, but can store nothing."),
             // A prompt reads only the recent part of long traces, on purpose.

@@ -3,7 +3,7 @@
 // A PNG has two pixels per point, and Graphviz adds a border of 18 points, so 604 x 324 points become 1280 x 720 pixels.
 // The letters are as large as the slide allows. If even the smallest do not fit, the slide grows downwards.
 //
-// READ NEXT  RequestFigure.swift
+// READ NEXT  StepMermaid.swift
 
 import TraceModel
 
@@ -53,8 +53,10 @@ struct Slide {
         self.spacing = spacing
         hasLanes = picture.hasLanes
         left = 24 + min(picture.table.isEmpty ? 90 : 130, labels.max() ?? 0)
-        let end = count > 4 ? 400.0 : 376
-        pitch = picture.table.isEmpty ? min(110, (end - left) / count) : min(150, (Self.width - 4 - left) / count)
+        let end = picture.answer.isEmpty ? Self.width - 4 : count > 4 ? 400.0 : 376
+        pitch =
+            picture.table.isEmpty
+            ? min(picture.answer.isEmpty ? 190 : 110, (end - left) / count) : min(150, (Self.width - 4 - left) / count)
         right = picture.table.isEmpty ? left + pitch * count + 10 : 25
         // The longest word of a tile is `committed`, except in narrow columns.
         small = max(4, min(size - 1, (pitch - 7) / (picture.isNarrow ? 3.6 : 5)))
@@ -78,63 +80,42 @@ struct Slide {
             canvas.arrow(from: Point(x(column), top), to: Point(x(column), bottom), Palette.lane)
         }
         bottom += 4
+        if picture.answer.isEmpty { return }
         paragraph((picture.notes + picture.signs).joined(separator: " "), size: 8, Palette.quiet)
     }
 
     private func x(_ column: Int) -> Double { left + (Double(column) + 0.5) * pitch }
 
-    private func words(
-        _ text: String, width: Double, size: Double, _ color: Color, isBold: Bool = false, margin: Double = 0
-    ) -> Words {
-        let quoted = String(text.map { $0 == "`" ? "\"" : $0 })
-        let lines = StepPicture.lines(quoted) { line in
-            // Only a word that cannot be broken may touch the edges.
-            Lettering.width(line, size: size, isBold: isBold) <= width - (line.contains(" ") ? margin : 0)
-        }
-        return Words(lines.joined(separator: "\n"), size: size, color: color, isBold: isBold)
-    }
-
     private func words(_ tile: StepPicture.Tile) -> Words {
         let width = pitch * Double(tile.span ?? 1) - 7
         let joined = tile.text.split(separator: "\n").joined(separator: ", ")
         let isShort = hasLanes && Lettering.width(joined, size: small, isBold: tile.isBold) <= width - 8
-        return words(
-            isShort ? joined : tile.text, width: width, size: small, tile.color, isBold: tile.isBold, margin: 4)
+        return Words(
+            wrapping: isShort ? joined : tile.text, width: width, size: small, tile.color, isBold: tile.isBold,
+            margin: 4)
     }
 
     private func label(_ row: StepPicture.Row) -> Words {
-        words(row.label, width: left - 29, size: size - 1, Palette.text)
-    }
-
-    /// Each line is a text of its own, so that the distance of the lines does not depend on the font. A run with a
-    /// colour becomes a table in DOT, which Graphviz aligns exactly.
-    private mutating func write(_ words: Words, at point: Point, _ alignment: Alignment = .left) {
-        for (number, line) in words.lines.enumerated() {
-            let y = point.y - words.height / 2 + (Double(number) + 0.5) * words.size * 1.2
-            let runs = line.map { Run($0.text, color: words.color, isBold: $0.isBold) }
-            let text = Words(lines: [runs], size: words.size)
-            canvas.text(
-                text, at: Point(point.x, y + words.size / 12), alignment, slack: text.width * 0.04, classes: "note")
-        }
+        Words(wrapping: row.label, width: left - 29, size: size - 1, Palette.text)
     }
 
     private mutating func paragraph(_ text: String, size: Double, _ color: Color, isBold: Bool = false) {
         if text.isEmpty { return }
-        let words = words(text, width: Self.width - 34, size: size, color, isBold: isBold)
-        write(words, at: Point(4, bottom + 1 + words.height / 2))
+        let words = Words(wrapping: text, width: Self.width - 34, size: size, color, isBold: isBold)
+        canvas.write(words, at: Point(4, bottom + 1 + words.height / 2))
         bottom += words.height + 3
     }
 
     private mutating func draw(_ step: StepPicture.Step, number: Int) {
-        let sentence = words(step.sentence, width: (Self.width - right - 6) / 1.04, size: size, Palette.text)
+        let sentence = Words(wrapping: step.sentence, width: (Self.width - right - 6) / 1.04, size: size, Palette.text)
         let rows = step.rows.reduce(0) { $0 + height(of: $1) }
         let top = bottom
         bottom += max(rows, sentence.height, 14) + 4 + 2 * spacing
         let middle = (top + bottom) / 2
         canvas.arrow(from: Point(1, top), to: Point(Self.width - 1, top), Palette.divider)
         canvas.box(at: Point(11, middle), width: 14, height: 14, .rounded(fill: Palette.text, line: nil))
-        write(Words("\(number)", size: 10, color: Palette.paper, isBold: true), at: Point(11, middle), .center)
-        write(sentence, at: Point(right, middle))
+        canvas.write(Words("\(number)", size: 10, color: Palette.paper, isBold: true), at: Point(11, middle), .center)
+        canvas.write(sentence, at: Point(right, middle))
         var y = middle - rows / 2
         for row in step.rows { y += draw(row, at: y) }
         if let first = step.rows.first { drawWalls(of: first, from: top) }
@@ -166,7 +147,7 @@ struct Slide {
         if let column = row.marked {
             canvas.box(at: Point(x(column), middle), width: pitch - 3, height: height, Palette.marked, isGround: true)
         }
-        write(label(row), at: Point(25, middle))
+        canvas.write(label(row), at: Point(25, middle))
         for (column, tile) in row.tiles.sorted(by: { $0.key < $1.key }) {
             let longer = pitch * Double((tile.span ?? 1) - 1)
             // A white box hides the lane.
@@ -176,7 +157,7 @@ struct Slide {
             }
             let words = words(tile)
             let overhang = longer > 0 ? max(0, words.width + 16 - pitch) : 0
-            write(words, at: Point(x(column) + overhang / 2, middle), .center)
+            canvas.write(words, at: Point(x(column) + overhang / 2, middle), .center)
         }
         return height
     }
@@ -205,7 +186,32 @@ struct Slide {
         for side in sides.isEmpty ? [0] : sides.prefix(label.width + 4 < pitch ? 2 : 1) {
             let center = Point(x(messages.hub) + side * pitch, top - 2.5 - label.height / 2)
             canvas.box(at: center, width: label.width, height: label.height - 2, Palette.blank, isGround: true)
-            write(label, at: center, .center)
+            canvas.write(label, at: center, .center)
+        }
+    }
+}
+
+extension Words {
+    /// Breaks a text into lines of at most `width` points, and turns backticks into quotes.
+    init(wrapping text: String, width: Double, size: Double, _ color: Color, isBold: Bool = false, margin: Double = 0) {
+        let quoted = String(text.map { $0 == "`" ? "\"" : $0 })
+        let lines = StepPicture.lines(quoted) { line in
+            // Only a word that cannot be broken may touch the edges.
+            Lettering.width(line, size: size, isBold: isBold) <= width - (line.contains(" ") ? margin : 0)
+        }
+        self.init(lines.joined(separator: "\n"), size: size, color: color, isBold: isBold)
+    }
+}
+
+extension Canvas {
+    /// Each line is a text of its own, so that the distance of the lines does not depend on the font. A run with a
+    /// colour becomes a table in DOT, which Graphviz aligns exactly.
+    mutating func write(_ words: Words, at point: Point, _ alignment: Alignment = .left) {
+        for (number, line) in words.lines.enumerated() {
+            let y = point.y - words.height / 2 + (Double(number) + 0.5) * words.size * 1.2
+            let runs = line.map { Run($0.text, color: words.color, isBold: $0.isBold) }
+            let line = Words(lines: [runs], size: words.size)
+            text(line, at: Point(point.x, y + words.size / 12), alignment, slack: line.width * 0.04, classes: "note")
         }
     }
 }

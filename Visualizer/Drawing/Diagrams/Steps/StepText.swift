@@ -7,9 +7,11 @@ import TraceModel
 extension StepPicture {
     func text(width: Int) -> TextPage {
         var page = TextPage(width: width)
-        for line in answerLines(fit: { [page] in TextPage.columns($0) <= page.width }) { page.line(line, .bold) }
-        if !summary.isEmpty { page.paragraph(summary.joined(separator: " ")) }
-        page.line()
+        if !answer.isEmpty {
+            for line in answerLines(fit: { [page] in TextPage.columns($0) <= page.width }) { page.line(line, .bold) }
+            if !summary.isEmpty { page.paragraph(summary.joined(separator: " ")) }
+            page.line()
+        }
         let figure = TextFigure(self, width: page.width)
         // Sentences interrupt the lanes of a long picture, so each step has the heads.
         let repeatsHeads = isLong && hasLanes
@@ -28,7 +30,7 @@ extension StepPicture {
             for line in block { page.line(line) }
         }
         if !repeatsHeads { page.line() }
-        for (number, step) in steps.enumerated() {
+        for (number, step) in steps.enumerated() where isLong || !answer.isEmpty {
             page.paragraph(step.sentence, indent: 3, start: TextPage.fitted("\(number + 1)", 3))
             for row in (repeatsHeads ? [Row(tiles: headTiles)] : []) + step.rows where isLong {
                 for line in figure.lines(of: row, number: nil, hasLanes: hasLanes) { page.line(line) }

@@ -21,7 +21,7 @@ extension VotingSteps {
             if episode.waitsForRepair {
                 return cause + "Only after the repair was \(name) elected\(again)."
             }
-            let time = words.time(" ", from: episode.culprit?.events[0], to: election.events[0], " later")
+            let time = words.time(" ", from: episode.lastDisturbance?.events[0], to: election.events[0], " later")
             return cause + "\(name) was elected\(again)\(time)."
         }
         let unread = history.mayContinue ? "The traces that were read show no election." : nil
@@ -31,25 +31,18 @@ extension VotingSteps {
         }
         let isSound = episode.reachesMajority(
             leader.member, after: episode.steps[episode.steps.count - 1], ignoringDisks: true)
+        // If the next disturbance came before this one was repaired, the leader may not have lasted.
+        let until = words.time(" for the next ", from: episode.lastDisturbance?.events[0], to: episode.interruption)
         return cause
             + (isSound
-                ? "\(names[leader.member]) stayed leader, without an election."
+                ? "\(names[leader.member]) stayed leader\(until.isEmpty ? ", without an election" : until)."
                 : unread ?? "No new leader was elected so far.")
     }
 
     private var disturbance: String? {
-        if let causesOfShortage { return causesOfShortage }
-        // A later fault adds nothing to one that has already taken the majority.
-        let first = election != nil && episode.waitsForRepair ? episode.shortage?.begin : nil
-        guard let culprit = first ?? episode.culprit else { return stepDown }
-        if election == nil || culprit.events == episode.isolation?.events,
-            culprit.kind == .fault || culprit.kind == .cut
-        {
-            let faults = culprit.faults.filter { $0.since >= episode.start }
-            if let all = Self.headline(words.beginnings(of: faults, leader: episode.oldLeader?.member)) { return all }
-        }
-        return culprit.kind == .newMembers
-            ? PlainWords.sentence(clause(ofChange: culprit)) : sentence(ofDisturbance: culprit)
+        guard let last = episode.lastDisturbance else { return stepDown }
+        if overlapping.count > 1 { return Self.headline(overlapping) ?? "Several faults overlapped." }
+        return last.kind == .newMembers ? PlainWords.sentence(clause(ofChange: last)) : sentence(ofDisturbance: last)
     }
 
     /// Nil unless the episode begins with a leader that gives up, because of the faults of an earlier episode.
@@ -61,32 +54,42 @@ extension VotingSteps {
         return Self.headline(lasting + [clause]) ?? PlainWords.sentence(clause)
     }
 
-    /// The faults that together left no majority, if there are several.
-    private var causesOfShortage: String? {
-        guard let shortage = episode.shortage else { return nil }
-        let faults = shortage.faults.filter {
-            voters.contains($0.member) && (!$0.target.isDisk || $0.target == .hangingDisk)
+    /// Everything that was wrong at the last disturbance, oldest first. We list it all rather than guess what mattered.
+    private var overlapping: [String] {
+        guard let last = episode.lastDisturbance else { return [] }
+        // A restart doesn't bring a leader back, so faults that left the cluster without one count even after they end.
+        let leaderless = episode.steps.prefix { !$0.isElection }.filter {
+            $0.kind == .fault && $0.after.values.leader == nil
         }
-        // The cluster had survived the faults of earlier episodes, so the headline says only that they last.
+        let faults = history.faults.filter { fault in
+            (last.faults.contains(fault) || leaderless.contains { $0.events.contains(fault.begin) })
+                && !history.isStopAfterRemoval(fault.begin)
+        }
+        // Faults from earlier episodes are only mentioned as still active.
         let isNew = { (fault: Fault) in fault.since >= episode.start }
         let hasNewCut = faults.contains { $0.isOfLink && isNew($0) }
         let new = faults.filter { $0.isOfLink ? hasNewCut : isNew($0) }
+        let hasSteppedDown = episode.steps.prefix { $0.events != last.events }.contains(where: \.isStepDown)
         var clauses =
             words.states(of: faults.filter { !new.contains($0) })
-            + words.beginnings(of: new, leader: episode.oldLeader?.member)
-        if let change = [shortage.begin, episode.culprit].compactMap(\.self).first(where: { $0.kind == .newMembers }) {
-            clauses.append(clause(ofChange: change))
-        }
-        return clauses.count > 1 ? Self.headline(clauses) ?? "Several faults together left no majority." : nil
+            + words.beginnings(of: new, leader: hasSteppedDown ? nil : episode.oldLeader?.member)
+        if last.kind == .newMembers { clauses.append(clause(ofChange: last)) }
+        if let successor = episode.successor(in: last) { clauses.append("a transfer to \(names[successor]) began") }
+        return clauses
     }
 
     /// Nil unless there are several clauses, and they fit a line.
     private static func headline(_ clauses: [String]) -> String? {
         let text = clauses.dropLast().joined(separator: ", ") + ", and " + (clauses.last ?? "")
-        return clauses.count > 1 && text.count < 80 ? PlainWords.sentence(text) : nil
+        return clauses.count > 1 && text.count < 90 ? PlainWords.sentence(text) : nil
     }
 
     var summary: [String] {
+        let isTooLong = overlapping.count > 1 && Self.headline(overlapping) == nil
+        return (isTooLong ? [PlainWords.sentence(PlainWords.list(overlapping))] : []) + consequences
+    }
+
+    private var consequences: [String] {
         if let warning = words.warning { return [warning] }
         let need = "\(voters.count / 2 + 1) of the \(voters.count) members"
         if let election, let rival = episode.rival {

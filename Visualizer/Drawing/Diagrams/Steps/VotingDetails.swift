@@ -1,6 +1,6 @@
 // VotingDetails.swift: the third level of an election, with every step and the votes that each candidate counted.
 //
-// All episodes follow each other, unless a prompt or `--episode` has chosen one. A filter selects among their steps.
+// All episodes follow each other, except at a prompt or if the user has chosen one. A filter selects among their steps.
 //
 // READ NEXT  RepairSteps.swift
 
@@ -14,17 +14,17 @@ extension VotingSteps {
     {
         let excerpt = try Excerpt(request)
         try excerpt.requireEntries(for: .election)
-        let isOne = request.episode != nil || request.prefersLatest
-        let selected = select(from: isOne ? [try choose(among: episodes, request).episode] : episodes, excerpt)
+        let isOne = request.episode != nil || !request.subjects.isEmpty || request.isAtPrompt
+        let selected = select(from: isOne ? [try choose(among: episodes, request)] : episodes, excerpt)
         let shown = selected.suffix(excerpt.stepLimit)
         guard let first = shown.first else { throw PictureError("no step of an election matches the filter") }
-        // The answer is that of the most remarkable episode. With a filter for terms, its election must be shown.
+        // The answer is that of the latest episode. With a filter for terms, its election must be shown.
         let candidates = shown.reversed().filter { request.filter.terms == nil || $0.step.isElection }
-        let main = candidates.map(\.episode).max { $0.weight < $1.weight } ?? first.episode
+        let main = candidates.map(\.episode).first { !$0.isShutdown } ?? first.episode
         var drawing = VotingSteps(words: PlainWords(request), episode: main)
         let involved = drawing.members.filter(excerpt.members.contains)
         drawing.columns.groups = (involved + excerpt.members.filter { !involved.contains($0) }).map { [$0] }
-        var picture = drawing.frame(request)
+        var picture = drawing.frame
         picture.isLong = true
         picture.summary += drawing.outage
         if shown.last?.episode.start != main.start {

@@ -115,7 +115,7 @@ extension VotingSteps {
         let command = "`\(words.command(write))`"
         let share = PlainWords.share(write.holders.count, of: write.members.voters.count)
         var marks: [MemberID: StepPicture.Tile] = [:]
-        for member in write.holders + write.lateHolders { marks[member] = .outlined("has a copy", path.term) }
+        for member in write.copies(at: step.events[0]) { marks[member] = .outlined("has a copy", path.term) }
         if write.isCommitted {
             marks[leader] = .filled("committed", path.term)
             // A student's program does not record when its own disk has an entry.

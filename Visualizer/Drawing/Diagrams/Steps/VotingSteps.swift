@@ -23,11 +23,10 @@ struct VotingSteps {
         let episodes = request.history.elections
         if episodes.isEmpty { return withoutEpisode(request) }
         if request.level == .details { return try drawDetails(of: episodes, request) }
-        let (episode, others) = try choose(among: episodes, request)
+        let episode = try choose(among: episodes, request)
         var drawing = VotingSteps(words: PlainWords(request), episode: episode)
         drawing.columns.groups = drawing.members.map { [$0] }
-        var picture = drawing.frame(request)
-        picture.others = others
+        var picture = drawing.frame
         let steps = episode.steps(withWritesAmong: request.newest([.put, .deleteRange]).reversed()) + episode.sequel
         let first = steps.first { drawing.importance(of: $0) != nil } ?? steps[0]
         let parts = [drawing.opening(before: steps[0])] + steps.flatMap { drawing.parts(of: $0, since: first) }
@@ -63,13 +62,13 @@ struct VotingSteps {
     }
 
     static func choose(among episodes: [ElectionEpisode], _ request: PictureRequest) throws(PictureError)
-        -> (episode: ElectionEpisode, others: [String])
+        -> ElectionEpisode
     {
-        try request.choose(among: episodes) {
-            request.prefersLatest ? min($0.weight, 3) : $0.weight
-        } title: {
-            VotingSteps(words: PlainWords(request), episode: $0).answer
+        guard let episode = request.chosen(among: episodes) else {
+            throw PictureError(
+                "\(request.names.list(request.subjects)) won no election and had no fault in these traces")
         }
+        return episode
     }
 
     private static func withoutEpisode(_ request: PictureRequest) -> StepPicture {
@@ -84,14 +83,8 @@ struct VotingSteps {
     }
 
     /// The picture without its steps.
-    func frame(_ request: PictureRequest) -> StepPicture {
+    var frame: StepPicture {
         var picture = StepPicture(answer: answer, summary: summary, claims: episode.claims)
-        if request.prefersLatest, let fault = episode.harmlessFault {
-            let isOver = history.faults.allSatisfy { !fault.events.contains($0.begin) || $0.end != nil }
-            let end = isOver ? "That is over, and caused no election." : "That has caused no election."
-            let stepDown = episode.laterStepDown.map { telling($0).sentence + " " } ?? ""
-            picture.summary.append("After this picture: \(stepDown)\(sentence(ofDisturbance: fault)) \(end)")
-        }
         if episode.failedTerms > 1 {
             picture.summary.append("In \(episode.failedTerms) terms, no candidate got enough votes.")
         }
@@ -231,7 +224,7 @@ struct VotingSteps {
             return switch (replica.activity, replica.role) {
             case _ where replica.isRemoved || isOutside && words.history.isRemoved(member): .neutral("removed")
             case (.down, _): .fault("down")
-            case (.paused, _): .fault(replica.role == .leader ? "frozen leader" : "frozen")
+            case (.paused, _): .fault(replica.role == .leader ? "paused leader" : "paused")
             case (_, .leader) where isOutside: .neutral("removed")
             case (_, .leader): .filled("LEADER" + (trouble.map { "\n" + $0 } ?? term), replica.term)
             case (_, .candidate): .outlined("candidate" + term, replica.term)

@@ -9,7 +9,9 @@ import TraceModel
 struct WriteSteps {
     private let words: PlainWords
     private let write: WriteEpisode
-    private let columns: Columns
+    private let lateCommit: (event: Int, copies: [MemberID])?
+    private var figure: RequestFigure
+    private var columns: Columns { figure.columns }
     private var picture = StepPicture()
     private var led: WritePath { write.led }
     private var leader: MemberID { write.members.leader }
@@ -18,18 +20,8 @@ struct WriteSteps {
     static func draw(_ request: PictureRequest) throws(PictureError) -> StepPicture {
         let words = PlainWords(request)
         let history = request.history
-        let methods = [[.put, .deleteRange, .txn], WriteEpisode.methods]
-        return try request.drawRequest("write", methods) { arrivals throws(PictureError) in
-            let (path, others) = try request.choose(among: arrivals.compactMap(history.writePath)) { path in
-                if path.proposed == nil { return 0 }
-                if path.overwritten != nil { return 5 }
-                // Some members have not recorded yet what they did for the very newest writes.
-                if path.replied != nil { return history.isComplete(path) ? 3 : 2 }
-                return path.rejected != nil || history.isLongAgo(path.received) ? 4 : 1
-            } title: {
-                answer(WriteEpisode($0, in: history), words)
-            }
-            return WriteSteps(WriteEpisode(path, in: history), words, others: others).picture
+        return try request.drawRequest(.write) { arrival in
+            history.writePath(from: arrival).map { WriteSteps(WriteEpisode($0, in: history), words).picture }
         }
     }
 
@@ -50,18 +42,26 @@ struct WriteSteps {
         }
     }
 
-    private init(_ write: WriteEpisode, _ words: PlainWords, others: [String]) {
+    private init(_ write: WriteEpisode, _ words: PlainWords) {
         let appends = write.appends
-        let figure = RequestFigure(write.members, words) { member in
+        let late = write.lateCommit
+        let reply = write.client.reply == .success ? write.path.replied : nil
+        let stages = [
+            write.forwarding == nil ? nil : write.path.proposed, write.led.appended,
+            write.isCommitted ? write.led.committed : late?.event, reply,
+        ]
+        figure = RequestFigure(write.members, stages: stages, words) { member in
             if write.holders.contains(member) { return "counted" }
+            if late?.copies.contains(member) == true { return "counted later" }
             return write.lateHolders.contains(member) ? "late" : appends[member]?.rawValue ?? "unsent"
         }
         self.words = words
         self.write = write
-        columns = figure.columns
+        lateCommit = late
         picture = StepPicture(
-            answer: Self.answer(write, words), heads: figure.heads, others: others, claims: write.claims)
+            answer: Self.answer(write, words), heads: figure.heads, claims: write.claims)
         arrive()
+        picture.steps[0].rows.insert(contentsOf: figure.opening.tiles.isEmpty ? [] : [figure.opening], at: 0)
         // A leader that is killed right after its reply may not have recorded the commit.
         let isCutShort = write.client.reply == .success && !write.client.isReplyRecorded && !write.isCommitted
         if led.index != .zero {
@@ -73,7 +73,9 @@ struct WriteSteps {
             wait(.forCommit)
             store()
             count()
+            commitLate()
         }
+        if let (sentence, row) = figure.changes(until: reply) { picture.continueStep(sentence, row) }
         if let decision = write.decision, !decision.comparisons.isEmpty {
             // Evaluation stops at the first comparison that fails, so the last ones tell the most.
             let comparisons = decision.comparisons.suffix(words.level == .details ? 20 : 1)
@@ -101,22 +103,21 @@ struct WriteSteps {
             fate == .lost
                 ? "It was lost on its way to the leader." : "The traces do not show what a leader did with it."
         ]
-        picture.step(
-            sentence + " A follower passes writes on to the leader.", RequestFigure.request("write"),
+        picture.step(sentence, RequestFigure.request("write"))
+        if let (change, row) = figure.changes(until: write.path.proposed) { picture.continueStep(change, row) }
+        picture.continueStep(
+            "A follower passes writes on to the leader.",
             columns.send(words.say("write", or: "proposal"), from: asked, [leader: fate], Palette.message))
     }
 
-    /// While a write waits, its client may give up, and faults may end. Both share a step, so that the picture fits a slide.
+    /// While a write waits, its client may give up, and members may change. Both share a step, so that the picture fits a slide.
     private mutating func wait(_ wait: WriteEpisode.Wait) {
         let drawsError = write.failedWait == wait
         if drawsError { picture.end(with: write.client.reply, isRecorded: write.client.isReplyRecorded) }
-        let ended = write.obstacles(endingDuring: wait)
-        if ended.isEmpty { return }
-        let clauses = Set(ended.values).sorted().map { obstacle in
-            words.clause(ending: obstacle, of: ended.filter { $0.value == obstacle }.map(\.key))
-        }
-        let sentence = "Later, \(PlainWords.list(clauses))."
-        let row = columns.row(ended.mapValues { _ in .neutral("works again") })
+        let event =
+            wait == .forAppend
+            ? led.appended : wait == .forLateCommit ? lateCommit?.event : write.isCommitted ? led.committed : nil
+        guard let (sentence, row) = figure.changes(until: event) else { return }
         if drawsError { picture.continueStep(sentence, row) } else { picture.step(sentence, row) }
     }
 
@@ -132,7 +133,9 @@ struct WriteSteps {
         }
         picture.step(
             sentence + ".", columns.row([leader: .outlined(entry, led.term, isDurable: false)]),
-            columns.send(words.say(entry, or: "AppendEntries"), from: leader, write.appends, look))
+            columns.send(
+                words.say(entry, or: "AppendEntries"), from: leader,
+                write.appends.filter { !write.resent.contains($0.key) }, look))
     }
 
     private func replies(from members: [MemberID]) -> StepPicture.Row {
@@ -166,7 +169,10 @@ struct WriteSteps {
         if write.isCommitted, write.holders.count < write.members.voters.count {
             sentence += " The leader did not wait for \(write.holders.contains(leader) ? "more" : "its own disk")."
         }
-        picture.step(sentence, columns.row(tiles))
+        let resent = write.appends.filter { write.resent.contains($0.key) }
+        picture.step(
+            sentence, columns.send(words.say("entry \(led.index)", or: "AppendEntries"), from: leader, resent, look),
+            columns.row(tiles))
     }
 
     private mutating func count() {
@@ -176,7 +182,9 @@ struct WriteSteps {
         guard write.isCommitted else {
             picture.summary = ["The leader knew of a copy on \(share) disks, and needed \(members.majority)."]
             let sentence = "A write is committed (final) only when a majority of the members has it on disk."
-            return picture.step(sentence, replies, columns.row([leader: .fault("\(share) copies")]))
+            let row = columns.row([leader: .fault("\(share) copies")])
+            return lateCommit == nil
+                ? picture.step(sentence, replies, row) : picture.continueStep("That is no majority.", replies, row)
         }
         let commit = columns.row([leader: .filled(words.say("committed", or: "committed to \(led.index)"), led.term)])
         guard write.holders.count >= members.majority else {
@@ -203,13 +211,32 @@ struct WriteSteps {
         picture.step(sentence, replies, commit, news, lateReplies(beforeResponse: true))
     }
 
+    /// Without this step, it would look as if the entry took effect without a quorum.
+    private mutating func commitLate() {
+        guard let (event, copies) = lateCommit else { return }
+        wait(.forLateCommit)
+        let share = "\(copies.count) of \(write.members.voters.count)"
+        var tiles = Dictionary(
+            uniqueKeysWithValues: copies.map { ($0, StepPicture.Tile.outlined("on disk", led.term)) })
+        tiles[words.history.member(at: event)] = .filled("committed", led.term)
+        guard copies.count >= write.members.majority else {
+            return picture.step(
+                "It was committed later. The traces don't show which disks had it by then.", columns.row(tiles))
+        }
+        picture.summary = [
+            "It had no majority at first, and was committed (final) later, once \(share) members had it on disk."
+        ]
+        picture.step(
+            "Now \(words.list(copies)) had it on disk. \(share) is a majority, so it could be committed.",
+            columns.row(tiles))
+    }
+
     private func lateReplies(beforeResponse: Bool) -> StepPicture.Row {
         let senders = words.level == .plain ? [] : write.lateReplies(beforeResponse: beforeResponse)
         return columns.replies("late success", from: senders, to: leader, look)
     }
 
     private mutating func succeed() {
-        let start = write.isCommittedLater ? "A later leader committed it. " : ""
         let isFailure = write.decision?.branch.succeeded == false
         let late = lateReplies(beforeResponse: false)
         guard let revision = write.changes.first?.main else {
@@ -220,20 +247,20 @@ struct WriteSteps {
                 default: "The request changed no key."
                 }
             return picture.step(
-                start + nothing + " The client got its reply.", RequestFigure.response(isFailure ? "FAILURE" : "OK"),
+                nothing + " The client got its reply.", RequestFigure.response(isFailure ? "FAILURE" : "OK"),
                 late)
         }
         let sentence = words.say(
             "Only then did the data change. Changes are numbered:",
             or: "\(words.names[write.members.asked]) applied the entry to its state machine:")
         picture.step(
-            "\(start)\(sentence) this is revision \(revision).",
+            "\(sentence) this is revision \(revision).",
             RequestFigure.response(isFailure ? "FAILURE" : "OK, revision \(revision)"), late)
     }
 
     private mutating func fail() {
         // If the commit came first, the effect is drawn before the error.
-        let isEffectFirst = write.isCommitted && write.effect == .applied
+        let isEffectFirst = (write.isCommitted || lateCommit != nil) && write.effect == .applied
         if write.client.reply != .success, isEffectFirst { conclude() }
         if write.failedWait == nil { picture.end(with: write.client.reply, isRecorded: write.client.isReplyRecorded) }
         if write.client.reply != .success, !isEffectFirst { conclude() }
@@ -251,7 +278,7 @@ struct WriteSteps {
             let reason = isStuck ? " \(words.names[asked]) replies only when it has applied the entry itself." : ""
             picture.step(
                 "The entry took effect, although the client got no confirmation." + reason,
-                columns.row([leader: .neutral("took effect")]))
+                columns.row([lateCommit.map { words.history.member(at: $0.event) } ?? leader: .neutral("took effect")]))
         case .undecided:
             picture.step(
                 "The client cannot know whether its write will still take effect.",

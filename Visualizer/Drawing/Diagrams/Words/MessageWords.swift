@@ -11,7 +11,7 @@ import Trace
 import TraceModel
 
 extension TraceMessage {
-    /// Whether the timeline gives it a line without `--all`.
+    /// Whether the event list gives it a line without `--all`.
     var isMajor: Bool {
         switch type {
         case .app: entries > 0

@@ -1,6 +1,6 @@
 // Narrator.swift: one line of words for each occurrence of a chronicle.
 //
-// The timeline and the replay show the same history, and must not contradict each other, so both take their words from here.
+// The event list and the replay show the same history, and must not contradict each other, so both take their words from here.
 //
 // READ NEXT  Filtering.swift
 
@@ -15,7 +15,7 @@ package struct Narration: Sendable {
     /// Begins with the name of the member.
     package let words: String
     package let ink: TextInk
-    /// Whether the timeline gives it a line without `--all`.
+    /// Whether the event list gives it a line without `--all`.
     package var isMajor: Bool
 
     package var symbol: String { String(sign.rawValue) }

@@ -3,7 +3,7 @@
 //     n2 reaches its election timeout    Because n2 heard nothing from its leader n1 for 1.2 s: n1 was paused
 //     n2 -> n3  PreVote t3               Because n2 becomes pre-candidate, still in term 2
 //
-// `TraceModel` decides what the cause is (Causes.swift). A line of the timeline names a message or a write, but a reason
+// `TraceModel` decides what the cause is (Causes.swift). A line of the event list names a message or a write, but a reason
 // must say what it means to the member. This file has those clauses, and uses the line for all other events.
 //
 // READ NEXT  RequestWords.swift

@@ -29,6 +29,12 @@ package struct Ballot {
 
 package enum MemberChange {
     case removal(MemberID), newLearner(MemberID), newVoter(MemberID)
+
+    package var member: MemberID {
+        switch self {
+        case .removal(let member), .newLearner(let member), .newVoter(let member): member
+        }
+    }
 }
 
 /// Why a member campaigned, handed over or stepped down.
@@ -171,7 +177,7 @@ extension ElectionEpisode {
             let obstacle: Obstacle =
                 switch history.payload(FaultInjected.self, at: event)?.fault {
                 case nil: .down
-                case .resume: .frozen
+                case .resume: .paused
                 case .linksCut, .linksHealed: .cutOff
                 default: .slowDisk
                 }

@@ -1,11 +1,7 @@
 // ClientRequest.swift: a request as its client saw it, and the members that took part.
 //
-// The traces show only the members' side. They lack a request that reached no member, the value of a put that was never
-// applied, and the fact that a client gave up. A prompt knows these things, and adds them as a `TypedRequest`.
-//
-// READ NEXT  WriteEpisode.swift
+// READ NEXT  TypedRequest.swift
 
-import Bytes
 package import Identifiers
 package import Trace
 
@@ -17,48 +13,6 @@ package enum ClientReply: Hashable, Sendable {
     case missing
 
     package var isFailure: Bool { self != .success && self != .missing }
-}
-
-/// A request that a user typed at a prompt. Its members run on the same machine, so their clocks agree with its times.
-package struct TypedRequest: Hashable, Sendable {
-    /// Such as `put`, `color`, `blue`.
-    package let words: [String]
-    package let method: TraceMethod
-    /// The value of `--endpoints`, which can be the name of a member.
-    package let endpoints: String?
-    /// From typing to the reply, in nanoseconds of the wall clock.
-    package let time: ClosedRange<Int64>
-    package let reply: ClientReply
-
-    private static let methods: [String: TraceMethod] = [
-        "put": .put, "del": .deleteRange, "get": .range, "txn": .txn, "compact": .compact, "compaction": .compact,
-        "lease grant": .lease, "lease revoke": .lease,
-    ]
-
-    /// Nil if the words neither read nor change keys or leases. The flags that choose a member or a timeout are left out.
-    package init?(_ line: [String], from start: Int64, to end: Int64, reply: ClientReply) {
-        let flags = ["--endpoints", "--command-timeout", "--dial-timeout", "--user", "--password"]
-        let kept = zip([""] + line, line).filter { previous, word in
-            !flags.contains { $0 == previous || word.hasPrefix($0) }
-        }
-        words = Array(kept.map { $0.1 }.drop { $0 == "etcdctl" || $0.hasPrefix("-") })
-        let command = words.prefix(words.first == "lease" ? 2 : 1).joined(separator: " ")
-        guard let method = Self.methods[command] else { return nil }
-        let parts = line.flatMap { $0.split(separator: "=") }.map { String($0) }
-        endpoints = parts.drop { $0 != "--endpoints" }.dropFirst().first
-        self.method = method
-        self.reply = reply
-        time = start...max(start, end)
-    }
-
-    /// A busy member can read a request after its client has given up.
-    var latestArrival: Int64 { time.upperBound &+ (reply.isFailure ? 2_000_000_000 : 0) }
-
-    func matches(_ request: RequestReceived, at wall: Int64) -> Bool {
-        guard request.method == method, wall >= time.lowerBound, wall <= latestArrival else { return false }
-        let key = request.key.slice.lossyText
-        return method == .txn || key == "\0" || words.dropFirst().contains { $0.hasPrefix(key) }
-    }
 }
 
 /// A request that a member received.
@@ -99,7 +53,7 @@ package struct ClientRequest {
     }
 }
 
-/// The members at the arrival of a request.
+/// The members at one moment of a request, according to their intervals (MemberIntervals.swift).
 package struct Participants {
     /// The member that received it.
     package let asked: MemberID
@@ -113,6 +67,7 @@ package struct Participants {
     /// What kept members from working with `leader`.
     package let obstacles: [MemberID: Obstacle]
 
+    private let moment: Int64
     /// The members that the network separates from a majority.
     private let isolated: [MemberID]
 
@@ -130,8 +85,13 @@ package struct Participants {
 
     /// Whether the traces show that no member leads.
     package var isLeaderless: Bool {
-        obstacles[asked] != .frozen && replicas.values.leader == nil
+        obstacles[asked] != .paused && replicas.values.leader == nil
             && voters.allSatisfy { replicas[$0]?.term ?? .zero > .zero || obstacles[$0] == .down }
+    }
+
+    /// The member's replica, if it considers itself the leader.
+    package func leading(_ member: MemberID) -> Replica? {
+        replicas[member].flatMap { $0.role == .leader && $0.activity != .down ? $0 : nil }
     }
 
     /// Whether some member knows the leader of a later term.
@@ -140,27 +100,40 @@ package struct Participants {
     }
 
     package var lacksLeader: Bool {
-        leader == asked && obstacles[asked] != .frozen
+        leader == asked && obstacles[asked] != .paused
             && replicas[asked].map { $0.role != .leader && $0.term > .zero && $0.leader == .none } == true
     }
     package var majority: Int { voters.count / 2 + 1 }
 
+    /// The same members at a later event of the request.
+    package func later(at event: Int, in history: CausalHistory) -> Participants {
+        Participants(asked, leader: leader, at: event, history.moment(of: event), history)
+    }
+
+    /// The same members at each change between this moment and an event.
+    package func changes(until event: Int, in history: CausalHistory) -> [Participants] {
+        let between = history.roles.filter {
+            history.moment(of: $0.event) >= moment && history.moment(of: $0.event) <= history.moment(of: event)
+        }
+        return between.suffix(200).map { later(at: $0.event, in: history) }
+    }
+
     init(at arrival: Int, leader handling: MemberID?, in history: CausalHistory) {
-        asked = history.member(at: arrival)
-        // Much may change between the arrival at a frozen member and the end of its pause.
-        let pause = history.ownFaults(after: arrival).first(where: history.isPause)
-        let now = history.realMoment(of: arrival, in: pause)
-        let cut = pause != nil && handling == nil ? history.cut(upTo: now) : history.cut(through: arrival)
-        replicas = history.state(at: cut).replicas
+        self.init(
+            history.member(at: arrival), leader: handling, at: arrival, history.recordedMoment(of: arrival), history)
+    }
+
+    private init(_ asked: MemberID, leader handling: MemberID?, at event: Int, _ now: Int64, _ history: CausalHistory) {
+        (self.asked, moment) = (asked, now)
+        // A paused member notices a request only when it resumes, and much may have changed by then.
+        replicas = now < history.moment(of: event) ? history.roles(at: now) : history.roles(after: event)
         let known = replicas[asked]?.leader ?? .none
         leader = handling ?? (known == .none ? asked : known)
         knowsVoters = replicas[leader]?.configuration.voters.isEmpty == false
-        let peers = knowsVoters ? [] : history.peers(of: leader, before: arrival)
+        let peers = knowsVoters ? [] : history.peers(of: leader, before: event)
         voters = peers.isEmpty ? history.voters(of: replicas[leader]) : (peers + [leader]).sorted()
         learners = replicas[leader]?.configuration.learners ?? []
-        let faults = history.faults.filter {
-            history.isActive($0, at: now) || $0 == pause
-        }
+        let faults = history.faults(lastingAt: now)
         obstacles = history.obstacles(towards: leader, among: faults)
         isolated = voters.filter { [voters] member in
             2 * voters.count { Fault.isCut($0, from: member, by: faults) } > voters.count
@@ -187,22 +160,5 @@ extension CausalHistory {
     package func request(endingAt end: Int) -> Int? {
         let number = payload(RequestCompleted.self, at: end)?.request ?? payload(RequestRejected.self, at: end)?.request
         return number.flatMap { event($0, inLane: lane(of: end)) }
-    }
-
-    /// What the user typed to cause a `request-received`.
-    package func typedRequest(at arrival: Int) -> TypedRequest? {
-        guard let request = payload(RequestReceived.self, at: arrival), let time = time(of: arrival) else { return nil }
-        return typedRequests.last { $0.matches(request, at: time.wall) }
-    }
-
-    /// The faults that lasted when the user got the reply.
-    package func faults(during typed: TypedRequest) -> [Fault] {
-        faults.filter { isActive($0, at: typed.time.upperBound) }
-    }
-
-    package func obstacle(of member: MemberID, during typed: TypedRequest) -> Obstacle? {
-        if isRemoved(member, at: typed.time.upperBound) { return .removed }
-        let faults = faults(during: typed)
-        return members.compactMap { obstacle(of: member, towards: $0, among: faults) }.min()
     }
 }

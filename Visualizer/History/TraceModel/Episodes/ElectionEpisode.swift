@@ -50,20 +50,15 @@ package struct ElectionEpisode {
         }
     }
 
-    /// How remarkable the episode is. The end of a whole cluster and its first election are the least so.
-    package var weight: Int {
-        if isShutdown { return -1 }
-        guard let election else { return workingLeader == nil || shortage != nil ? 3 : 2 }
-        // The first entries of a cluster name its members, and are committed without a leader.
-        let isFirst =
-            oldLeader == nil
-            && election.before.values.allSatisfy { $0.commit.rawValue <= $0.configuration.voters.count }
-        if isFirst { return steps.contains { $0.kind == .fault || $0.kind == .cut } ? 1 : 0 }
-        return steps[0].kind == .transfer ? 3 : rival == nil ? 4 : 5
+    /// Its entry in the run's list. It's about the winner and the members at which something went wrong.
+    package var episode: Episode {
+        let members = steps.filter { $0.isDisturbance || $0.isElection }.map { history.member(at: $0.events[0]) }
+        let end = history.moment(of: (election ?? steps.first { $0.kind == .asking } ?? steps[0]).events[0])
+        return Episode(.election, of: members, at: steps[0].events[0], until: end, in: history)
     }
 
     /// Whether its only faults are orderly stops, and no member runs when the traces end.
-    private var isShutdown: Bool {
+    package var isShutdown: Bool {
         let faults = steps.filter { $0.kind == .fault || $0.kind == .cut }
         let ended = history.faults.filter { $0.target == .process && $0.end == nil }.map(\.member)
         return !faults.isEmpty && faults.allSatisfy { history.isOrderlyStop($0.lastEvent) }
@@ -71,7 +66,7 @@ package struct ElectionEpisode {
             && (election == nil || steps[0].kind == .transfer)
     }
 
-    /// The leader at the end of the episode, unless it is frozen.
+    /// The leader at the end of the episode, unless it is paused.
     package var workingLeader: Replica? { final.values.leader.flatMap { $0.activity == .running ? $0 : nil } }
 
     /// An old leader that still believed that it led when the new one was elected.
@@ -81,6 +76,7 @@ package struct ElectionEpisode {
             history.obstacle(
                 of: old.member, towards: history.member(at: election.events[0]),
                 among: history.faults(lastingAt: election.events[0])) != nil,
+            history.phase(at: history.moment(of: election.events[0])).members[old.member]?.presence != .unknown,
             old.activity == .paused || history.isRecorded(old.member, at: election.events[0])
         else { return nil }
         return old
@@ -104,45 +100,13 @@ package struct ElectionEpisode {
         }
     }
 
-    /// The last disturbance that led to the election. Without an election, the last fault or change.
-    package var culprit: ElectionStep? {
-        let all = steps.prefix { !$0.isElection }.filter(\.isDisturbance)
-        let faults = all.allSatisfy(hasFailed) ? all : all.filter { !hasFailed($0) }
-        guard let winner, let old = predecessor?.member else {
-            return faults.last { $0.kind != .newMembers } ?? faults.last
-        }
-        let campaigns = steps.filter { $0.isCampaign || $0.kind == .asking }.flatMap(\.events).filter {
-            history.member(at: $0) == winner
-        }
-        let suspects = faults.filter { $0.kind == .cut || $0.events.map(history.member).contains(old) }
-        let ends = history.faults.filter { $0.member == old && $0.target == .process }.map(\.begin)
-        let causes = campaigns.compactMap(history.fault(behind:)) + ends.filter { history.handover(before: $0) == nil }
-        if let cause = suspects.last(where: { $0.events.contains(where: causes.contains) }) {
-            // The winner may have lost its own link long before the leader lost its majority.
-            return cause.kind == .cut ? isolation ?? cause : cause
-        }
-        if let transfer = faults.last(where: { successor(in: $0) == winner }) { return transfer }
-        if let isolation { return isolation }
-        return shortage == nil ? faults.last { $0.events.map(history.member).contains(old) } : faults.last
-    }
+    /// The last fault, transfer or membership change before the election. It needn't be the cause: when faults overlap, the
+    /// traces rarely prove which one mattered, so a diagram lists all that were active at this step.
+    package var lastDisturbance: ElectionStep? { steps.prefix { !$0.isElection }.last(where: \.isDisturbance) }
 
-    /// The disturbance after which the old leader reached no majority any more, if the others still did.
-    package var isolation: ElectionStep? {
-        guard shortage == nil, let old = predecessor?.member else { return nil }
-        let disturbances = steps.prefix { !$0.isElection }.filter(\.isDisturbance)
-        let first = disturbances.reversed().prefix { !reachesMajority(old, after: $0, ignoringDisks: true) }.last
-        return first.flatMap { step in step.faults.contains { $0.member == old && !$0.isOfLink } ? nil : step }
-    }
-
-    /// The last fault after the episode and its sequel, if no member has campaigned since the episode.
-    package var harmlessFault: ElectionStep? {
-        if history.mayContinue || later.contains(where: \.isCampaign) { return nil }
-        return later.dropFirst(sequel.count).last { $0.kind == .fault || $0.kind == .cut }
-    }
-
-    /// The step in which the leader gave up after this episode and its sequel, before `harmlessFault`.
-    package var laterStepDown: ElectionStep? {
-        later.dropFirst(sequel.count).prefix { $0.events != harmlessFault?.events }.first(where: \.isStepDown)
+    /// The first event of the next episode, if that began while a fault of this one was still active.
+    package var interruption: Int? {
+        steps[steps.count - 1].faults.contains { $0.since >= start } ? later.first?.events[0] : nil
     }
 
     /// Whether a fault lasted during a step, or so close to it that it can explain a lost message.
@@ -156,8 +120,6 @@ package struct ElectionEpisode {
 
     /// A time in which no majority could work together.
     package struct Shortage {
-        /// The faults with which it began. If it has not ended, all that last.
-        package let faults: [Fault]
         package let begin: ElectionStep
         package let end: Int?
     }
@@ -169,8 +131,7 @@ package struct ElectionEpisode {
             let first = changes[...last].reversed().prefix(while: isShort).last
         else { return nil }
         let end = changes[last...].first { !isShort(after: $0) }
-        return Shortage(
-            faults: (end == nil ? changes[changes.count - 1] : first).faults, begin: first, end: end?.events[0])
+        return Shortage(begin: first, end: end?.events[0])
     }
 
     private func isShort(after step: ElectionStep) -> Bool {
@@ -206,6 +167,8 @@ package struct ElectionEpisode {
                 continue
             }
             let leader = history.member(at: arrival)
+            // An outline has the request, but not the messages that copied its entry.
+            if history.isExcerpt, !history.isRecorded(leader, at: proposed) { continue }
             let isCommitted = history.isCommittedByItsLeader(path)
             // A write can wait long for a leader, and then for a majority.
             let event = isCommitted ? path.committed ?? proposed : proposed
@@ -237,9 +200,9 @@ package struct ElectionEpisode {
         return Array(later[..<repair] + later[repair...].prefix { $0.kind == .repair || $0.isStepDown })
     }
 
-    /// The time in which clients could not write: from the reason for the election to the first confirmed put after it.
+    /// The time in which clients could not write: from the last disturbance to the first acknowledged put after the election.
     package var outage: (begin: Int, firstWrite: Int?) {
-        let first = (culprit ?? steps[0]).events[0]
+        let first = (lastDisturbance ?? steps[0]).events[0]
         let elected = history.moment(of: election?.lastEvent ?? first)
         let write = history.shown().first { shown in
             guard shown.moment >= elected, let reply = history.payload(RequestCompleted.self, at: shown.event) else {
@@ -249,15 +212,6 @@ package struct ElectionEpisode {
             return reply.code == 0 && history.payload(RequestReceived.self, at: arrival)?.method == .put
         }
         return (history.fault(behind: first) ?? history.cause(of: first)?.event ?? first, write?.event)
-    }
-
-    /// The smallest part of `CausalHistory.order` that contains the outage. That order is not the order of time: the crash
-    /// of a busy leader can come after the election that it causes, because no message connects the two.
-    package var window: ClosedRange<Int> {
-        let outage = outage
-        let end = outage.firstWrite.map(history.moment) ?? .max
-        let during = history.shown().filter { $0.moment >= history.moment(of: outage.begin) && $0.moment <= end }
-        return (during.map(\.position).min() ?? 0)...(during.map(\.position).max() ?? 0)
     }
 }
 

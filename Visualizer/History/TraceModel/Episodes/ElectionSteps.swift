@@ -2,7 +2,8 @@
 //
 //     campaign elected | fault campaign elected step-down repair | fault repair | transfer campaign elected
 //
-// An episode begins with a disturbance: in a cluster without faults, or after an election. It includes the repair.
+// An episode begins with a disturbance: after an election, in a cluster without faults, or in one that has coped with its
+// faults for over a second. It includes the repair.
 //
 // READ NEXT  ElectionEpisode.swift
 
@@ -48,21 +49,16 @@ struct ElectionSteps {
     private var replicas: [MemberID: Replica] = [:]
     private var steps: [ElectionStep] = []
 
-    private static let kinds = EventKinds(
-        RaftStarted.kind, RoleChanged.kind, LeaderKnown.kind, VoteDecided.kind, TransferChanged.kind,
-        ConfigurationChanged.kind, FaultInjected.kind, MemberStopped.kind)
-
     init(_ history: CausalHistory) {
         self.history = history
-        var chronicle = Chronicle(history, only: Self.kinds)
-        while let occurrence = chronicle.next() {
-            let event = occurrence.event
+        for interval in history.roles {
+            let event = interval.event
             var place = max(0, steps.count - 1)
-            if let kind = kind(of: occurrence, chronicle.replicas[occurrence.record.member]) {
+            if let kind = kind(of: interval) {
                 place = add(event, as: kind)
                 for later in place..<steps.count { steps[later].faults = history.faults(lastingAt: event) }
             }
-            replicas = chronicle.replicas
+            replicas = interval.replicas
             // A step must not show the effect of a later one, except that a leader has woken up and stepped down.
             if !steps.dropFirst(place + 1).allSatisfy(\.isStepDown) { place = steps.count - 1 }
             for later in place..<steps.count { steps[later].after = replicas }
@@ -88,12 +84,12 @@ struct ElectionSteps {
         return steps.count - 1
     }
 
-    /// `new` is the member after the occurrence.
-    private func kind(of occurrence: Occurrence, _ new: Replica?) -> ElectionStep.Kind? {
-        guard let new else { return nil }
-        let event = occurrence.event
+    /// The kind of step that begins an interval, if any.
+    private func kind(of interval: RoleInterval) -> ElectionStep.Kind? {
+        let event = interval.event
+        guard let new = interval.replicas[history.member(at: event)] else { return nil }
         let old = replicas[new.member]
-        switch occurrence.milestone {
+        switch interval.milestone {
         case .recovery: return old?.activity == .down ? .repair : nil
         case .elected: return .elected(new.term)
         case .campaign: return .campaign(new.term)
@@ -156,10 +152,15 @@ struct ElectionSteps {
         switch step.kind {
         case .fault where episode.map(\.lastEvent).contains(history.handover(before: step.lastEvent) ?? -1):
             return false
+        case .transfer where history.payload(DiskOverdue.self, at: history.cause(of: step.events[0])?.event) != nil:
+            return election != nil
         case .fault, .cut, .transfer, .newMembers:
             let last = episode[episode.count - 1]
             let isOver = last.kind == .repair || last.kind == .newMembers && [.fault, .cut].contains(step.kind)
-            return election != nil
+            let now = history.moment(of: step.events[0])
+            let previous = history.moment(of: (episode.last(where: \.isDisturbance) ?? last).lastEvent)
+            let hasCoped = now - previous > 1_000_000_000 && history.phase(at: now - 1).leader != nil
+            return election != nil || hasCoped
                 || isOver && last.faults.isEmpty && last.after.values.leader != nil
         case .campaign(let term): return election.map { $0.kind != .elected(term) } ?? false
         case .stepDown(let term): return election?.kind == .elected(term)

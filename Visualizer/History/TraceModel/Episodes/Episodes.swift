@@ -16,7 +16,7 @@ import Trace
 
 /// What keeps a member from working with another one. The most severe comes first.
 package enum Obstacle: Hashable, Comparable {
-    case down, frozen, removed
+    case down, paused, removed
     /// The network separates it from most of the others.
     case cutOff
     /// It still reaches most of the others.
@@ -113,8 +113,11 @@ extension CausalHistory {
     /// The faults that last at an event, including one that begins with it. `endingThen` adds those that end at that moment.
     /// The faults of a member and of its links no longer matter once it is removed, so its removal ends them.
     package func faults(lastingAt event: Int, endingThen: Bool = false) -> [Fault] {
-        let now = moment(of: event)
-        return faults.filter { fault in
+        faults(lastingAt: moment(of: event), endingThen: endingThen)
+    }
+
+    func faults(lastingAt now: Int64, endingThen: Bool = false) -> [Fault] {
+        faults.filter { fault in
             fault.since <= now
                 && (!fault.members.contains { isRemoved($0, at: endingThen ? now &- 1 : now) }
                     || isStopAfterRemoval(fault.begin))
@@ -141,7 +144,7 @@ extension CausalHistory {
     package func obstacle(of member: MemberID, towards other: MemberID, among faults: [Fault]) -> Obstacle? {
         let own = faults.filter { $0.member == member }
         if own.contains(where: { isStopAfterRemoval($0.begin) }) { return .removed }
-        if let fault = own.last(where: { $0.target == .process }) { return isPause(fault) ? .frozen : .down }
+        if let fault = own.last(where: { $0.target == .process }) { return isPause(fault) ? .paused : .down }
         if Fault.isCut(member, from: other, by: faults) {
             let lost = members.count { Fault.isCut(member, from: $0, by: faults) }
             return 2 * lost >= members.count ? .cutOff : .noLink(to: other)
@@ -172,7 +175,7 @@ extension CausalHistory {
             .first { payload(TransferChanged.self, at: $0).map { $0.target != .none } == true }
     }
 
-    /// What a message did for its sender at the time. A frozen receiver notices it much later, if at all.
+    /// What a message did for its sender at the time. A paused receiver notices it much later, if at all.
     func promptFate(of sending: Int) -> Fate {
         guard let message = message(sentAt: sending) else { return .notRecorded }
         let receiver = message.content.to

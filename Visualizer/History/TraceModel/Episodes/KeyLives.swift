@@ -1,6 +1,6 @@
 // KeyLives.swift: the keys of one member, what caused each revision, and who has read them.
 //
-// READ NEXT  Filter.swift
+// READ NEXT  MemberIntervals.swift
 
 package import Bytes
 package import Identifiers

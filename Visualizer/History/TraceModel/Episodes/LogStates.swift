@@ -62,7 +62,9 @@ package struct LogStates: Sendable {
 
     package init(_ history: CausalHistory) {
         self.history = history
-        events = Chronicle(history, only: Self.kinds).remainingEvents
+        events = Chronicle(history, only: Self.kinds).remainingEvents.filter {
+            history.moment(of: $0) <= history.detailed.upperBound
+        }
         // A follower that forwards a write knows only the ID of its entry.
         var forwarded: [UInt64: Int] = [:]
         for event in 0..<history.count {
@@ -116,6 +118,10 @@ package struct LogStates: Sendable {
             return found == nil
         }
         return found
+    }
+
+    package func moment(at time: Int64) -> Moment? {
+        events.lastIndex { history.moment(of: $0) <= time }.flatMap { first(from: $0) }
     }
 
     package func content(at index: LogIndex, in log: Replica) -> Content {

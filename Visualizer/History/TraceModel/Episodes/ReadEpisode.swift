@@ -10,7 +10,7 @@ package struct ReadEpisode {
     package let path: ReadPath
     package let client: ClientRequest
     package let members: Participants
-    /// Whether the client gave up while the member was frozen, or before it got through to a leader. What the member did
+    /// Whether the client gave up while the member was paused, or before it got through to a leader. What the member did
     /// afterwards was of no use.
     package let isAbandoned: Bool
     private let history: CausalHistory
@@ -53,12 +53,13 @@ package struct ReadEpisode {
 
     /// Whether complete traces show that the member had applied every entry that any member had.
     package var wasUpToDate: Bool {
-        guard let own = members.replicas[members.asked], !history.isExcerpt, members.voters.count > 1 else {
+        let logs = history.state(at: history.cut(through: path.received)).replicas
+        guard let own = logs[members.asked], !history.isExcerpt, members.voters.count > 1 else {
             return false
         }
         return members.voters.allSatisfy { voter in
             !history.isInferred(voter) && history.isRecorded(voter, at: path.received)
-                && members.replicas[voter].map { $0.isWhole && $0.last <= own.applied } == true
+                && logs[voter].map { $0.isWhole && $0.last <= own.applied } == true
         }
     }
 
@@ -68,10 +69,12 @@ package struct ReadEpisode {
 
     /// The trace of a read has no value. It comes from the key's last write, if no revision since then is missing.
     package var value: RevisionWritten? {
-        guard let event = path.evaluated, let range, range.returned > 0, range.rangeEnd.isEmpty,
+        guard let event = path.evaluated, let range, range.returned > 0, !range.keysOnly, range.rangeEnd.isEmpty,
             let space = history.state(at: history.cut(through: event)).keyspaces[members.asked],
             let written = space.record(of: range.key.slice, at: range.revision)?.written
         else { return nil }
+        // An outline skips only the revisions of a load, whose keys all have the same value.
+        if history.detailed.lowerBound > .min, history.losses.isEmpty, space.untraced.isEmpty { return written }
         let since = Set(space.records.map(\.written.main).filter { $0 > written.main && $0 <= range.revision })
         return Int64(since.count) == range.revision.rawValue &- written.main.rawValue ? written : nil
     }

@@ -27,7 +27,7 @@ package struct RepairEpisode {
     /// Whether the logs were compared at the end of the traces.
     package var isAtEnd: Bool { moment.place == logs.events.count - 1 }
     package var hasConflict: Bool { log.conflicts(at: first, with: leader) }
-    /// The highest commit index that any member knew. An excerpt can lack that of a leader that was frozen.
+    /// The highest commit index that any member knew. An excerpt can lack that of a leader that was paused.
     package var commit: LogIndex { hasConflict ? leader.commit : moment.state.values.map(\.commit).max() ?? .zero }
     /// Whether its own entry at `first` can never take effect.
     package var isDiscarded: Bool { hasConflict && history.isDiscarded(first, log.term(at: first) ?? .zero) }
@@ -36,6 +36,7 @@ package struct RepairEpisode {
     package var members: [MemberID] {
         let alike = moment.state.values.filter {
             $0.last == log.last && $0.term(at: log.last) == log.term(at: log.last)
+                && ($0.activity == .down) == (log.activity == .down)
         }
         return alike.map(\.member).filter { obstacles[$0] == obstacle }.sorted()
     }
@@ -175,7 +176,7 @@ package struct RepairEpisode {
         /// The appends that it rejected, and as the last one the append or the snapshot that it accepted.
         package let attempts: [TraceMessage]
         package let isBySnapshot: Bool
-        /// The message that has completed its log, and whether that arrived while it was still frozen.
+        /// The message that has completed its log, and whether that arrived while it was still paused.
         package let lastMessage: TraceMessage?
         package let hasWaited: Bool
         /// Whether the link to the old leader was still cut, so that a new leader has brought it up to date.
@@ -199,7 +200,7 @@ package struct RepairEpisode {
         // A leader that wakes up may first append the proposals that have waited for it.
         let changes = places(of: LogStates.changes).filter { place in
             let term = history.payload(EntriesAppended.self, at: logs.events[place])?.entries.last?.term
-            return obstacle?.isOfDisk != true && !(log.role == .leader && obstacle == .frozen && term == log.term)
+            return obstacle?.isOfDisk != true && !(log.role == .leader && obstacle == .paused && term == log.term)
         }
         let change = changes.first
         let lasting = history.faults(lastingAt: end.event).filter(faults.contains)
@@ -269,15 +270,21 @@ extension LogStates {
         var repairs: [RepairEpisode] = []
         var healing: Moment?
         replay { moment in
-            // The members report the end of one fault one after the other, and the deletion follows.
-            guard let new = repair(at: moment, healing: &healing) else { return true }
-            if let known = repairs.lastIndex(where: { $0.includes(new) }) {
-                // One fault has ended, but another one has kept the member from catching up.
-                let delay = history.moment(of: moment.event) &- history.moment(of: repairs[known].moment.event)
-                guard new.obstacle != nil, delay > CausalHistory.reportingTime else { return true }
-                if repairs[known].first == new.first { repairs.remove(at: known) }
+            guard history.detailed.contains(history.moment(of: moment.event)) || moment.place == events.count - 1 else {
+                return true
             }
-            repairs.append(new)
+            // The members report the end of one fault one after the other, and the deletion follows.
+            for new in self.repairs(at: moment, healing: &healing) {
+                if let known = repairs.lastIndex(where: { $0.includes(new) }) {
+                    // One fault has ended, but another one has kept the member from catching up.
+                    let delay = history.moment(of: moment.event) &- history.moment(of: repairs[known].moment.event)
+                    guard new.obstacle != nil, delay > CausalHistory.reportingTime else { continue }
+                    if repairs[known].first == new.first, repairs[known].log.member == new.log.member {
+                        repairs.remove(at: known)
+                    }
+                }
+                repairs.append(new)
+            }
             return true
         }
         return repairs
@@ -285,9 +292,10 @@ extension LogStates {
 
     /// `healing` is the moment at which the first of several faults ended. Until a new entry is created, the ends that follow
     /// at once are judged with the logs of that moment, in which no member has begun to catch up.
-    private func repair(at moment: Moment, healing: inout Moment?) -> RepairEpisode? {
+    private func repairs(at moment: Moment, healing: inout Moment?) -> [RepairEpisode] {
         guard moment.place + 1 < events.count else {
-            return repair(at: moment, after: history.faults.filter { $0.end == nil })
+            return repairs(
+                at: moment, after: history.faults.filter { history.isActive($0, at: history.detailed.upperBound) })
         }
         // A crash ends when the member has read its log.
         let isStart = history.payload(RaftStarted.self, at: moment.event) != nil
@@ -297,14 +305,14 @@ extension LogStates {
             if isStart || healing.map({ isPartOfHealing(moment, since: $0) }) != true {
                 healing = isStart ? nil : moment
             }
-            return repair(at: healing ?? moment, after: ended)
+            return repairs(at: healing ?? moment, after: ended).filter { isStart || $0.obstacle != .down }
         }
         let next = events[moment.place + 1]
         guard history.isAny(of: Self.changes, next), let log = moment.state[history.member(at: next)],
             log.isWhole && log.last == .zero || history.payload(EntriesTruncated.self, at: next) != nil,
             let leader = moment.state.values.leader, leader.term == log.term
-        else { return nil }
-        return repair(of: log, by: leader, at: moment, among: history.faults(lastingAt: next))
+        else { return [] }
+        return repair(of: log, by: leader, at: moment, among: history.faults(lastingAt: next)).map { [$0] } ?? []
     }
 
     private func isPartOfHealing(_ moment: Moment, since first: Moment) -> Bool {
@@ -312,8 +320,8 @@ extension LogStates {
             && moment.state.values.map(\.last).max() == first.state.values.map(\.last).max()
     }
 
-    /// The most remarkable difference among the members that `faults` have kept from the leader.
-    private func repair(at moment: Moment, after faults: [Fault]) -> RepairEpisode? {
+    /// One repair for each member that `faults` have kept from the leader. The one that is furthest behind comes last.
+    private func repairs(at moment: Moment, after faults: [Fault]) -> [RepairEpisode] {
         // Entries that are discarded later are not what the others have missed.
         let sound = moment.state.values.filter { log in
             !applied.contains {
@@ -325,17 +333,17 @@ extension LogStates {
             (log.term(at: log.last) ?? .zero, log.last, history.isRemoved(log.member) ? 0 : 1, log.member)
         }
         let newest = (sound.isEmpty ? Array(moment.state.values) : sound).max { rank($0) < rank($1) }
-        guard let newest else { return nil }
-        // A frozen leader does not notice that it was replaced.
+        guard let newest else { return [] }
+        // A paused leader does not notice that it was replaced.
         let leader = moment.state.values.filter { $0.term >= newest.term(at: newest.last) ?? .zero }.leader ?? newest
-        // A frozen member may report the end of its other faults just after it has woken up.
+        // A paused member may report the end of its other faults just after it has woken up.
         let pauses = history.faults.filter { history.isPause($0) && $0.end == moment.event - 1 }
         let all = history.faults(lastingAt: moment.event, endingThen: true) + faults + pauses
         let repairs = (history.voters(of: leader) + leader.configuration.learners)
             .filter { history.obstacle(of: $0, towards: leader.member, among: faults) != nil }
             .compactMap { moment.state[$0] }
             .compactMap { repair(of: $0, by: leader, at: moment, among: all) }
-        return repairs.first(where: \.hasConflict) ?? repairs.min { $0.first < $1.first }
+        return repairs.sorted { $0.first > $1.first }
     }
 
     private func repair(of log: Replica, by leader: Replica, at moment: Moment, among faults: [Fault]) -> RepairEpisode?

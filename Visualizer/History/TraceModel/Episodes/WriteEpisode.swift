@@ -20,8 +20,9 @@ package struct WriteEpisode {
         case undecided
     }
 
-    /// A write waits twice: until a leader appends it, and then until a majority has it.
-    package enum Wait { case forAppend, forCommit }
+    /// A write waits twice: until a leader appends it, and then until a majority has it. The second wait can outlast that
+    /// leader's term (`lateCommit`).
+    package enum Wait { case forAppend, forCommit, forLateCommit }
 
     /// The write at the member that received it, and at the leader. They differ if it was forwarded.
     package let path: WritePath
@@ -61,15 +62,33 @@ package struct WriteEpisode {
         }
     }
 
-    package var isCommittedLater: Bool {
-        history.payload(CommitAdvanced.self, at: led.committed).map { $0.term > led.term } ?? false
+    /// If the entry took effect although this leader never counted a quorum for it: the first event that shows it committed, and
+    /// the voters known to have had it on disk by then. A later leader commits it along with an entry of its own term (§5.4.2).
+    package var lateCommit: (event: Int, copies: [MemberID])? {
+        guard let applied, !isCommitted, led.index != .zero else { return nil }
+        let commits = history.shown {
+            history.payload(CommitAdvanced.self, at: $0).map { $0.commit >= led.index } == true
+        }
+        let event = commits.first.flatMap { history.isShown($0.event, before: applied) ? $0.event : nil } ?? applied
+        let logs = history.state(at: history.cut(through: event)).replicas.values
+        let copies = logs.filter { $0.term(at: led.index) == led.term && $0.durable >= led.index }.map(\.member)
+        return (event, members.voters.filter(copies.contains))
+    }
+
+    /// The members that had the entry on disk at an event, or a moment after it.
+    package func copies(at event: Int) -> [MemberID] {
+        (holders + lateHolders).filter { member in
+            let synced = member == members.leader ? led.synced : led.followers.first { $0.member == member }?.synced
+            return synced.map { !history.isNoticeablyLater($0, than: event) } ?? isCommitted
+        }
     }
 
     /// The wait during which the client got its error. Nil if it got none, or if that wait never ended.
     package var failedWait: Wait? {
         if led.index == .zero { return nil }
         if hasFailed(before: led.appended) { return .forAppend }
-        return isCommitted && hasFailed(before: led.committed) ? .forCommit : nil
+        guard isCommitted else { return hasFailed(before: applied) ? .forLateCommit : nil }
+        return hasFailed(before: led.committed) ? .forCommit : nil
     }
 
     private func hasFailed(before event: Int?) -> Bool {
@@ -79,8 +98,12 @@ package struct WriteEpisode {
 
     /// The holders that had the entry long before a commit that waited for the end of a fault, or came after the client's error.
     package var earlyHolders: [MemberID] {
-        let late = obstacles(endingDuring: .forCommit)
-        guard let commit = led.committed, isCommitted && failedWait != nil || !late.isEmpty else { return [] }
+        guard let commit = led.committed, isCommitted else { return [] }
+        let (before, after) = (
+            members.later(at: led.appended ?? commit, in: history), members.later(at: commit, in: history)
+        )
+        let late = before.obstacles.filter { after.obstacles[$0.key] == nil && holders.contains($0.key) }
+        guard failedWait != nil || !late.isEmpty else { return [] }
         let early = holders.filter { member in
             let copy =
                 member == members.leader ? led.synced : led.followers.first { $0.member == member }?.replyReceived
@@ -88,20 +111,6 @@ package struct WriteEpisode {
             return failedWait == .forAppend || !hasFailed(before: copy)
         }
         return early.count < holders.count ? early : []
-    }
-
-    package func obstacles(endingDuring wait: Wait) -> [MemberID: Obstacle] {
-        // A member that the write did not need has not kept it waiting.
-        let relevant = members.obstacles.filter { (holders + [members.asked, members.leader]).contains($0.key) }
-        func remaining(at event: Int?) -> [MemberID: Obstacle] {
-            guard let event else { return relevant }
-            let lasting = history.obstacles(towards: members.leader, among: history.faults(lastingAt: event))
-            return relevant.filter { lasting[$0.key] != nil }
-        }
-        let atAppend = remaining(at: led.appended)
-        if wait == .forAppend { return relevant.filter { atAppend[$0.key] == nil } }
-        let atCommit = isCommitted ? remaining(at: led.committed) : atAppend
-        return atAppend.filter { atCommit[$0.key] == nil && holders.contains($0.key) }
     }
 
     /// Whether its leader has deleted the entry, perhaps after a restart. One that is still cut off has not.
@@ -132,6 +141,15 @@ package struct WriteEpisode {
                 holders.contains(follower.member) ? .received : history.promptFate(of: follower.sent)
         }
         return fates
+    }
+
+    /// The followers that were unreachable when the leader appended the entry, and got it from a later message.
+    package var resent: [MemberID] {
+        guard let appended = led.appended else { return [] }
+        let absent = members.later(at: appended, in: history).obstacles.filter {
+            $0.value == .down || $0.value.isOfLink
+        }
+        return holders.filter { absent[$0] != nil }
     }
 
     package var firstAppend: TraceMessage? { led.followers.first.flatMap { history.content($0.sent) } }

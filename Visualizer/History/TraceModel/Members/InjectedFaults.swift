@@ -78,7 +78,11 @@ extension CausalHistory {
     }
 
     /// What happens during a pause is shown at its end (DisplayOrder.swift). This is when it was recorded.
-    func realMoment(of event: Int, in pause: Fault?) -> Int64 {
+    package func recordedMoment(of event: Int) -> Int64 {
+        realMoment(of: event, in: ownFaults(after: event).first(where: isPause))
+    }
+
+    private func realMoment(of event: Int, in pause: Fault?) -> Int64 {
         guard let pause, let time = elapsed(from: pause.begin, to: event) else { return moments[event] }
         return min(moments[event], moments[pause.begin] &+ time)
     }
@@ -93,8 +97,11 @@ extension CausalHistory {
         var active: [Int] = []
         for (number, lane) in lanes.enumerated() {
             if number > 0, lanes[number - 1].member != lane.member { active = [] }
-            for event in lane.events where event == lane.events.lowerBound || isAny(of: Self.faultKinds, event) {
-                let before = event == lane.events.lowerBound ? [] : active.map { faults[$0].target }
+            for event in lane.events
+            where event == lane.events.lowerBound || isAny(of: Self.faultKinds, event) || losses.contains(event) {
+                // No fault outlives its process, and after lost history we can't claim that one is still active.
+                let isReset = event == lane.events.lowerBound || isEnding(event) || losses.contains(event)
+                let before = isReset ? [] : active.map { faults[$0].target }
                 let after = targets(after: event, before)
                 for slot in active
                 where !before.contains(faults[slot].target) || !after.contains(faults[slot].target) {

@@ -3,8 +3,7 @@
 // An event alone often says too little. "n1 is a follower" is the end of a leadership only if n1 has led until then, and a
 // vote is refused for a reason that only the voter's log shows. These conclusions are drawn here, once:
 //
-//     events --Chronicle--> milestones --+--ElectionSteps--> episodes --> pictures of steps
-//                                        '--> the timeline and the replay, which show them one after the other
+//     events --Chronicle--> milestones --> the event list and the replay, which show them one after the other
 //
 // READ NEXT  Milestone.swift
 
@@ -55,8 +54,8 @@ package struct Chronicle: Sendable {
     package init(_ history: CausalHistory, only kinds: EventKinds? = nil) {
         self.history = history
         remaining =
-            history.shown().filter { shown in
-                !history.isSuspended(shown.event) && kinds.map { history.isAny(of: $0, shown.event) } != false
+            history.shown { event in
+                kinds.map { history.isAny(of: $0, event) } != false && !history.isSuspended(event)
             }[...]
     }
 

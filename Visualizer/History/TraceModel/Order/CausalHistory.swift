@@ -70,10 +70,14 @@ package struct CausalHistory: Sendable {
     package let cutOff: [MemberID]
     /// Whether every event has a time.
     package let hasTimes: Bool
-    /// Whether only a part of the traces was read (RecentTraces.swift).
+    /// Whether only a part of the traces was read (RunReader.swift).
     package let isExcerpt: Bool
     /// Whether that part may end before the traces do, so that a later outcome is not known.
     package internal(set) var mayContinue = false
+    /// The moments for which every event was read.
+    package internal(set) var detailed = Int64.min...Int64.max
+    /// The requests of a load whose events weren't read (Outline.swift).
+    var skippedLoad: [Interval<LoadRequest>] = []
 
     package let sequences: [UInt64]
     let kinds: [UInt8]
@@ -100,10 +104,16 @@ package struct CausalHistory: Sendable {
     var suspended: [Range<Int>] = []
     /// What experiments did to the members, oldest first (InjectedFaults.swift).
     package internal(set) var faults: [Fault] = []
+    /// The members' roles over time, the events that follow lost history, and when a member's state is unknown
+    /// (MemberIntervals.swift).
+    var roles: [RoleInterval] = []
+    var losses: Set<Int> = []
+    var gaps: [MemberID: [Range<Int64>]] = [:]
     /// For each member that was removed, the moment at which another one first applied that.
     var removals: [MemberID: Int64] = [:]
-    /// What the user of a prompt has asked for, oldest first (ClientRequest.swift).
-    package var typedRequests: [TypedRequest] = []
+    /// What the user of a prompt has asked for, oldest first (TypedRequest.swift).
+    package var typedRequests: [TypedRequest] = [] { didSet { typedArrivals = matchTypedRequests() } }
+    var typedArrivals: [Int: TypedRequest] = [:]
     /// For each event about a watcher, the event that created the watcher.
     var watchers: [Int: Int] = [:]
     /// How complete the trace of each member is.

@@ -1,4 +1,4 @@
-// DisplayOrder.swift: the order in which a timeline lists the events of several machines.
+// DisplayOrder.swift: the order in which an event list lists the events of several machines.
 //
 // Causality leaves the order of many events open. `CausalHistory.order` then puts the event with the shorter chain of
 // causes first, which can be misleading. A quiet member has short chains, so its election timeout would come before the
@@ -37,9 +37,10 @@ extension CausalHistory {
         package let moment: Int64
     }
 
-    /// All events, sorted by moment. Causes come before effects.
-    package func shown() -> [Shown] {
-        order.enumerated().map { Shown(position: $0, event: Int($1), moment: moments[Int($1)]) }
+    /// The included events, sorted by moment. Causes come before effects.
+    package func shown(where isIncluded: (Int) -> Bool = { _ in true }) -> [Shown] {
+        order.indices.filter { isIncluded(Int(order[$0])) }
+            .map { Shown(position: $0, event: Int(order[$0]), moment: moments[Int(order[$0])]) }
             .sorted { ($0.moment, $0.position) < ($1.moment, $1.position) }
     }
 
@@ -65,10 +66,8 @@ extension CausalHistory {
             })
     }
 
-    /// Everything that happened up to a moment.
-    func cut(upTo moment: Int64) -> Cut {
-        Cut(ends: lanes.map { lane in lane.events.partitioningIndex { moments[$0] > moment } })
-    }
+    /// From the first event to the last.
+    package var span: ClosedRange<Int64> { (moments.min() ?? 0)...(moments.max() ?? 0) }
 
     /// Computes the moments, and moves what happened during pauses.
     mutating func arrange() {
@@ -93,7 +92,9 @@ extension CausalHistory {
         for lane in lanes {
             var pause: Int?
             for event in lane.events {
-                guard let fault = payload(FaultInjected.self, at: event)?.fault else { continue }
+                // The end of a pause may have been lost.
+                let isLoss = pause != nil && losses.contains(event)
+                guard let fault = isLoss ? .resume : payload(FaultInjected.self, at: event)?.fault else { continue }
                 if fault == .pause { pause = pause ?? event }
                 guard let begin = pause, fault == .resume else { continue }
                 found.append((begin + 1..<event, event))

@@ -33,8 +33,6 @@ package struct HistoryLoader: ~Copyable {
     package var isComplete = false
     /// Whether only a part of the traces is read, so that it is no problem if events are missing.
     package var isExcerpt = false
-    /// Whether events that were not read may change the outcome.
-    var mayContinue = false
     /// The names of members that are known to run. Their silence is no sign of a crash.
     package var running: Set<String> = []
 
@@ -160,6 +158,7 @@ package struct HistoryLoader: ~Copyable {
         var ends: [(last: Int, isRestarted: Bool)] = []
         for (position, lane) in history.lanes.enumerated() {
             guard let first = lane.events.first, let last = lane.events.last, !history.isAny(of: Self.endings, last),
+                history.ending(ofLane: position) == nil, history.firstHeard(afterLane: position) == nil,
                 let name = history.payload(MemberStarted.self, at: first)?.name
             else { continue }
             let next = position + 1 < history.lanes.count ? history.lanes[position + 1].member : .none
@@ -206,7 +205,10 @@ package struct HistoryLoader: ~Copyable {
     private static func isTooLong(_ silence: Int64, after last: Int, in history: CausalHistory) -> Bool {
         guard silence > 3_000_000_000 else { return false }
         let events = history.lanes[history.lane(of: last)].events
-        let usual = zip(events, events.dropFirst()).lazy.compactMap { history.elapsed(from: $0, to: $1) }.max() ?? 0
+        let neighbors = zip(events, events.dropFirst()).lazy.filter {
+            history.sequences[$0] &+ 1 == history.sequences[$1]
+        }
+        let usual = neighbors.compactMap { history.elapsed(from: $0, to: $1) }.max() ?? 0
         return silence / 2 > usual
     }
 
@@ -244,10 +246,11 @@ package struct HistoryLoader: ~Copyable {
             kinds: sorted, offsets: movedOffsets, records: moved.slice(),
             partners: ends.partners, arrows: clocks.before, lamport: clocks.numbers,
             times: times, releases: releases, unsent: ends.contents)
-        history.mayContinue = mayContinue
+        history.losses = history.findLosses()
         history.arrange()
         (history.faults, history.watchers) = (history.findFaults(), history.findWatchers())
         history.removals = history.findRemovals()
+        (history.roles, history.gaps) = (history.findRoles(), history.findGaps())
         let newest = history.moments.max() ?? 0
         for (member, own) in Dictionary(grouping: lanes.indices, by: { lanes[$0].member }) {
             history.coverage[member] = Coverage(own, in: history, newest: newest, isComplete: isComplete)
@@ -310,8 +313,8 @@ package struct HistoryLoader: ~Copyable {
             for event in lane.events {
                 let old = Int(places[event])
                 let isGap = kinds[old] == Gap.kind.number
-                if sequences[old] > expected && !isExcerpt || isGap {
-                    let reason = isGap ? "the trace itself reports the loss" : "a file may be missing"
+                if sequences[old] > expected && !isExcerpt && kinds[old] != IdleRemoved.kind.number || isGap {
+                    let reason = isGap && !isExcerpt ? "the trace itself reports the loss" : "a file may be missing"
                     note(places[event]) { number in
                         "events \(min(expected, number)) to \(isGap ? number : number - 1) are missing; \(reason)"
                     }
@@ -461,7 +464,7 @@ extension CausalHistory {
     }
 
     /// The role of a member at the beginning of an incomplete trace. Nil if no message shows it before it changes.
-    fileprivate func firstRole(of member: MemberID, in events: Range<Int>) -> RoleChanged? {
+    func firstRole(of member: MemberID, in events: Range<Int>) -> RoleChanged? {
         for event in events {
             if payload(RoleChanged.self, at: event) != nil || payload(RaftStarted.self, at: event) != nil { return nil }
             let sent = payload(RaftMessageSent.self, at: event)?.message

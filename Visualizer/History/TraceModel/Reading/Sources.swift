@@ -9,7 +9,7 @@
 //
 // COST     A file is read in pieces of 1 MiB, so memory use depends on the number of events, not on the size of the
 //          text.
-// READ NEXT  RecentTraces.swift
+// READ NEXT  RunReader.swift
 
 package import Bytes
 package import Disk
@@ -20,13 +20,13 @@ extension HistoryLoader {
     private static var patience: Int { 100 }
 
     package mutating func load(_ path: String, on disk: some Disk) throws(DiskError) {
-        guard try disk.status(of: path)?.isDirectory == true else {
-            try loadFile(path, on: disk)
-            return
-        }
-        for name in try disk.list(path).sorted() where name.hasSuffix(".ndjson") {
-            try loadFile("\(path)/\(name)", on: disk)
-        }
+        for file in try Self.files(at: path, on: disk) { try loadFile(file, on: disk) }
+    }
+
+    /// The trace files of a source.
+    package static func files(at path: String, on disk: some Disk) throws(DiskError) -> [String] {
+        guard try disk.status(of: path)?.isDirectory == true else { return [path] }
+        return try disk.list(path).sorted().filter { $0.hasSuffix(".ndjson") }.map { "\(path)/\($0)" }
     }
 
     private mutating func noteEnd(_ bytes: Int, of source: String) {

@@ -30,6 +30,8 @@ package struct Filter: Hashable, Sendable {
     package var members: [String] = []
     /// Only these positions in `CausalHistory.order`.
     package var window: ClosedRange<Int>?
+    /// Only this part of a timeline, in nanoseconds as its axis counts them.
+    package var time: ClosedRange<Int64>?
     /// Whether repeated events and early steps are drawn, too.
     package var showsAll = false
 

@@ -1,4 +1,4 @@
-// RecentTracesTests.swift: the right part of long traces is read, and no more than needed.
+// RunReaderTests.swift: the right part of long traces is read, and no more than needed.
 
 import Bytes
 import Disk
@@ -12,7 +12,7 @@ import Trace
 import TraceModel
 
 @Suite("Parts of long traces")
-struct RecentTracesTests {
+struct RunReaderTests {
     /// The traces of three leaders in files, each of which served many writes, and their directory.
     private static func files() throws -> (directory: String, history: CausalHistory) {
         let traced = TracedCluster(seed: 9)
@@ -34,11 +34,18 @@ struct RecentTracesTests {
         let runs = Dictionary(grouping: traced.trace.records) { TraceOrigin(member: $0.member, epoch: $0.epoch) }
         for (origin, records) in runs {
             let number = String("\(1_000_000 + origin.epoch.rawValue)".dropFirst())
-            let lines = LineTranscoder.lines(records)
-            let path = "\(directory)/\(origin.member)-\(number)-000001.ndjson"
-            try FileSystem().open(path, .replacing).write(lines.view, at: 0)
+            // Like a server's files, each begins with the first event of its run.
+            for start in stride(from: 1, to: records.count, by: 500) {
+                let lines = LineTranscoder.lines([records[0]] + records[start...].prefix(500))
+                let path = "\(directory)/\(origin.member)-\(number)-\("\(1_000_001 + start / 500)".dropFirst()).ndjson"
+                try FileSystem().open(path, .replacing).write(lines.view, at: 0)
+            }
         }
         return (directory, TracedCluster.history(of: traced.trace.records))
+    }
+
+    private func reader(_ directory: String) throws -> RunReader<FileSystem> {
+        try RunReader(HistoryLoader.files(at: directory, on: FileSystem()), on: FileSystem(), budget: 400_000)
     }
 
     @Test(
@@ -60,49 +67,40 @@ struct RecentTracesTests {
         traced.write(300, at: traced.elect())
         let (directory, whole) = try Self.files(of: traced)
         defer { try? FileManager.default.removeItem(atPath: directory) }
-        var loader = HistoryLoader()
-        try loader.load(.repair, of: directory, on: FileSystem(), bytes: 400_000)
-        let part = loader.finish()
+        let reader = try reader(directory)
+        let episode = try #require(try RunSummary(reader.overview()).episodes.last { $0.discards })
+        let part = try reader.history(around: episode.start...episode.end, for: episode)
         let cuts = (0..<whole.count).compactMap { whole.payload(EntriesTruncated.self, at: $0) }
         let replaced = try #require(cuts.last).first
-        #expect(part.count < whole.count / 4)
+        #expect(part.count < whole.count / 2)
         let truncation = try #require((0..<part.count).first { part.payload(EntriesTruncated.self, at: $0) != nil })
         #expect(part.payload(EntriesTruncated.self, at: truncation)?.first == replaced)
         let terms = part.state(at: part.cut(through: truncation - 1)).replicas.mapValues { $0.term(at: replaced) }
         #expect(terms.count == 3 && terms.allSatisfy { $1 != nil && ($1 == terms[old]!) == ($0 == old) }, "\(terms)")
     }
 
-    @Test("the last election, write and key are found, and most events are not read", .needsOptimizer)
-    func parts() throws {
+    @Test("an outline has the same phases, episodes and requests as the whole trace", .needsOptimizer)
+    func outline() throws {
         let (directory, whole) = try Self.files()
         defer { try? FileManager.default.removeItem(atPath: directory) }
-        func part(_ part: RecentPart) throws -> CausalHistory {
-            var loader = HistoryLoader()
-            try loader.load(part, of: directory, on: FileSystem(), bytes: 400_000)
-            let history = loader.finish()
-            #expect(history.isExcerpt && history.count > 500 && history.count < whole.count / 2, "\(history.count)")
-            return history
-        }
-        func elections(_ history: CausalHistory) -> [Term] {
-            (0..<history.count).compactMap { event in
-                history.payload(RoleChanged.self, at: event).flatMap { $0.isElection ? $0.term : nil }
-            }
-        }
-        func lastWrite(_ history: CausalHistory) -> Revision? {
-            (0..<history.count).compactMap { history.payload(RevisionWritten.self, at: $0)?.main }.max()
-        }
-        #expect(elections(whole).count >= 4)
-        #expect(try elections(part(.election)).max() == elections(whole).max())
-        #expect(try lastWrite(part(.write(of: nil))) == lastWrite(whole))
-        #expect(try lastWrite(part(.write(of: "x"))) == lastWrite(whole))
-        var keys = HistoryLoader()
-        try keys.loadKeys(of: directory, except: "load/", on: FileSystem())
-        #expect(lastWrite(keys.finish()) == lastWrite(whole))
-        var none = HistoryLoader()
-        try none.loadKeys(of: directory, except: "x", on: FileSystem())
-        // Of hidden keys, only the last changes before a restart are read, so that the restart shows no gap.
-        let hidden = none.finish()
-        let space = try #require(hidden.state(at: hidden.wholeCut).keyspaces.values.first)
-        #expect(space.records.count < 5 && space.untraced.isEmpty && lastWrite(hidden) != lastWrite(whole))
+        let outline = try reader(directory).overview()
+        #expect(outline.isExcerpt && outline.count < whole.count / 3, "\(outline.count) of \(whole.count)")
+        let (short, full) = (RunSummary(outline), RunSummary(whole))
+        #expect(
+            short.phases.map(\.value) == full.phases.map(\.value) && short.phases.map(\.end) == full.phases.map(\.end))
+        #expect(short.episodes.map(\.start) == full.episodes.map(\.start) && full.episodes.count >= 7)
+        #expect(short.requests.load.map(\.end) == full.requests.load.map(\.end) && full.requests.load.count == 240)
+    }
+
+    @Test("an outline notices a deleted file", .needsOptimizer, arguments: ["-000001-000001", "-000001-000002"])
+    func deletedFile(name: String) throws {
+        let (directory, _) = try Self.files()
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let files = try HistoryLoader.files(at: directory, on: FileSystem())
+        let third = try #require(files.first { $0.contains("-000001-000003") })
+        try FileSystem().remove(third.replacing("-000001-000003", with: name))
+        let phases = RunSummary(try reader(directory).overview()).phases
+        let unknown = phases.joined { $0.members.values.contains { $0.presence == .unknown } }
+        #expect(unknown.count(where: \.value) == 1 && unknown.last?.value == false)
     }
 }

@@ -1,10 +1,10 @@
-// TimelineCanvas.swift: a timeline as a drawing. Each member is a bar that shows its role, and each message is an arrow.
+// EventListCanvas.swift: the event list as a drawing. Each member is a bar that shows its role, and each message is an arrow.
 //
 // This is the last file of the module. The program that uses it begins in visualizer/visualizer.swift.
 
 import TraceModel
 
-extension TimelinePicture {
+extension EventList {
     private static let pitch = 14.5
 
     private func x(_ lane: Int) -> Double { 78 * Double(lane + 1) }

@@ -1,4 +1,4 @@
-// TimelinePicture.swift: all events, one per line. This is the picture for a terminal, and the one to search in.
+// EventList.swift: all events, one per line. This is `timeline --details`, the diagram to search in.
 //
 //        ms  n1  n2  n3
 //       121  █   │   │   n1 becomes leader in term 2
@@ -16,21 +16,22 @@
 // FOLDING. Heartbeats, acknowledgements and bookkeeping are only counted: a few of them at the end of the line above,
 // more on a line of their own. `--all` shows them.
 //
-// READ NEXT  TimelineCanvas.swift
+// READ NEXT  EventListCanvas.swift
 
 import Identifiers
 import Trace
 import TraceModel
 
-package struct TimelinePicture {
+package struct EventList {
     package static func draw(_ request: PictureRequest, width: Int) throws(PictureError) -> Picture {
-        var scene = try TimelinePicture(request)
+        var scene = try EventList(request)
         scene.walk()
         if scene.lines.isEmpty {
             let members = request.names.list(scene.members)
             throw PictureError("no event of \(members) matches the filter; a message counts where it arrives")
         }
-        return scene.picture(request.title ?? "Timeline of \(request.names.list(scene.members))", width: width)
+        let title = request.title ?? "Timeline of \(request.names.list(scene.members))"
+        return scene.picture(request.isFigureOnly ? "" : title, width: width)
     }
 
     func picture(_ title: String, width: Int) -> Picture {
@@ -75,6 +76,9 @@ package struct TimelinePicture {
 
     init(_ request: PictureRequest) throws(PictureError) {
         excerpt = try Excerpt(request)
+        if request.history.detailed.lowerBound > .min {
+            excerpt.footnotes.hint("The traces are long, so this is only a part. Give a time range to see another.")
+        }
         narrator = Narrator(request)
         looks = Array(repeating: nil, count: excerpt.members.count)
     }
@@ -85,7 +89,9 @@ package struct TimelinePicture {
         while let occurrence = chronicle.next() {
             now = history.moment(of: occurrence.event)
             let member = occurrence.record.member
-            let isInRange = excerpt.range.contains(occurrence.position)
+            let isInRange =
+                excerpt.range.contains(occurrence.position) && history.detailed.contains(now)
+                && excerpt.filter.time?.contains(now &- start) != false
             guard let lane = excerpt.lanes[member] else {
                 if isInRange { excerpt.footnotes.omit("unselected event") }
                 continue

@@ -1,0 +1,125 @@
+// TimelineTests.swift: the timeline agrees with what the simulator knows, fits its space, and numbers episodes reliably.
+//
+// test_timeline.py checks real playgrounds, leases, locks and server logs.
+
+import Diagrams
+import Identifiers
+import Raft
+import Simulation
+import TestSupport
+import Testing
+import Trace
+import TraceModel
+
+@Suite("The timeline of a whole run")
+struct TimelineTests {
+    private func timeline(_ records: [TraceRecord], time: String? = nil) throws -> Picture {
+        var request = PictureRequest(Played.history(records))
+        (request.level, request.filter.time) = (.plain, time.flatMap(Filter.timeRange))
+        return try PictureKind.timeline.draw(request, width: 80)
+    }
+
+    private static let story =
+        "put n1 x=1; tick 9; crash n3; put n1 x=2; tick 9; restart n3; tick 200; partition n1 | n2 n3; run 5; "
+        + "put n1 x=3; tick 90; heal; tick 9"
+
+    @Test("a run with two faults matches the golden file")
+    func golden() throws {
+        let picture = try timeline(Played.commands(Self.story))
+        try expectGolden(picture.text.plain, at: Played.golden("timeline.txt"))
+        try expectGolden(picture.canvas.dot, at: Played.golden("timeline.dot"))
+    }
+
+    @Test(
+        "the lanes of a random run show the members' real states, and nothing commits in an outage", .needsOptimizer,
+        arguments: 1...6)
+    func lanes(seed: Int) throws {
+        let run = ObservedRun(seed: UInt64(seed))
+        let commits = Dictionary(grouping: run.records) { CommitAdvanced.payload(of: $0.event)?.commit ?? .zero }
+        let firstCommits = commits.filter { $0.key > .zero }.values.compactMap { $0[0].time?.wall }
+        var checked = 0
+        for phase in RunSummary(Played.history(run.records)).phases where phase.length > 4_000_000 {
+            let now = Int((phase.start + phase.end) / 2_000_000)
+            for (member, real) in run.samples[now - 1] {
+                guard let state = phase.value.members[member], state.presence != .notStarted else { continue }
+                #expect(
+                    state.isUp == real.isUp && (state.presence == .paused) == (real.isUp && real.isPaused),
+                    "at \(now) ms")
+                if real.isUp {
+                    #expect(state.leads == (real.role == .leader) && state.term == real.term, "at \(now) ms")
+                }
+                checked += 1
+            }
+            // Acknowledgments that were already on their way can take 400 ms to arrive.
+            #expect(
+                !phase.value.isOutage || !firstCommits.contains { phase.start + 450_000_000 < $0 && $0 < phase.end })
+        }
+        #expect(checked > 10)
+        for records in [run.records, run.cutTraces(seed: UInt64(seed))] { try checkLayout(records) }
+    }
+
+    private func checkLayout(_ records: [TraceRecord]) throws {
+        let picture = try timeline(records)
+        #expect(PlainPicturesTests.excesses(of: picture) == [], "\(picture.text.plain)")
+        #expect(Crowding(picture.canvas.dot).onWords == [])
+    }
+
+    @Test("a run with a hundred episodes still fits one screen and one slide", .needsOptimizer)
+    func crowded() throws {
+        let round = "put n1 x=1; tick 6; crash n3; put n1 y=2; tick 6; restart n3; tick 6; "
+        try checkLayout(Played.commands(String(repeating: round, count: 25) + "tick 1", members: 5))
+    }
+
+    @Test("an episode keeps its number as the run goes on, and that number opens it")
+    func numbers() throws {
+        let records = try Played.commands(Self.story)
+        let episodes = { (count: Int) in
+            RunSummary(Played.history(Array(records.prefix(count)))).episodes.map { "\($0.kind) \($0.start)" }
+        }
+        let all = episodes(.max)
+        for count in stride(from: 300, to: records.count, by: 500) { #expect(all.starts(with: episodes(count))) }
+        let titles = try (1...all.count).map { number in
+            var request = PictureRequest(Played.history(records))
+            request.level = .plain
+            let kind = try request.choose(episode: number, as: .timeline)
+            return try kind.draw(request, width: 80).canvas.title
+        }
+        let expected = [
+            "The members elected n1", "`put x 1`", "n3 crashed", "`put x 2`", "n3 was down and missed 1 write",
+            "The network cut the leader n1", "`put x`", "The leader n1 was cut off, and kept `put x`",
+        ]
+        #expect(titles.count == expected.count && zip(titles, expected).allSatisfy { $0.hasPrefix($1) }, "\(titles)")
+    }
+
+    @Test("lost events are drawn as unknown, and a fault that ended among them doesn't go on")
+    func lostHistory() throws {
+        let records = try Played.commands("tick 5; disk n2 slow 5; tick 10; disk n2 normal; tick 30")
+        let kept = records.filter { $0.member != 2 || !(1_000_000_000...2_500_000_000).contains($0.time?.wall ?? 0) }
+        let lane = RunSummary(Played.history(kept)).phases.joined { $0.members[2] }.suffix(3).map(\.value)
+        #expect(
+            lane.map(\.presence) == [.running, .unknown, .running] && lane.map(\.disk) == [.slowDisk(5), nil, nil])
+    }
+
+    @Test("a member whose newest files are missing hasn't crashed, because the others still hear from it")
+    func lostEnd() throws {
+        let kept = try Played.commands("tick 60").filter { $0.member != 1 || $0.time?.wall ?? 0 < 1_000_000_000 }
+        let history = Played.history(kept, isComplete: false)
+        let last = try #require(RunSummary(history).phases.last?.value)
+        #expect(history.faults.isEmpty && last.members[1]?.presence == .unknown && !last.isOutage)
+    }
+
+    @Test("a member that is killed while it's paused is down")
+    func killedWhilePaused() throws {
+        let history = Played.history(try Played.commands("pause n2; tick 3; crash n2; tick 3"))
+        #expect(history.obstacle(of: 2, towards: 1, among: history.faults.filter { $0.end == nil }) == .down)
+    }
+
+    @Test("a time range leaves out the rest")
+    func zoom() throws {
+        let records = try Played.commands(Self.story)
+        let text = try timeline(records, time: "0.5-2.5s").text.plain
+        #expect(text.contains("[3] n3 crashes") && !text.contains("put x 1") && !text.contains("isolated"))
+        #expect(throws: PictureError.self) { try timeline(records, time: "900-") }
+        #expect(["", "-", "3", "5-4", "1.2.3-9", "a-b", "-1-2", "1e9-"].compactMap(Filter.timeRange) == [])
+    }
+}

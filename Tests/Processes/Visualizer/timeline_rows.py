@@ -1,0 +1,238 @@
+"""timeline_rows.py: parses the text timeline, and compares it with the commands typed, their replies, the logs and `status`.
+
+     time   n1   n2   n3
+    1.1 s   █    ×    │     [11]   n2 crashes
+    1.2 s ! █/   ×    │/    [12] ┌ put b 1 via n1
+
+Every row must match one of NOTES, so a change of wording fails the tests instead of leaving them with nothing to check.
+"""
+import dataclasses
+import itertools
+import re
+import time
+
+from playground_truth import Truth
+
+from harness.members import PATIENCE
+from harness.ui.visualizer import printed
+
+EFFECT = r"committed anyway at \S+ s|never committed|no commit on record"
+FAILURE = r"failed.*?|client gave up|no reply before the member went down"
+COMMAND = r"(?P<command>(?:put|get|del|txn|lease grant|lease revoke)\b[^:]*?)(?: via n\d)?"
+NOTES = {
+    "fault": r"(?P<member>\S+?)(?: |'s )(?P<verb>crashes|stopped|restarts|paused|resumes|disk (?:slows|hangs|recovers))(?: by \d+ ms)?",
+    "network": r"network heals|((n\d(, | and )?)+ isolated|partition [n\d |]+|links? [-n\d, ]+ cut|, )+",
+    "leader": r"(?P<member>\S+) (?:wins|leads) term (?P<term>\d+)",
+    "reply": rf"{COMMAND}: (?P<result>.+?)(?: after [\d.]+ m?s)?(?:; (?P<effect>{EFFECT}))?",
+    "arrival": COMMAND,
+    "member": r"\S+ (steps down|campaigns|starts|(fails to hand|hands) over to .+|added|added as a learner|promoted to voter"
+              r"|discards uncommitted entries|can reach a leader again)",
+    "gap": r"\S+'s state is (unknown from here|known again)",
+    "data": r"(load:|load up to here:|watch|lease …\w+|client …\w+) .+",
+    "edge": "",
+}
+
+
+@dataclasses.dataclass
+class Row:
+    clock: str
+    is_outage: bool
+    #: Each member's cell, such as `(█)3`.
+    lanes: dict
+    episodes: list
+    note: str
+
+    def match(self, kind):
+        return re.fullmatch(NOTES[kind], self.note)
+
+
+def parse(text):
+    table = re.search(r"(?ms)^( *time   [^\n]+)\n(.+?)\n\n", text)
+    assert table, f"not a timeline:\n{text}"
+    clock, *heads = re.finditer(r"\S+", table[1])
+    pitch, rows = heads[1].start() - heads[0].start(), []
+    for line in table[2].splitlines():
+        lanes = {head[0]: line[head.start() - 1:][:pitch].strip() for head in heads}
+        assert all(re.fullmatch(r"\(?[█│▓░┊×=? ]?[)/]?[~#*]?\d*", cell) for cell in lanes.values()), f"unknown symbol in: {line}"
+        numbers, note = re.fullmatch(r"(\[[-\d,]+\]|)[ ┌├│└]*(.*)", line[heads[-1].start() - 1 + pitch:].rstrip()).groups()
+        if moment := line[:clock.end()].strip():
+            rows.append(Row(moment, line[clock.end() + 1] == "!", lanes, re.findall(r"\d+", numbers), note))
+        else:
+            rows[-1].note += " " + note
+    return rows
+
+
+def read_rows(directory, start=0, end=None):
+    """Returns one row per note, and a last one with the final state. Zooms in wherever rows were merged to fit the screen."""
+    window = ["--time", f"{start:.9f}-" + (f"{end:.9f}" if end else "")] if start or end else []
+    rows = parse(printed("timeline", "--from", directory, "--width", 400, *window))
+    if any(re.search(rf"; (?!{EFFECT})|\(\+\d+ more\)", row.note) for row in rows):
+        # Both windows include their boundary, so it shouldn't be a round number.
+        middle = start + ((end or float(rows[-1].clock[:-2]) + 0.001) - start) * 0.4987654
+        assert middle - start > 1e-5, f"can't separate {rows}"
+        return read_rows(directory, start, middle)[:-1] + read_rows(directory, middle, end)[1:]
+    for row in rows:
+        assert any(map(row.match, NOTES)), f"unknown wording: {row.note}"
+    return rows
+
+
+def eventually(check):
+    """Repeats a check until its assertions hold, because a busy member writes its trace late. Returns its result."""
+    deadline = time.monotonic() + PATIENCE
+    while True:
+        try:
+            return check()
+        except AssertionError:
+            if time.monotonic() > deadline:
+                raise
+        time.sleep(0.3)
+
+
+# ---- Faults. The commands and the rows each become a series of states, such as {("crashes", "n1"), ("cut", "n2", "n3")}.
+
+DOWN = ("crashes", "stopped")
+REPAIRS = {"restarts": DOWN, "resumes": ("paused",), "disk recovers": ("disk slows", "disk hangs")}
+SYMBOLS = {"crashes": "×", "stopped": "×", "paused": "=", "disk slows": "~", "disk hangs": "#"}
+VERBS = {"kill": "crashes", "stop": "stopped", "start": "restarts", "pause": "paused", "slow-disk": "disk slows", "hang-disk": "disk hangs"}
+
+
+def named(text):
+    return re.findall(r"\bn\d\b", text)
+
+
+def cuts(*sides):
+    return {("cut", *sorted(link)) for pair in itertools.combinations(sides, 2) for link in itertools.product(*pair) if link[0] != link[1]}
+
+
+def changed(state, verb, members):
+    if verb in REPAIRS:
+        return state - set(itertools.product(REPAIRS[verb], members))
+    return state | {(verb, member) for member in members}
+
+
+def visible(state):
+    """A member that is down has no other faults."""
+    down = {fault[1] for fault in state if fault[0] in DOWN}
+    return {fault for fault in state if fault[0] in DOWN or down.isdisjoint(fault)}
+
+
+def typed_states(prompt):
+    """Yields each command that changed the faults, with the state after it. Links must be healed before a member restarts."""
+    state, members = set(), set(prompt.names)
+    for command, reply in prompt.transcript:
+        verb, before = command.split()[0], state
+        reply = re.sub(r"(?m)^(Error|watch|load)\b.*\n", "", reply)
+        if verb in VERBS:
+            state = changed(state, VERBS[verb], named(reply))
+        elif verb in ("cut", "isolate", "partition") and "`heal` ends this" in reply:
+            sides = map(named, command.split("|" if verb == "partition" else " "))
+            state = state | (cuts(named(reply), members) if verb == "isolate" else cuts(*sides))
+        elif verb == "heal":
+            state = {fault for fault in state if fault[0] in DOWN}
+        elif verb == "add":
+            members.update(named(reply))
+        if (state := visible(state)) != before:
+            yield command, state
+
+
+def drawn_states(rows):
+    """Yields each note about a fault, with the state after it, and checks that the lanes show that state."""
+    state = set()
+    for row, following in zip(rows, [*rows[1:], None]):
+        assert not row.match("gap"), f"no trace is missing, but: {row.note}"
+        if found := row.match("fault"):
+            state = visible(changed(state, found["verb"], [found["member"]]))
+            assert SYMBOLS.get(found["verb"], "") in row.lanes[found["member"]], f"the lane lacks the fault: {row}"
+            yield row.note, state
+        elif row.match("network"):
+            isolated, _, rest = row.note.rpartition(" isolated")
+            links = cuts(named(isolated), [name for name, cell in row.lanes.items() if cell]) | cuts(*map(named, rest.split("|")))
+            links |= {("cut", *sorted(link)) for link in re.findall(r"(n\d)-(n\d)", rest)}
+            state = visible({fault for fault in state if fault[0] != "cut"} | links)
+            yield row.note, state
+        # Simultaneous notes share their lanes, so only the last of them has to agree.
+        if not following or following.clock != row.clock:
+            shown = {(symbol, name) for name, cell in row.lanes.items() for symbol in "×=~#?" if symbol in cell}
+            assert shown == {(SYMBOLS[kind], name) for kind, name, *_ in state if kind != "cut"}, f"the faults are {state}, but: {row}"
+        if row.match("arrival") or not following:
+            marked = {name for name, cell in row.lanes.items() if re.search("[(/]", cell)}
+            assert all(marked & set(link) for kind, *link in state if kind == "cut"), f"the faults are {state}, but: {row}"
+
+
+def check_faults(prompt, rows):
+    drawn, before = drawn_states(rows), set()
+    for command, after in typed_states(prompt):
+        # A command such as `heal` takes several rows, each of which must be a step on the way.
+        for note, state in drawn:
+            assert before & after <= state <= before | after, f"expected `{command}`, but found `{note}`"
+            if state == after:
+                break
+        else:
+            raise AssertionError(f"`{command}` is missing")
+        before = after
+    extra = [note for note, state in drawn if state != before]
+    assert not extra, f"nobody typed {extra}"
+
+
+# ---- Requests, leaders and the final state
+
+def expected_result(verb, reply):
+    """A pattern for what the timeline should say about a request that got this reply."""
+    if verb == "txn":
+        # Without a reply, etcdctl was killed, and the transaction may have had any outcome.
+        return {"SUCCESS": r"revision \d+|OK", "FAILURE": "comparison failed"}.get(reply[:7])
+    if "Error:" in reply:
+        return FAILURE
+    if verb != "get":
+        return found[0] if (found := re.search(r"revision \d+", reply)) else "no such key" if "no such key" in reply else r"revision \d+"
+    return "not found" if reply in ("", "no such key\n") else re.escape(reply.split()[-1])
+
+
+def check_requests(prompt, rows):
+    """Every put, del, transaction and single-key get has its own row."""
+    drawn = [found for row in rows if (found := row.match("reply"))]
+    for command, reply in prompt.transcript:
+        words = [word for word in command.removeprefix("etcdctl ").split() if not word.startswith("--")]
+        reply = re.sub(r"(?m)^(watch|load)\b.*\n", "", reply)
+        if words[0] in ("put", "del", "get", "txn") and (result := expected_result(words[0], reply)):
+            own = [found for found in drawn if found["command"].split()[:len(words)] == words and re.fullmatch(result, found["result"])]
+            assert own, f"no row says `{result}` for `{command}`, whose reply was {reply!r}"
+            drawn.remove(own[0])
+    # The prompt may try several members, which leaves extra failures, but never an extra acknowledgment.
+    extra = [found[0] for found in drawn if found["command"].startswith(("put", "del")) and not re.fullmatch(FAILURE, found["result"])]
+    assert not extra, f"no client was told {extra}"
+
+
+def leaders(rows):
+    """Who led which term. The lanes must agree with the notes."""
+    wins = [(row, found) for row in rows if (found := row.match("leader"))]
+    for row, found in wins:
+        assert "█" in row.lanes[found["member"]], f"the lane lacks the leader: {row}"
+    return {(found["member"], int(found["term"])) for _, found in wins}
+
+
+def check_last_row(status, rows):
+    table = re.findall(r"(?m)^(n\d) +(\S+) +(\S+)", status)
+    assert [name for name, _, _ in table] == list(rows[-1].lanes), status
+    for name, role, term in table:
+        symbol = {"leader": "█", "follower": "│", "learner": "┊", "-": "×"}.get(role)
+        terms = re.findall(r"\d+", " ".join(row.lanes[name] for row in rows))
+        assert rows[-1].lanes[name].rstrip("0123456789") == symbol and term in ("-", *terms[-1:]), f"{name} ends differently in:\n{status}"
+    assert not rows[-1].is_outage, status
+
+
+def check_timeline(prompt):
+    """Checks the whole run, which must have been healed and have a quorum. Returns its rows."""
+    def check():
+        status, rows = prompt.type("status"), read_rows(prompt.directory)
+        check_faults(prompt, rows)
+        check_requests(prompt, rows)
+        check_last_row(status, rows)
+        # Unlike `prompt.truth`, this includes members that were added.
+        logged = Truth(prompt.directory, list(rows[-1].lanes)).leaders()
+        assert leaders(rows) == logged, f"the leaders in the logs are {logged}"
+        return rows
+    try:
+        return eventually(check)
+    except AssertionError as error:
+        raise AssertionError(f"{error}\nafter {prompt.history().replace('; status', '')}\n{prompt.type('draw')}") from error

@@ -1,0 +1,49 @@
+// StepMermaid.swift: an election, read or write as a Mermaid sequence diagram.
+//
+// Our DOT pins every shape to a position, so you can't add a message by hand without moving everything below it. Mermaid has one
+// line per message and does its own layout, which suits teachers who want to edit a diagram. Columns become participants, tiles
+// become notes, and each step's sentence becomes a note across all columns.
+//
+// READ NEXT  RequestFigure.swift
+
+import TraceModel
+
+extension StepPicture {
+    /// Nil if the columns aren't members.
+    var mermaid: String? {
+        guard hasLanes, !heads.isEmpty else { return nil }
+        let everyone = heads.count > 1 ? "p0,p\(heads.count - 1)" : "p0"
+        var lines = answer.isEmpty ? [] : ["title " + Self.escaped(answer)]
+        lines += heads.enumerated().map { "participant p\($0) as \(Self.escaped($1.text))" }
+        var shown: [Int: Tile] = [:]
+        for (number, step) in steps.enumerated() {
+            let sentence = TextPage.wrapped("\(number + 1). \(step.sentence)", width: max(40, 24 * (heads.count - 1)))
+            if !step.sentence.isEmpty {
+                lines.append("Note over \(everyone): " + Self.escaped(sentence.joined(separator: "\n")))
+            }
+            for row in step.rows {
+                // Each note takes a line of its own, so we leave out those that repeat.
+                let news = row.tiles.filter { shown.updateValue($0.value, forKey: $0.key) != $0.value }
+                lines += news.sorted { $0.key < $1.key }.map { "Note over p\($0): \(Self.escaped($1.text))" }
+                guard let messages = row.messages else { continue }
+                for (from, to, fate) in messages.tiers.joined() {
+                    let arrow =
+                        (messages.look.stroke == .solid ? "-" : "--")
+                        + (fate == .received ? ">>" : fate == .notRecorded ? ">" : "x")
+                    let remark =
+                        fate == .received ? "" : fate == .notRecorded ? " (not known to have arrived)" : " (lost)"
+                    lines.append("p\(from)\(arrow)p\(to): \(Self.escaped(messages.label + remark))")
+                }
+            }
+        }
+        return "sequenceDiagram\n" + lines.map { "    \($0)\n" }.joined()
+    }
+
+    /// Keys and values can contain characters that Mermaid treats as syntax or HTML. It reads `#59;` as character 59.
+    private static func escaped(_ text: String) -> String {
+        text.unicodeScalars.map { scalar in
+            if "#;<>&%$".unicodeScalars.contains(scalar) { return "#\(scalar.value);" }
+            return scalar == "\n" ? "<br/>" : scalar == "`" ? "\"" : String(scalar)
+        }.joined()
+    }
+}

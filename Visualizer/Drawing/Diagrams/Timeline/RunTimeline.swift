@@ -1,0 +1,377 @@
+// RunTimeline.swift: fills in a timeline from traces, with episodes, requests, leases, locks, watches and keys.
+//
+// Most things are added twice: as a bar for the slide, and as a note or two for the text.
+//
+// READ NEXT  TimelineText.swift
+
+import Bytes
+import Identifiers
+import Trace
+import TraceModel
+
+extension Timeline {
+    init(_ request: PictureRequest) throws(PictureError) {
+        try request.requireKeys()
+        let run = RunSummary(request.history)
+        let words = PlainWords(request)
+        try self.init(run.phases, request.names, request.filter)
+        for (event, content) in run.remarks { addRemark(content, at: event, run.history) }
+        for election in run.elections { addTransfers(of: election, run.history) }
+        var numbers: [Int: Int] = [:]
+        for episode in run.episodes {
+            switch episode.kind {
+            case .election: addElection(episode, run, words)
+            case .replication: addCatchUp(episode, run)
+            case .write, .read: numbers[episode.firstEvent(in: run.history) ?? -1] = episode.number
+            }
+        }
+        let shown = run.requests.single.filter { one in
+            one.clipped(to: range) != nil
+                && one.value.received.map { request.filter.allows($0.key, upTo: $0.rangeEnd) } != false
+        }
+        for one in shown { add(one, number: one.value.arrival.flatMap { numbers[$0] }, run) }
+        add(run.requests.load.filter { range.contains($0.start) })
+        for lease in newest(3, of: run.data.leases, "lease") { add(lease, run) }
+        add(newest(8, of: run.data.contenders, "lock attempt"))
+        for watch in newest(3, of: run.data.watches, "watcher") { add(watch) }
+        addKeys(of: run.data, request.filter)
+
+        addFailureCount(shown.map(\.value))
+        finishTexts(for: request)
+    }
+
+    private mutating func addFailureCount(_ single: [RunRequest]) {
+        // A load's client retries some requests and never gets to send others, so its own count will differ from the members'.
+        let count =
+            single.count { $0.hasFailed && (load.isEmpty || $0.arrival != nil) }
+            + load.count(where: \.value.reply.isFailure)
+        let requests = Lettering.counted(count, "request")
+        if count > 0 { title += load.isEmpty ? " \(requests) failed." : " The members saw \(requests) fail." }
+    }
+
+    private mutating func finishTexts(for request: PictureRequest) {
+        let words = PlainWords(request)
+        if let own = request.title { (title, summary) = (own, title) }
+        if let warning = words.warning { summary = warning }
+        captions.sort { $0.number < $1.number }
+        let untraced = words.list(members.filter(request.history.isInferred))
+        if !untraced.isEmpty {
+            footnotes.append("\(untraced) recorded no trace: roles are inferred, and requests are missing.")
+        }
+        if let number = notes.filter({ range.contains($0.time) }).flatMap(\.numbers).max() {
+            footnotes.append(
+                request.isAtPrompt
+                    ? "Open an episode with `draw \(number)`, or zoom in with `draw FROM-TO` (seconds)."
+                    : "Open an episode with --episode \(number), or zoom in with --time FROM-TO (seconds).")
+        }
+    }
+
+    /// The last few intervals in the range. A footnote counts the rest.
+    private mutating func newest<Value>(_ limit: Int, of all: [Interval<Value>], _ noun: String) -> [Interval<Value>] {
+        let shown = all.filter { $0.clipped(to: range) != nil }
+        if shown.count > limit {
+            footnotes.append("No lane for \(Lettering.counted(shown.count - limit, "older " + noun)).")
+        }
+        return shown.suffix(limit)
+    }
+
+    private mutating func addRemark(_ content: Event, at event: Int, _ history: CausalHistory) {
+        let member = history.member(at: event)
+        let text =
+            switch content {
+            case .alarmChanged(let change):
+                "\(change.alarm == .corrupt ? "CORRUPT" : "NOSPACE") alarm \(change.active ? "raised" : "cleared")"
+            default: names[member] + " " + EventWords(names: names).sentence(at: event, in: history).words
+            }
+        notes.append(
+            Note(time: history.moment(of: event), text: Lettering.printable(text), rank: .flag, members: [member]))
+    }
+
+    /// A transfer isn't always somebody's command, so we give its reason.
+    private mutating func addTransfers(of election: ElectionEpisode, _ history: CausalHistory) {
+        for step in election.steps {
+            guard let successor = election.successor(in: step) else { continue }
+            let reason =
+                switch election.motive(of: step) {
+                case .askedByClient: " on request"
+                case .stopping: " before it stops"
+                case .overdueDisk: " because of its disk"
+                default: ""
+                }
+            let member = history.member(at: step.events[0])
+            let text =
+                "\(names[member]) \(election.hasFailed(step) ? "fails to hand" : "hands") over to \(names[successor])\(reason)"
+            notes.insert(
+                Note(time: history.moment(of: step.events[0]), text: text, rank: .flag, members: [member]), at: 0)
+        }
+    }
+
+    // MARK: Episodes
+
+    /// Puts an episode's number on the closest note about a member, or on a new note if there's none.
+    private mutating func mark(
+        _ episode: Episode, _ caption: String, about member: MemberID, at time: Int64, else text: String
+    ) {
+        let distance = { (note: Note) in (abs(note.time - time), note.rank == .flag ? 0 : 1) }
+        let near = notes.indices.filter {
+            abs(notes[$0].time - time) < 200_000_000 && notes[$0].members.contains(member)
+                && (episode.kind == .election || notes[$0].rank == .flag)
+        }
+        let index = near.min { distance(notes[$0]) < distance(notes[$1]) } ?? notes.count
+        if index == notes.count { notes.append(Note(time: time, text: text)) }
+        notes[index].numbers.append(episode.number)
+        notes[index].rank = .flag
+        if range.contains(notes[index].time), !caption.isEmpty {
+            captions.append((episode.number, episode.kind.rawValue, caption))
+        }
+    }
+
+    private mutating func addElection(_ episode: Episode, _ run: RunSummary, _ words: PlainWords) {
+        guard let election = run.elections.containing(episode, in: run.history) else { return }
+        let step = election.steps.first { $0.isDisturbance || $0.isStepDown || $0.isElection } ?? election.steps[0]
+        let drawing = VotingSteps(words: words, episode: election)
+        let member = election.change(in: step)?.member ?? run.history.member(at: step.events[0])
+        let text =
+            step.isDisturbance
+            ? String(drawing.sentence(ofDisturbance: step).prefix { $0 != "." }) : "\(names[member]) campaigns"
+        mark(
+            episode, election.isShutdown ? "" : drawing.answer, about: member,
+            at: run.history.moment(of: step.events[0]), else: text)
+    }
+
+    private mutating func addCatchUp(_ episode: Episode, _ run: RunSummary) {
+        let name = names[episode.members[0]]
+        let discards = "\(name) discards uncommitted entries"
+        guard let since = episode.awaySince else {
+            let caption = "\(name) discarded entries that the new leader didn't have."
+            notes.append(Note(time: episode.start, text: discards, rank: .flag, members: episode.members))
+            return mark(episode, caption, about: episode.members[0], at: episode.start, else: discards)
+        }
+        let before = run.phases.last { $0.start < episode.start }?.value.members[episode.members[0]]
+        let verb = before?.presence == .running && before?.disk != nil ? "'s disk recovered" : " rejoined"
+        var caption = "\(name)\(verb) after \(Self.duration(episode.start - since))"
+        caption +=
+            episode.discards ? ". It had to discard uncommitted entries." : ". Entries were written in that time."
+        if before?.presence == .notStarted { caption = "\(name) joined, and needed the whole log." }
+        mark(episode, caption, about: episode.members[0], at: episode.start, else: "\(name) can reach a leader again")
+        if episode.discards { notes.append(Note(time: episode.end, text: discards)) }
+    }
+
+    // MARK: Requests
+
+    private mutating func add(_ interval: Interval<RunRequest>, number: Int?, _ run: RunSummary) {
+        let request = interval.value
+        let isRoutine = request.outcome == .success && interval.length < 100_000_000
+        let endpoint = request.arrival.map { names[run.history.member(at: $0)] } ?? request.typed?.endpoints
+        let via = isRoutine ? "" : endpoint.map { " via " + $0 } ?? ""
+        let (command, result) = (request.command, request.result(run.data, at: interval.end))
+        let color = request.hasFailed ? Palette.fault : request.outcome == .success ? Palette.successInk : Palette.quiet
+        let isObvious = request.outcome == .success && request.received?.method == .put
+        let label = command + via + (isObvious ? "" : ": " + result)
+        let look = request.hasFailed ? Palette.faulty : request.outcome == .success ? Palette.current : Palette.removed
+        let labels = [PlainWords.beginning(of: label, limit: 60), PlainWords.beginning(of: command, limit: 16), ""]
+        requests.append(
+            Interval(interval.start, interval.end, Bar(labels: labels, look: look, color: color, number: number)))
+
+        let ink: TextInk = request.hasFailed ? .failure : .plain
+        let numbers = number.map { [$0] } ?? []
+        let outcome =
+            result + (interval.length < 100_000_000 ? "" : " after \(Self.duration(interval.length))")
+            + effect(of: request)
+        if let number, request.outcome != .success, let kind = request.episode?.kind {
+            captions.append((number, kind.rawValue, "`\(command)`\(via): \(outcome)."))
+        }
+        if interval.length < 100_000_000 {
+            let text = "\(command)\(via): \(outcome)"
+            return notes.append(
+                Note(time: interval.start, text: text, ink: ink, rank: isRoutine ? .minor : .major, numbers: numbers))
+        }
+        let bracket = [notes.count]
+        notes.append(
+            Note(time: max(interval.start, range.lowerBound), text: command + via, numbers: numbers, brackets: bracket))
+        notes.append(Note(time: interval.end, text: "\(command): \(outcome)", ink: ink, brackets: bracket))
+    }
+
+    /// What became of a write that wasn't acknowledged.
+    private func effect(of request: RunRequest) -> String {
+        guard request.outcome != .success, request.isProposed else { return "" }
+        guard let entry = request.entry else {
+            return request.isDiscarded ? "; never committed" : "; no commit on record"
+        }
+        return entry.applied.code == 0 ? "; committed anyway at \(clock(entry.moment))" : ""
+    }
+
+    private mutating func add(_ all: [Interval<LoadRequest>]) {
+        load = all
+        // Clients may stop sending during an outage, but it's still the same load.
+        let isBridged = { [outages] (index: Int) in
+            outages.contains { $0.start <= all[index - 1].start && all[index].start < $0.end + 2_000_000_000 }
+        }
+        let starts = all.indices.filter {
+            $0 == 0 || all[$0].start - all[$0 - 1].start > 3_000_000_000 && !isBridged($0)
+        }
+        for (first, end) in zip(starts, starts.dropFirst() + [all.count]) {
+            let burst = all[first..<end]
+            let seconds = Double(all[end - 1].start - all[first].start) / 1e9
+            let counts = [true, false].map { isWrite in
+                let count = burst.count { $0.value.isWrite == isWrite && $0.value.reply == .success }
+                return Lettering.counted(
+                    seconds < 1 ? count : Int(Double(count) / seconds + 0.5), isWrite ? "write" : "read")
+            }
+            let failed = burst.count(where: \.value.reply.isFailure)
+            let bracket = [notes.count]
+            let rate = "load: \(PlainWords.list(counts))\(seconds < 1 ? "" : " per second on average")"
+            let total =
+                "load up to here: \(Lettering.counted(burst.count, "request")) reached a member, \(failed) failed there"
+            notes.append(Note(time: all[first].start, text: rate, ink: .entry, brackets: bracket))
+            notes.append(Note(time: all[end - 1].start, text: total, ink: .entry, brackets: bracket))
+        }
+    }
+
+    // MARK: Leases, locks, watches and keys
+
+    private mutating func add(_ life: Interval<RunData.Lease>, _ run: RunSummary) {
+        let lease = life.value
+        let name = "lease \(lease.granted.lease.short)"
+        // Renewals aren't in the log, so a new leader can't know how much time is left. It starts every lease's timer again.
+        let restarts = run.elections.compactMap(\.election).map { run.history.moment(of: $0.events[0]) }
+            .filter { life.start < $0 && $0 < life.end }
+        var bars = zip([life.start] + restarts, restarts + [life.end]).map { start, end in
+            let labels =
+                start == life.start
+                ? ["TTL \(lease.granted.ttl) s"] : ["TTL restarted by the new leader", "TTL restarted"]
+            return Interval(start, end, Bar(labels: labels, look: Palette.held))
+        }
+        if let end = lease.end {
+            bars[bars.count - 1].value.ending = "\(end.rawValue) after \(Self.duration(life.length))"
+        }
+        lanes.append(Lane(label: name, bars: bars, dots: lease.renewals))
+
+        guard let end = lease.end, end != .revoked else { return }
+        var reasons = ["TTL \(lease.granted.ttl) s"] + lease.renewals.suffix(1).map { "last renewed at \(clock($0))" }
+        if let restart = restarts.last, restart > lease.renewals.last ?? .min {
+            reasons.append("restarted by the new leader at \(clock(restart))")
+        }
+        let keys =
+            lease.deleted.count == 1 ? RequestWords.key(lease.deleted[0].key, limit: 24) : "\(lease.deleted.count) keys"
+        let text = "\(name) \(end.rawValue) after \(Self.duration(life.length)) (\(reasons.joined(separator: ", ")))"
+        notes.append(Note(time: life.end, text: text + (lease.deleted.isEmpty ? "" : ", deleting \(keys)"), ink: .read))
+    }
+
+    /// Clients are named after their leases. Those that overlap get separate lanes.
+    private mutating func add(_ contenders: [Interval<RunData.Contender>]) {
+        for lock in Set(contenders.map(\.value.lock)).sorted() {
+            let name = "lock " + KeyNames().name(lock, limit: 24)
+            var packer = RowPacker(limit: .max)
+            let first = lanes.count
+            for stay in contenders where stay.value.lock == lock {
+                let row = first + (packer.place(Double(stay.start)...Double(stay.end)) ?? 0)
+                if row == lanes.count { lanes.append(Lane(label: row == first ? name : "", bars: [])) }
+                let (client, acquired) = (stay.value.lease.short, stay.value.acquired)
+                var steps: [(Int64, String)] = []
+                if acquired != stay.start {
+                    let bar = Bar(labels: ["\(client) waits", "waits"], look: Palette.removed, color: Palette.quiet)
+                    lanes[row].bars.append(Interval(stay.start, acquired ?? stay.end, bar))
+                    steps.append((stay.start, "waits for"))
+                }
+                if let acquired {
+                    lanes[row].bars.append(
+                        Interval(acquired, stay.end, Bar(labels: ["\(client) holds", "holds"], look: Palette.held)))
+                    steps.append((acquired, "holds"))
+                }
+                let verb = acquired == nil ? "waits for" : "holds"
+                steps.append((stay.end, (stay.value.hasLeft ? "no longer " : "still ") + verb))
+                let bracket = [notes.count]
+                notes += steps.map {
+                    Note(time: $0, text: "client \(client) \($1) \(name)", ink: .read, brackets: bracket)
+                }
+            }
+        }
+    }
+
+    private mutating func add(_ life: Interval<RunData.Watch>) {
+        let watch = life.value
+        let name = "watch " + RequestWords.keys(watch.created.key.slice, watch.created.rangeEnd.slice, limit: 24)
+        let bar = Interval(
+            life.start, life.end, Bar(labels: ["at " + names[watch.member]], look: Palette.value, color: Palette.quiet))
+        // A client that loses its member watches the same keys at another one, from the revision it had reached.
+        let earlier = lanes.firstIndex { lane in
+            lane.label == name && watch.created.start != .zero
+                && abs(life.start - (lane.bars.last?.end ?? 0)) < 3_000_000_000
+                && lane.bars.last?.end ?? 0 < range.upperBound
+        }
+        if earlier == nil { lanes.append(Lane(label: name, bars: [])) }
+        lanes[earlier ?? lanes.count - 1].bars.append(bar)
+        lanes[earlier ?? lanes.count - 1].dots += watch.deliveries.map(\.moment)
+        let text = "\(name) \(earlier == nil ? "begins at" : "reconnects to") \(names[watch.member])"
+        notes.append(Note(time: life.start, text: text, ink: .quiet, rank: .minor))
+        notes += watch.deliveries.map {
+            Note(time: $0.moment, text: "\(name) is sent revision \($0.sent.revision)", ink: .quiet, rank: .minor)
+        }
+    }
+
+    /// The keys that changed last.
+    private mutating func addKeys(of data: RunData, _ filter: Filter) {
+        var filter = filter
+        filter.hiddenKeys = [LoadRequest.prefix]
+        let latest = data.keys.values.compactMap { $0.last { $0.clipped(to: range) != nil } }
+            .filter { filter.allows(key: $0.value.key) }.sorted {
+                ($0.value.main, $0.value.sub) < ($1.value.main, $1.value.sub)
+            }
+        for key in newest(3, of: latest, "key").map(\.value.key.slice).sorted() {
+            let bars = (data.keys[key] ?? []).map { version in
+                let value = PlainWords.value(version.value)
+                let put = Bar(labels: ["\(value) (revision \(version.value.main))", value], look: Palette.value)
+                let deleted = Bar(
+                    labels: ["deleted", "×"], look: BoxLook(line: Palette.rule, lineWidth: 0.4), color: Palette.faint)
+                return Interval(version.start, version.end, version.value.change == .put ? put : deleted)
+            }
+            lanes.append(Lane(label: "key " + KeyNames().name(key, limit: 24), bars: bars))
+        }
+    }
+}
+
+extension LeaseID {
+    /// The last four digits of the ID that etcdctl prints.
+    fileprivate var short: String { "…" + String(rawValue, radix: 16).suffix(4) }
+}
+
+extension RunRequest {
+    fileprivate var hasFailed: Bool { ![.success, .pending, .notRecorded].contains(outcome) }
+
+    fileprivate var command: String {
+        if let granted = entry?.granted { return "lease grant \(granted.ttl)" }
+        if let revoked = entry?.revoked { return "lease revoke \(revoked.short)" }
+        if received?.method == .put, let written = entry?.writes.first {
+            return PlainWords.command(written) + (written.lease == .none ? "" : " with lease \(written.lease.short)")
+        }
+        guard let received, typed == nil || received.method == .txn else { return typed.map(PlainWords.command) ?? "" }
+        if received.method == .lease { return "lease grant or revoke" }
+        return RequestWords.spelled(received, limit: 32) + (received.serializable ? " --consistency=s" : "")
+    }
+
+    /// What the client was told.
+    fileprivate func result(_ data: RunData, at moment: Int64) -> String {
+        switch outcome {
+        case .failure(nil) where arrival == nil: return "failed (no member recorded it)"
+        case .failure(let message):
+            let reason = message.map { Lettering.printable($0.dropFirst($0.hasPrefix("etcdserver: ") ? 12 : 0)) }
+            return reason.map { "failed (\(PlainWords.beginning(of: $0, limit: 48)))" } ?? "failed"
+        case .cancelled: return "client gave up"
+        case .memberEnded: return "no reply before the member went down"
+        case .pending: return "still waiting"
+        case .notRecorded: return "reply not recorded"
+        case .success: break
+        }
+        if let range, received?.method == .range {
+            let count =
+                range.found == 0
+                ? "not found" : (range.returned < range.found ? "counted " : "") + Lettering.counted(range.found, "key")
+            return data.value(of: range, at: moment).map { PlainWords.value($0) } ?? count
+        }
+        if let granted = entry?.granted { return granted.lease.short }
+        if entry?.decision?.succeeded == false { return "comparison failed" }
+        return entry?.writes.first.map { "revision \($0.main)" }
+            ?? (received?.method == .deleteRange && entry != nil ? "no such key" : "OK")
+    }
+}

@@ -1,0 +1,328 @@
+// Timeline.swift: a whole run on one screen or slide.
+//
+// A `Timeline` says what to draw without saying where. That lets two sources share two layouts:
+//
+//     traces --RunTimeline.swift--.               .--TimelineText.swift--> rows, with time running down
+//                                 +--> Timeline --+
+//     logs ----LogTimeline.swift--'               '--TimelineSlide.swift-> lanes, with time running right
+//
+// Everything about the members comes from their phases (MemberIntervals.swift), including notes such as "n1 crashes": we get
+// those by comparing each phase with the one before, so the words can't disagree with the lanes.
+//
+// SHOWN BY   TimelineTests, test_timeline.py
+// READ NEXT  RunTimeline.swift
+
+import Identifiers
+import Trace
+package import TraceModel
+
+package struct Timeline {
+    /// Something that happened at one moment. Each is a row of the text.
+    struct Note {
+        /// Minor notes are the first to be merged when space runs out. A flag is also drawn above the slide's lanes.
+        enum Rank: Comparable { case minor, major, flag }
+        var time: Int64
+        var text: String
+        var ink = TextInk.plain
+        var rank = Rank.major
+        var members: [MemberID] = []
+        var numbers: [Int] = []
+        /// The text joins notes that share an ID with a bracket, such as the start and end of a slow request.
+        var brackets: [Int] = []
+    }
+
+    struct Bar: Equatable {
+        /// Longest first. The slide uses the first one that fits.
+        var labels: [String]
+        var look: BoxLook
+        var color = Palette.text
+        var number: Int?
+        /// Drawn after the bar's end.
+        var ending = ""
+    }
+
+    struct Lane {
+        var label: String
+        var bars: [Interval<Bar>]
+        /// Renewals of a lease, or deliveries to a watcher.
+        var dots: [Int64] = []
+    }
+
+    package var title = ""
+    package var summary = ""
+    package var footnotes: [String] = []
+    let names: MemberNames
+    private(set) var members: [MemberID]
+    let phases: [Interval<Phase>]
+    /// The part that is drawn, and the moment that the axis calls 0.
+    let range: ClosedRange<Int64>
+    let origin: Int64
+    /// Logs have the time of day on their axis, and support weaker claims about availability than traces.
+    let isFromLogs: Bool
+    var notes: [Note] = []
+    var requests: [Interval<Bar>] = []
+    var load: [Interval<LoadRequest>] = []
+    var lanes: [Lane] = []
+    var captions: [(number: Int, kind: String, text: String)] = []
+
+    /// `midnight` is only given for logs. It's the start of their first day.
+    package init(_ all: [Interval<Phase>], _ names: MemberNames, _ filter: Filter, midnight: Int64? = nil)
+        throws(PictureError)
+    {
+        let whole = (all.first?.start ?? 0)...(all.last?.end ?? 0)
+        let origin = midnight ?? whole.lowerBound
+        let wanted = filter.time.map { (origin + $0.lowerBound)...(origin + $0.upperBound) } ?? whole
+        (self.names, self.origin, isFromLogs) = (names.short, origin, midnight != nil)
+        range = wanted.clamped(to: whole)
+        phases = all.compactMap { $0.clipped(to: wanted) }
+        members = try filter.chosenMembers(names)
+        guard wanted.overlaps(whole) else {
+            throw PictureError(
+                "that time range is outside the run, which lasts from \(clock(whole.lowerBound)) to \(clock(whole.upperBound))"
+            )
+        }
+        addNotes(about: all)
+        if isFromLogs { addLeaderlessSpells() }
+        title = headline
+    }
+
+    package func picture(width: Int, isFigureOnly: Bool = false) -> Picture {
+        var shown = self
+        // Sorting is stable, so notes with the same time stay in the order they were added.
+        shown.notes = notes.filter { range.contains($0.time) }.sorted { $0.time < $1.time }
+        shown.requests = requests.compactMap { $0.clipped(to: range) }
+        if hasUnknown, !isFromLogs {
+            shown.footnotes.append(
+                "Unknown: that part of the trace is missing, along with any faults and requests in it.")
+        }
+        return Picture(
+            canvas: TimelineSlide(fitting: shown, isFigureOnly: isFigureOnly).canvas,
+            text: shown.text(width: width, isFigureOnly: isFigureOnly))
+    }
+
+    /// Adds a note that stands out.
+    package mutating func flag(_ text: String, at time: Int64) {
+        notes.append(Note(time: time, text: Lettering.printable(text), ink: .failure, rank: .flag))
+    }
+
+    /// Adds a lane that marks when a numbered piece of evidence was logged, and quotes it below the lanes.
+    package mutating func cite(_ quote: String, as number: Int, from source: String, during times: [ClosedRange<Int64>])
+    {
+        let bars = times.map { Interval($0.lowerBound, $0.upperBound, Bar(labels: [], look: Palette.reading)) }
+        if !bars.isEmpty { lanes.append(Lane(label: "[\(number)] \(source)", bars: bars)) }
+        captions.append((number, "", quote))
+    }
+
+    // MARK: Time
+
+    /// A moment as the axis shows it: `4.2 s`, or for logs `07:51:45` and, two days later, `2d07:51:45`.
+    func clock(_ time: Int64) -> String {
+        let seconds = (time - origin) / 1_000_000_000
+        let padded = { (number: Int64, digits: Int) in String("\(1000 + number)".suffix(digits)) }
+        if isFromLogs {
+            let parts = [seconds / 3600 % 24, seconds / 60 % 60, seconds % 60].map { padded($0, 2) }
+            return (seconds < 86400 ? "" : "\(seconds / 86400)d") + parts.joined(separator: ":")
+        }
+        let length = range.upperBound - range.lowerBound
+        let digits = length < 500_000_000 ? 3 : length < 5_000_000_000 ? 2 : 1
+        return "\(seconds).\(padded((time - origin) / 1_000_000 % 1000, 3).prefix(digits)) s"
+    }
+
+    static func duration(_ nanoseconds: Int64) -> String {
+        let minutes = (nanoseconds + 30_000_000_000) / 60_000_000_000
+        return minutes < 3 ? PlainWords.duration(nanoseconds) : minutes < 180 ? "\(minutes) min" : "\(minutes / 60) h"
+    }
+
+    // MARK: The headline
+
+    private var hasUnknown: Bool { phases.contains(where: \.value.hasUnknown) }
+
+    /// Waiting for the very first leader doesn't count, and neither does shutting the whole cluster down at the end.
+    var outages: [Interval<Bool>] {
+        let first = phases.firstIndex { $0.value.members.values.contains(where: \.leads) } ?? 0
+        let all = Array(phases.dropFirst(range.lowerBound == origin || isFromLogs ? first : 0)).joined {
+            $0.isOutage ? true : nil
+        }
+        let final = phases.last?.value.members.values.map(\.presence) ?? []
+        let isShutdown = final.contains(.stopped) && !final.contains(.running)
+        return all.filter { !(isShutdown && range.upperBound - $0.start < 1_000_000_000) }
+    }
+
+    var outageMeaning: String { isFromLogs ? "no leader in the logs" : "no leader with a quorum" }
+
+    private var headline: String {
+        // A member that wins twice in a row is named once.
+        let terms = names.members.flatMap { member in
+            phases.joined { $0.members[member]?.leads == true ? names[member] : nil }
+        }
+        let winners = terms.sorted { ($0.start, $0.end) < ($1.start, $1.end) }.map(\.value)
+        let leaders = zip([""] + winners, winners).filter { $0 != $1 }.map { $1 }
+        let length = Self.duration(range.upperBound - range.lowerBound)
+        let sentence =
+            switch leaders.count {
+            case 0: "No leader is on record for these \(length)."
+            case 1: "\(leaders[0]) was the only leader\(hasUnknown ? " on record" : "")."
+            case 2...4: "\(leaders[0]) led, then \(leaders.dropFirst().joined(separator: ", then "))."
+            default: "\(leaders.count - 1) changes of leader in \(length)."
+            }
+        guard let last = outages.last, !isFromLogs else { return sentence }
+        let total = (hasUnknown ? "at least " : "") + Self.duration(outages.reduce(0) { $0 + $1.length })
+        return sentence
+            + (last.end == range.upperBound
+                ? " Writes are unavailable at the end." : " Writes were unavailable for \(total).")
+    }
+
+    // MARK: Notes about members
+
+    private mutating func addNotes(about all: [Interval<Phase>]) {
+        var hasStarted = false
+        // Both ends of a link report a cut, one after the other. We keep revising one note until they're done.
+        var network: (note: Int, isCutting: Bool)?
+        for (old, new) in zip([Phase()] + all.map(\.value), all) {
+            for member in names.members {
+                guard let state = new.value.members[member] else { continue }
+                for (text, ink, rank) in Self.changes(from: old.members[member], to: state, hasStarted: hasStarted) {
+                    notes.append(
+                        Note(time: new.start, text: names[member] + text, ink: ink, rank: rank, members: [member]))
+                }
+            }
+            hasStarted = hasStarted || new.value.members.values.contains(where: \.leads)
+
+            // Links also vanish from the record when a member goes down or is removed, which heals nothing.
+            let steady = names.members.filter { member in
+                let presences = [old, new.value].map { $0.members[member]?.presence }
+                return presences[0] == presences[1]
+                    || presences.allSatisfy { $0 == .running || $0 == .paused || $0 == .unknown }
+            }
+            let cuts = { (phase: Phase) in steady.map { (phase.members[$0]?.unreachable ?? []).filter(steady.contains) }
+            }
+            guard cuts(old) != cuts(new.value) else { continue }
+            let isCutting = cuts(new.value).joined().count >= cuts(old).joined().count
+            if network.map({ $0.isCutting != isCutting || new.start - notes[$0.note].time > 200_000_000 }) ?? true {
+                network = (notes.count, isCutting)
+                notes.append(
+                    Note(
+                        time: new.start, text: "", ink: isCutting ? .failure : .plain, rank: .flag,
+                        members: names.members))
+            }
+            if let network { notes[network.note].text = topology(of: new.value) }
+        }
+    }
+
+    /// Logs don't record faults, so a member that lacks a leader may be the only sign of trouble.
+    private mutating func addLeaderlessSpells() {
+        for member in members {
+            let spells = phases.joined { phase in
+                phase.members[member].map { $0.isUp && $0.leader == .none }
+            }
+            for spell in spells where spell.value && spell.length > 2_000_000_000 {
+                notes.append(
+                    Note(
+                        time: spell.start,
+                        text: "\(names[member]) has no leader "
+                            + (spell.end == range.upperBound ? "from here on" : "for \(Self.duration(spell.length))")))
+            }
+        }
+    }
+
+    /// What happened to a member between two phases. Each text continues the member's name.
+    private static func changes(from old: MemberState?, to new: MemberState, hasStarted: Bool) -> [(
+        String, TextInk, Note.Rank
+    )] {
+        var found: [(String, TextInk, Note.Rank)] = []
+        switch (old?.presence, new.presence) {
+        case (new.presence, _): break
+        case (nil, .notStarted), (nil, .unknown):
+            if hasStarted { found.append((new.isLearner ? " added as a learner" : " added", .plain, .flag)) }
+        case (nil, .running), (.notStarted, .running),
+            (.unknown, .running) where new.term == .zero:
+            if hasStarted { found.append((" starts", .plain, .flag)) }
+        case (.unknown, .running):
+            if hasStarted, !new.isInferred { found.append(("'s state is known again", .quiet, .major)) }
+        case (.paused, .running): found.append((" resumes", .plain, .flag))
+        case (_, .running): found.append((" restarts", .plain, .flag))
+        case (_, .paused): found.append((" paused", .failure, .flag))
+        case (_, .crashed): found.append((" crashes", .failure, .flag))
+        case (_, .stopped): found.append((" stopped", .failure, .flag))
+        case (_, .removed): found.append((" removed", .plain, .flag))
+        case (_, .unknown): found.append(("'s state is unknown from here", .quiet, .major))
+        case (_, .notStarted): break
+        }
+        guard new.isUp else { return found }
+        if new.leads, old?.leads != true || old?.term != new.term {
+            found.append((" \(old?.isUp == true ? "wins" : "leads") term \(new.term)", .success, .major))
+        }
+        if old?.leads == true, !new.leads { found.append((" steps down", .plain, .major)) }
+        if old?.isLearner == true, !new.isLearner { found.append((" promoted to voter", .plain, .flag)) }
+        switch new.disk {
+        case old?.disk: break
+        case .slowDisk(let milliseconds): found.append(("'s disk slows by \(milliseconds) ms", .failure, .flag))
+        case .hangingDisk: found.append(("'s disk hangs", .failure, .flag))
+        default: found.append(("'s disk recovers", .plain, .flag))
+        }
+        return found
+    }
+
+    /// The network in a few words: `n1 isolated`, `partition n1 n2 | n3 n4 n5` or `link n1-n2 cut`.
+    private func topology(of phase: Phase) -> String {
+        let all = names.members.filter { phase.members[$0].map { $0.isUp || !$0.unreachable.isEmpty } == true }
+        let isCut = { (one: MemberID, other: MemberID) in phase.members[one]?.unreachable.contains(other) == true }
+        let isolated = names.members.filter(phase.isIsolated)
+        let rest = all.filter { !isolated.contains($0) }
+        let links = rest.indices.flatMap { index in
+            rest[index...].filter { isCut(rest[index], $0) }.map { "\(names[rest[index]])-\(names[$0])" }
+        }
+        // It's a clean partition if the sets of reachable members don't overlap.
+        let sides = Set(rest.map { member in rest.filter { !isCut(member, $0) } })
+        var parts = isolated.isEmpty ? [] : [PlainWords.list(isolated.map { names[$0] }) + " isolated"]
+        if links.count > 1, sides.joined().count == rest.count {
+            parts.append("partition " + sides.map(names.list).sorted().joined(separator: " | "))
+        } else if !links.isEmpty {
+            parts.append("link\(links.count > 1 ? "s" : "") \(links.joined(separator: ", ")) cut")
+        }
+        return parts.isEmpty ? "network heals" : parts.joined(separator: ", ")
+    }
+}
+
+extension Interval {
+    func clipped(to range: ClosedRange<Int64>) -> Interval? {
+        range.overlaps(start...end) ? Interval(max(start, range.lowerBound), min(end, range.upperBound), value) : nil
+    }
+}
+
+/// Assigns extents to rows so that none overlap. Each goes into the first row with room for it.
+struct RowPacker {
+    private(set) var rows: [[ClosedRange<Double>]] = []
+    let limit: Int
+
+    /// Nil if every row is taken there.
+    mutating func place(_ extent: ClosedRange<Double>) -> Int? {
+        let row = rows.firstIndex { !$0.contains { $0.overlaps(extent) } } ?? rows.count
+        guard row < limit else { return nil }
+        if row == rows.count { rows.append([]) }
+        rows[row].append(extent)
+        return row
+    }
+}
+
+extension Filter {
+    /// Parses a time range in the units of a timeline's axis: `10-20`, `4.5s-6s`, `90-` or `07:51:40-07:52:00`.
+    package static func timeRange(_ text: String) -> ClosedRange<Int64>? {
+        func nanoseconds(_ text: Substring) -> Int64? {
+            let halves = text.dropLast(text.hasSuffix("s") ? 1 : 0).split(
+                separator: ".", omittingEmptySubsequences: false)
+            let fields = halves[0].split(omittingEmptySubsequences: false) { $0 == ":" || $0 == "d" }.map { UInt32($0) }
+            guard halves.count <= 2, fields.count <= 4, !fields.contains(nil),
+                let fraction = UInt32((String(halves.dropFirst().joined()) + "000000000").prefix(9))
+            else { return nil }
+            let units: [Int64] = [1, 60, 3600, 86400]
+            let seconds = zip(fields.reversed(), units).reduce(Int64(0)) { $0 + Int64($1.0 ?? 0) * $1.1 }
+            return min(seconds, 1 << 30) * 1_000_000_000 + Int64(fraction)
+        }
+        let ends = text.split(separator: "-", omittingEmptySubsequences: false)
+        guard ends.count == 2, let start = nanoseconds(ends[0]),
+            let end = ends[1].isEmpty ? 1 << 60 : nanoseconds(ends[1])
+        else { return nil }
+        return start < end ? start...end : nil
+    }
+}

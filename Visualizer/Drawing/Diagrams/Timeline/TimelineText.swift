@@ -1,0 +1,174 @@
+// TimelineText.swift: a timeline in a terminal, with one row per note and time running down.
+//
+//       time     n1    n2    n3
+//      0.0 s     █2    │2    │2    [1]    n1 wins term 2
+//      4.0 s !   ×     │     │     [2]    n1 crashes
+//      4.4 s     ×     █3    │3           n2 wins term 3
+//
+// Idle time takes no rows. If there are still too many for a screen, we merge neighbors: first routine requests, then whatever
+// happened closest together.
+//
+// READ NEXT  TimeAxis.swift
+
+import Identifiers
+import Trace
+import TraceModel
+
+extension Timeline {
+    private static let screenLines = 46
+
+    func text(width: Int, isFigureOnly: Bool) -> TextPage {
+        // Try ever larger gaps, from 1 ms up, until the page fits.
+        let gaps = (20...62).map { Int64(1) << $0 }
+        var page = TextPage(width: width)
+        for (minorGap, gap) in [(0, 0)] + gaps.map({ ($0, 0) }) + gaps.map({ (Int64.max, $0) }) as [(Int64, Int64)] {
+            var rows: [[Note]] = []
+            for note in notes {
+                if let row = rows.last?.first,
+                    note.time - row.time < (max(note.rank, row.rank) == .minor ? minorGap : gap),
+                    note.time - row.time < gap || rows.last?.last?.rank == .minor
+                {
+                    rows[rows.count - 1].append(note)
+                } else {
+                    rows.append([note])
+                }
+            }
+            if rows.count > Self.screenLines { continue }
+            page = self.page(rows, width: width, isFigureOnly: isFigureOnly)
+            if page.lines.count <= Self.screenLines { break }
+        }
+        return page
+    }
+
+    private func page(_ notes: [[Note]], width: Int, isFigureOnly: Bool) -> TextPage {
+        var page = TextPage(width: width)
+        if !isFigureOnly {
+            page.paragraph(title, .bold)
+            for sentence in [summary, outageList] where !sentence.isEmpty { page.paragraph(sentence) }
+            page.line()
+        }
+        // The first and last rows show the state in which the range begins and ends.
+        let opening = range.lowerBound > origin && !isFromLogs ? [[Note(time: range.lowerBound, text: "")]] : []
+        let rows = opening + notes + [[Note(time: range.upperBound, text: "")]]
+        let pitch = max(
+            5, min(36 / max(1, members.count), (members.map { TextPage.columns(names[$0]) }.max() ?? 0) + 2))
+        let clockWidth = clock(range.upperBound).count
+        let aligned = { (text: String) in String(repeating: " ", count: max(0, clockWidth - text.count)) + text }
+        let numbers = rows.map(Self.numbers)
+        let numberWidth = numbers.map(\.count).max() ?? 0
+        let brackets = Self.brackets(rows)
+        let heads = members.map { " " + TextPage.fitted(Lettering.shortened(names[$0], limit: pitch - 1), pitch - 1) }
+        page.line(aligned("time") + "  " + heads.joined(), .bold)
+
+        var previous = Phase()
+        var signs: Set<Character> = []
+        for (index, row) in rows.enumerated() {
+            // Show the state once the members have reacted, but before the next row.
+            let time = row[row.count - 1].time
+            let settled = max(
+                time,
+                min(
+                    time + (row[0].ink == .failure ? 50_000_000 : 300_000_000),
+                    (rows.dropFirst(index + 1).first?[0].time ?? time) - 1))
+            let phase = phases.last { $0.start <= settled }?.value ?? previous
+            let space = max(
+                16, page.width - clockWidth - 2 - pitch * members.count - numberWidth - brackets[index].count)
+            for (line, piece) in TextPage.wrapped(Self.words(row, space: space), width: space).enumerated() {
+                let cells =
+                    [TextSpan(phase.isOutage ? " !" : "  ", .failure)]
+                    + members.map { cell($0, phase, after: previous, pitch) }
+                let bracket =
+                    line == 0 ? brackets[index] : String(brackets[index].map { "┌├│".contains($0) ? "│" : " " })
+                let start = TextSpan(aligned(line == 0 ? clock(row[0].time) : ""), .quiet)
+                let number = TextSpan(TextPage.fitted(line == 0 ? numbers[index] : "", numberWidth), .bold)
+                page.line(
+                    [start] + cells + [
+                        number, TextSpan(bracket, .quiet), TextSpan(piece, row.count == 1 ? row[0].ink : .plain),
+                    ])
+                signs.formUnion(cells.flatMap(\.text))
+                previous = phase
+            }
+        }
+        page.line()
+        addLegend(for: signs, to: &page)
+        if !isFigureOnly, !footnotes.isEmpty { page.paragraph(footnotes.joined(separator: " "), .quiet) }
+        return page
+    }
+
+    private var outageList: String {
+        let times = outages.map { outage in
+            let isOpen = outage.end == range.upperBound
+            return (isOpen ? "" : "for \(Self.duration(outage.length)) ")
+                + "from \(clock(outage.start))\(isOpen ? " on" : "")"
+        }
+        let list = times.count > 5 ? "\(times.count) times" : PlainWords.list(times)
+        return times.isEmpty ? "" : "N\(outageMeaning.dropFirst()) \(list)."
+    }
+
+    private func addLegend(for signs: Set<Character>, to page: inout TextPage) {
+        let meanings = [
+            "█ leader", "│ follower", "▓ candidate", "░ knows no leader", "┊ learner", "× down", "= paused",
+            "? unknown",
+            "( ) cut off from a majority", "/ link cut", "~ slow disk", "# hung disk", "* inferred",
+            "! " + outageMeaning,
+        ]
+        var lines = [""]
+        for item in meanings.filter({ signs.contains($0.first ?? " ") }) + ["digits: a new term"] {
+            if TextPage.columns(lines[lines.count - 1] + item) > page.width { lines.append("") }
+            lines[lines.count - 1] += item + "   "
+        }
+        for line in lines { page.line(line, .quiet) }
+    }
+
+    /// A member's role, its faults, and its term if that changed.
+    private func cell(_ member: MemberID, _ phase: Phase, after previous: Phase, _ pitch: Int) -> TextSpan {
+        let state = phase.members[member] ?? MemberState(.notStarted)
+        let look = state.bar?.look
+        let isApart = state.isUp && phase.isInMinority(member)
+        var text = (isApart ? "(" : " ") + String(look?.sign ?? " ")
+        text += isApart ? ")" : phase.lostLinks(of: member).isEmpty ? "" : "/"
+        text += state.disk == .hangingDisk ? "#" : state.disk != nil ? "~" : state.isInferred ? "*" : ""
+        if state.term > .zero, state.term != previous.members[member]?.term, "\(text)\(state.term)".count <= pitch {
+            text += "\(state.term)"
+        }
+        return TextSpan(TextPage.fitted(text, pitch), isApart ? .failure : look?.ink ?? .plain)
+    }
+
+    private static func numbers(of row: [Note]) -> String {
+        let all = row.flatMap(\.numbers).sorted()
+        guard let first = all.first, let last = all.last else { return "" }
+        return first == last ? "[\(first)] " : "[\(first)\(all.count == 2 ? "," : "-")\(last)] "
+    }
+
+    /// A merged row lists its most important notes in their order, and counts the others.
+    private static func words(_ row: [Note], space: Int) -> String {
+        var room = row.contains { $0.rank > .minor } ? 2 * space - 16 : space - 10
+        var kept: [Int] = []
+        let rank = { (index: Int) in row[index].ink == .failure ? .flag : row[index].rank }
+        for index in row.indices.sorted(by: { (rank($1), $0) < (rank($0), $1) }) {
+            room -= row[index].text.count + 2
+            if room < 0, !kept.isEmpty { break }
+            kept.append(index)
+        }
+        let more = kept.count < row.count ? " (+\(row.count - kept.count) more)" : ""
+        return kept.sorted().map { row[$0].text }.joined(separator: "; ") + more
+    }
+
+    /// For each row, its part of the brackets that join related rows.
+    private static func brackets(_ rows: [[Note]]) -> [String] {
+        var members: [Int: [Int]] = [:]
+        for (index, row) in rows.enumerated() {
+            for bracket in Set(row.flatMap(\.brackets)) { members[bracket, default: []].append(index) }
+        }
+        var packer = RowPacker(limit: 4)
+        var grid = rows.map { _ in [Character](repeating: " ", count: 5) }
+        for own in members.values.filter({ $0.count > 1 }).sorted(by: { $0.lexicographicallyPrecedes($1) }) {
+            let (first, last) = (own[0], own[own.count - 1])
+            guard let column = packer.place(Double(first)...Double(last)) else { continue }
+            for row in first...last {
+                grid[row][column] = row == first ? "┌" : row == last ? "└" : own.contains(row) ? "├" : "│"
+            }
+        }
+        return grid.map { String($0.prefix(packer.rows.isEmpty ? 0 : packer.rows.count + 1)) }
+    }
+}

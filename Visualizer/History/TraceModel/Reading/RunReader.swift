@@ -1,0 +1,148 @@
+// RunReader.swift: reading only as much of long traces as a diagram needs.
+//
+// Thirty seconds of load leave 80 MB of traces, and decoding them all takes longer than anyone wants to wait. So we read long
+// traces at two levels of detail:
+//
+//     n1   |..|.......|....[#########]....|.....|.     |    the outline: roles, faults, requests and keys (Outline.swift)
+//     n2   |..|.......|....[#########]....|.....|.     [#]  every event around the chosen episode
+//     n3   |..|.......|          [###]....|.....|.
+//
+// The outline is enough to draw the timeline and number the episodes. An episode's diagram gets the outline too, so it knows
+// about a fault that began minutes earlier or a write that took effect minutes later.
+//
+// We find the detailed part by wall-clock time, which assumes the members share a machine, as they do in a playground.
+//
+// READ NEXT  Outline.swift
+
+import Bytes
+package import Disk
+import Identifiers
+import Trace
+
+package struct RunReader<D: Disk> {
+    private let disk: D
+    private let traces: [LongTrace]
+    private let budget: Int
+    /// Empty if the traces are short enough to read completely.
+    private var outlines: [Outline] = []
+    /// The names of the members that are known to be running.
+    package var running: Set<String> = []
+
+    /// Whether only an outline was read.
+    package var isLong: Bool { !outlines.isEmpty }
+
+    /// `paths` are files as members write them, named `<member>-<epoch>-<number>.ndjson`. At most about `budget` bytes of
+    /// them are decoded in full.
+    package init(_ paths: [String], on disk: D, budget: Int = 6_000_000) throws(DiskError) {
+        let name = { (path: String) in path.split(separator: "/").last ?? "" }
+        let members = Dictionary(grouping: paths.sorted { name($0) < name($1) }) { name($0).prefix { $0 != "-" } }
+        var traces: [LongTrace] = []
+        for member in members.keys.sorted() { traces.append(try LongTrace(members[member]!, on: disk)) }
+        (self.disk, self.traces, self.budget) = (disk, traces, budget)
+        if traces.reduce(0, { $0 + $1.size }) > budget { outlines = traces.map { Outline($0, on: disk) } }
+    }
+
+    private func loader() -> HistoryLoader {
+        var loader = HistoryLoader()
+        (loader.running, loader.isExcerpt) = (running, isLong)
+        for outline in outlines {
+            for record in outline.records { loader.add(record) }
+            for problem in outline.problems.list { loader.note(problem) }
+        }
+        return loader
+    }
+
+    /// The whole run: every event of short traces, or the outline of long ones.
+    package func overview() throws(DiskError) -> CausalHistory {
+        var loader = loader()
+        for trace in traces where !isLong { try loader.load(0..<trace.size, of: trace, on: disk) }
+        var history = loader.finish()
+        for outline in outlines {
+            // The load's times need the same correction as the member's other events (DisplayOrder.swift).
+            guard let last = history.lanes.last(where: { $0.member == outline.records.first?.member })?.events.last,
+                let wall = history.time(of: last)?.wall
+            else { continue }
+            let (skew, span) = (history.recordedMoment(of: last) - wall, history.span)
+            history.skippedLoad += outline.load.map { Interval($0.start &+ skew, $0.end &+ skew, $0.value) }
+                .filter { $0.start >= span.lowerBound && $0.end <= span.upperBound }
+        }
+        return history
+    }
+
+    /// The outline, plus every event near the start and the end of `focus`.
+    package func history(around focus: ClosedRange<Int64>, for episode: Episode?) throws(DiskError) -> CausalHistory {
+        var loader = loader()
+        var windows = [window(around: focus.lowerBound)]
+        if focus.upperBound > windows[0].upperBound - 200_000_000 { windows.append(window(around: focus.upperBound)) }
+        for trace in traces {
+            for window in windows {
+                let span = trace.bytes(during: window, on: disk)
+                try loader.load(span, of: trace, on: disk)
+                // How far the log was written, committed and applied when the window opens.
+                let progress = ["entries-appended", "write-durable", "commit-advanced", "entries-applied"]
+                for record in trace.last(of: progress, before: span.lowerBound, on: disk) { loader.add(record) }
+            }
+        }
+        if let episode, episode.kind == .replication {
+            for record in appends(missedIn: episode, before: windows[windows.count - 1]) { loader.add(record) }
+        }
+        var history = loader.finish()
+        history.detailed = windows[0].lowerBound...max(windows[0].upperBound, windows[windows.count - 1].upperBound)
+        // The outline has the outcome of every election and request, except for those of a load. It doesn't have the logs.
+        let isDecided = episode.map { $0.kind != .replication } ?? false
+        history.mayContinue = !isDecided && history.detailed.upperBound < history.moments.max() ?? 0
+        return history
+    }
+
+    /// The longest time around a moment whose events fit the budget.
+    private func window(around moment: Int64) -> ClosedRange<Int64> {
+        var radius: Int64 = 1 << 26
+        for bit in (26...37).reversed() {
+            let wider = (moment - radius - 1 << bit)...(moment + radius + 1 << bit)
+            if traces.reduce(0, { $0 + $1.bytes(during: wider, on: disk).count }) <= budget { radius += 1 << bit }
+        }
+        return (moment - radius)...(moment + radius)
+    }
+
+    /// The logs began to differ long before the member came back. Returns everyone's appends since just before that index.
+    private func appends(missedIn episode: Episode, before window: ClosedRange<Int64>) -> [TraceRecord] {
+        let kind = ["entries-appended"]
+        let since = episode.awaySince ?? episode.start
+        var firsts: [LogIndex] = []
+        for (trace, outline) in zip(traces, outlines) where outline.records.first?.member == episode.members.first {
+            let last = trace.last(of: kind, before: trace.bytes(during: since...since, on: disk).lowerBound, on: disk)
+            firsts += last.compactMap { EntriesAppended.payload(of: $0.event)?.first }
+            firsts += outline.records.filter { window.contains($0.time?.wall ?? 0) }.compactMap {
+                EntriesTruncated.payload(of: $0.event)?.first
+            }
+        }
+        guard let first = firsts.min() else { return [] }
+        var found: [TraceRecord] = []
+        for trace in traces {
+            let end = trace.bytes(during: window, on: disk).lowerBound
+            for file in trace.files.reversed() where file.bytes.lowerBound < end {
+                let appends = trace.records(of: kind, in: file.bytes.clamped(to: 0..<end), on: disk)
+                let older = appends.lastIndex { EntriesAppended.payload(of: $0.event)?.first.after ?? first < first }
+                found += appends[(older ?? 0)...]
+                if older != nil { break }
+            }
+        }
+        return found
+    }
+}
+
+extension HistoryLoader {
+    fileprivate mutating func load(_ span: Range<Int>, of trace: LongTrace, on disk: some Disk) throws(DiskError) {
+        for file in trace.files where file.bytes.overlaps(span) {
+            // A running member may have deleted or thinned the file since it was listed.
+            guard try disk.status(of: file.path)?.size ?? 0 >= file.bytes.count else { continue }
+            let part = file.bytes.clamped(to: span)
+            let offset = part.lowerBound - file.bytes.lowerBound
+            var text = ByteBuffer()
+            _ = try disk.open(file.path, .reading).read(part.count, at: offset, into: &text)
+            var lines = TraceLines()
+            lines.feed(LongTrace.wholeLines(text.view, isStart: true))
+            _ = process(&lines, file.path)
+        }
+    }
+}

@@ -1,0 +1,297 @@
+// MemberIntervals.swift: the state of each member at any moment.
+//
+// A member doesn't have one status. It can be paused when a read arrives and a follower by the time it answers. So we keep its
+// state as intervals, and both the timeline and the episode diagrams look up the moment they're drawing:
+//
+//     roles    |---- leader, term 2 ----------|---- follower, term 3 ----|         `roles`, in this file
+//     faults               |---- paused ------|      |-- slow disk --|             InjectedFaults.swift
+//     gaps                                                               |-- ? --| `gaps`, in this file
+//     phases   |           |                  |      |               |   |       |
+//
+// A phase is a stretch in which nothing changes for any member. That makes it the right unit for questions about the whole
+// cluster, such as whether a leader had a quorum.
+//
+// READ NEXT  Run.swift
+
+package import Identifiers
+package import Trace
+
+/// A value that holds from one moment to another.
+package struct Interval<Value> {
+    package var start: Int64
+    package var end: Int64
+    package var value: Value
+
+    package init(_ start: Int64, _ end: Int64, _ value: Value) {
+        (self.start, self.end, self.value) = (start, max(start, end), value)
+    }
+
+    package var length: Int64 { end - start }
+}
+
+extension Interval: Sendable where Value: Sendable {}
+
+extension Array {
+    /// Maps consecutive intervals to new values, joins equal neighbors and drops those that map to nil.
+    package func joined<Old, New: Equatable>(by transform: (Old) -> New?) -> [Interval<New>]
+    where Element == Interval<Old> {
+        var result: [Interval<New>] = []
+        for interval in self {
+            guard let value = transform(interval.value) else { continue }
+            if let last = result.last, last.end == interval.start, last.value == value {
+                result[result.count - 1].end = interval.end
+            } else {
+                result.append(Interval(interval.start, interval.end, value))
+            }
+        }
+        return result
+    }
+}
+
+package struct MemberState: Hashable, Sendable {
+    package enum Presence: Sendable {
+        case running, paused, crashed, stopped, removed, notStarted
+        /// Nothing was recorded, or the record has been deleted.
+        case unknown
+    }
+
+    package var presence: Presence
+    package var role = TraceRole.follower
+    package var term = Term.zero
+    /// The leader as far as this member knows, which may be out of date.
+    package var leader = MemberID.none
+    package var isLearner = false
+    /// Whether we deduced this state instead of reading it in the member's own trace or log.
+    package var isInferred = false
+    package var unreachable: [MemberID] = []
+    package var disk: Fault.Target?
+
+    package init(_ presence: Presence) { self.presence = presence }
+
+    package var isUp: Bool { presence == .running || presence == .paused }
+    package var leads: Bool { isUp && role == .leader }
+}
+
+/// The whole cluster during a stretch in which no member changes.
+package struct Phase: Hashable, Sendable {
+    package var members: [MemberID: MemberState] = [:]
+    /// Whether the evidence shows that no write could commit. If a member's state is unknown, we assume it was healthy.
+    package var isOutage = false
+    /// The leader that could reach a quorum.
+    package var leader: MemberID?
+
+    package init() {}
+
+    private var size: Int { members.values.count { $0.presence != .removed } }
+
+    package func isIsolated(_ member: MemberID) -> Bool { size > 1 && members[member]?.unreachable.count == size - 1 }
+
+    /// Whether the network keeps a member from reaching a majority.
+    package func isInMinority(_ member: MemberID) -> Bool {
+        2 * (members[member]?.unreachable.count ?? 0) >= max(1, size)
+    }
+
+    /// A cut link has two ends. If the other end is in a minority, we count it as that member's problem.
+    package func lostLinks(of member: MemberID) -> [MemberID] {
+        members[member].flatMap { $0.isUp ? $0.unreachable.filter { !isInMinority($0) } : nil } ?? []
+    }
+
+    package var hasUnknown: Bool { members.values.contains { $0.presence == .unknown } }
+
+    /// Members that record nothing still show up as the leader when others follow them.
+    package mutating func inferLeader(among silent: [MemberID]) {
+        let followers = members.values.filter { $0.presence == .running && silent.contains($0.leader) }
+        guard let follower = followers.max(by: { $0.term < $1.term }), members[follower.leader]?.presence == .unknown
+        else { return }
+        var state = MemberState(.running)
+        (state.role, state.term, state.leader, state.isInferred) = (.leader, follower.term, follower.leader, true)
+        state.unreachable = members[follower.leader]?.unreachable ?? []
+        members[follower.leader] = state
+    }
+
+    /// Whether `leader` could get an entry onto a majority of these voters' disks.
+    fileprivate func hasQuorum(_ leader: MemberID, among voters: [MemberID]) -> Bool {
+        let helpers = voters.compactMap { members[$0] }.count { voter in
+            // A voter that has seen a later term rejects this leader's appends (§5.1).
+            let accepts = members[leader].map { $0.presence == .unknown || voter.term <= $0.term } == true
+            return [.running, .unknown].contains(voter.presence) && voter.disk != .hangingDisk && accepts
+                && !voter.unreachable.contains(leader)
+        }
+        return voters.isEmpty || 2 * helpers > voters.count
+    }
+}
+
+/// The role, term and configuration of every member from one event until the next change. The replicas' logs aren't kept current.
+struct RoleInterval: Sendable {
+    let event: Int
+    let milestone: Milestone?
+    let replicas: [MemberID: Replica]
+}
+
+extension CausalHistory {
+    /// The members' roles just after an event.
+    func roles(after event: Int) -> [MemberID: Replica] {
+        roles.last { !isShown(event, before: $0.event) }?.replicas ?? [:]
+    }
+
+    func roles(at moment: Int64) -> [MemberID: Replica] {
+        roles[..<roles.partitioningIndex { moments[$0.event] > moment }].last?.replicas ?? [:]
+    }
+
+    /// Consecutive phases from the first event until `end`.
+    func phases(until end: Int64) -> [Interval<Phase>] {
+        let start = moments.min() ?? end
+        var changes = [start] + roles.map { moments[$0.event] } + faults.map(\.since)
+        changes += gaps.values.joined().flatMap { [$0.lowerBound, $0.upperBound] }
+        let starts = Set(changes).filter { start <= $0 && $0 <= end }.sorted()
+        return zip(starts, starts.dropFirst() + [end]).map { Interval($0, $1, phase(at: $0)) }.joined { $0 }
+    }
+
+    func phase(at moment: Int64) -> Phase {
+        let replicas = roles(at: moment)
+        let configuration = replicas.values.configuration
+        let voters = configuration.voters.isEmpty ? members : configuration.voters
+        let faults = faults(lastingAt: moment)
+        var phase = Phase()
+        for member in Set(voters + configuration.learners + replicas.keys) {
+            phase.members[member] = state(of: member, replicas[member], at: moment, faults)
+            phase.members[member]?.unreachable = members.filter { Fault.isCut(member, from: $0, by: faults) }
+            phase.members[member]?.isLearner = configuration.learners.contains(member)
+        }
+        phase.inferLeader(among: phase.members.keys.filter { isInferred($0) || !members.contains($0) })
+
+        // Believing you're the leader isn't enough: an isolated leader keeps its role for a while but can't commit anything.
+        // During a joint configuration, it needs a quorum of the old voters and one of the new.
+        let able = phase.members.filter { member, state in
+            (state.presence == .unknown || state.presence == .running && state.leads)
+                && [voters, configuration.outgoing].allSatisfy { phase.hasQuorum(member, among: $0) }
+        }
+        phase.isOutage = able.isEmpty
+        phase.leader = able.filter(\.value.leads).max { ($0.value.term, $0.key) < ($1.value.term, $1.key) }?.key
+        return phase
+    }
+
+    private func state(of member: MemberID, _ replica: Replica?, at moment: Int64, _ faults: [Fault]) -> MemberState {
+        if isRemoved(member, at: moment) || replica?.isRemoved == true { return MemberState(.removed) }
+        if gaps[member]?.contains(where: { $0.contains(moment) }) == true { return MemberState(.unknown) }
+        guard let replica else { return MemberState(members.contains(member) ? .notStarted : .unknown) }
+        let own = faults.filter { $0.member == member }
+        var state = MemberState(own.contains(where: isPause) ? .paused : .running)
+        if replica.activity == .down {
+            let end = self.faults.last { $0.member == member && $0.since <= moment && isEnding($0.begin) }?.begin
+            state.presence = end.map(isOrderlyStop) == true ? .stopped : .crashed
+            return state
+        }
+        (state.role, state.term, state.leader) = (replica.role, replica.term, replica.leader)
+        state.disk = (own.first { $0.target == .hangingDisk } ?? own.last(where: \.target.isDisk))?.target
+        state.isInferred = isInferred(member)
+        return state
+    }
+
+    // MARK: Building the intervals
+
+    private static let roleKinds = EventKinds(
+        RaftStarted.kind, RoleChanged.kind, LeaderKnown.kind, VoteDecided.kind, TransferChanged.kind,
+        ConfigurationChanged.kind, SnapshotRestored.kind, FaultInjected.kind, MemberStopped.kind)
+
+    func findRoles() -> [RoleInterval] {
+        var replicas: [MemberID: Replica] = [:]
+        let changes = shown { (isAny(of: Self.roleKinds, $0) || losses.contains($0)) && !isSuspended($0) }
+        return changes.map(\.event).map { event in
+            let record = record(at: event)
+            if losses.contains(event), let role = role(afterLossAt: event) {
+                replicas[record.member, default: Replica(record.member)].apply(.roleChanged(role))
+            }
+            let milestone = Milestone(record.event, earlierRole: replicas[record.member]?.role)
+            replicas[record.member, default: Replica(record.member)].apply(record.event)
+            return RoleInterval(event: event, milestone: milestone, replicas: replicas)
+        }
+    }
+
+    /// The role may have changed while nothing was recorded, but the next heartbeat gives it away.
+    private func role(afterLossAt event: Int) -> RoleChanged? {
+        firstRole(of: member(at: event), in: event..<lanes[lane(of: event)].events.upperBound)
+    }
+
+    /// The events that directly follow lost history. An excerpt skips events on purpose, so only a `gap` counts there.
+    func findLosses() -> Set<Int> {
+        var losses: Set<Int> = []
+        for (number, lane) in lanes.enumerated() where !lane.isInferred {
+            let previous = number > 0 && lanes[number - 1].member == lane.member ? lanes[number - 1].epoch.rawValue : 0
+            if lane.epoch.rawValue != previous &+ 1 { losses.insert(lane.events.lowerBound) }
+            var expected: UInt64 = 1
+            for event in lane.events {
+                let skips = !isExcerpt && sequences[event] != expected
+                if skips && payload(IdleRemoved.self, at: event)?.first.rawValue ?? .max > expected
+                    || kinds[event] == Gap.kind.number
+                {
+                    losses.insert(event)
+                }
+                expected = sequences[event] &+ 1
+            }
+        }
+        return losses
+    }
+
+    /// When each member's state is unknown.
+    func findGaps() -> [MemberID: [Range<Int64>]] {
+        var gaps: [MemberID: [Range<Int64>]] = [:]
+        func add(_ member: MemberID, _ start: Int64, _ end: Int64) {
+            if start < end { gaps[member, default: []].append(start..<end) }
+        }
+        // A loss lasts from the event before it until we know the member's role again.
+        let reports = EventKinds(RoleChanged.kind, RaftStarted.kind)
+        for event in losses.sorted() {
+            let member = member(at: event)
+            let firstLost = payload(Gap.self, at: event)?.first.rawValue ?? .max
+            let before = events(before: event, limit: 2).first { sequences[$0] < firstLost } ?? event - 1
+            let later = (event..<count).lazy.prefix { self.member(at: $0) == member }
+            let known =
+                role(afterLossAt: event) != nil ? event : later.first { isAny(of: reports, $0) || isEnding($0) }
+            let start = before >= 0 && self.member(at: before) == member ? moments[before] : .min
+            add(member, start, known.map(moment) ?? .max)
+        }
+        // We only see a member without a trace while it sends messages that reveal its role.
+        for lane in lanes where lane.isInferred {
+            let telling: [TraceMessageType?] = [.app, .appResp, .heartbeat, .heartbeatResp, .preVote, .vote]
+            let times = lane.events.filter { telling.contains(payload(RaftMessageSent.self, at: $0)?.message.type) }
+                .map(moment)
+            add(lane.member, .min, times.first ?? .max)
+            for (last, next) in zip(times, times.dropFirst() + [moments.max() ?? 0]) where next - last > 2_000_000_000 {
+                add(lane.member, last, last == times.last ? .max : next)
+            }
+        }
+        for (number, lane) in lanes.enumerated() where !lane.isInferred {
+            guard let heard = firstHeard(afterLane: number) else { continue }
+            add(
+                lane.member, ending(ofLane: number) == nil ? moments[lane.events.upperBound - 1] : heard,
+                nextStart(afterLane: number))
+        }
+        return gaps
+    }
+
+    /// The crash or stop that ended a process. A few events can still follow a stop, while the connections close.
+    func ending(ofLane lane: Int) -> Int? { lanes[lane].events.suffix(50).last(where: isEnding) }
+
+    private func nextStart(afterLane lane: Int) -> Int64 {
+        lanes.dropFirst(lane + 1).first.flatMap {
+            $0.member == lanes[lane].member ? moments[$0.events.lowerBound] : nil
+        } ?? .max
+    }
+
+    /// A trace that just ends looks like a crash. If the others kept hearing from the member, files are missing instead.
+    func firstHeard(afterLane lane: Int) -> Int64? {
+        let (start, end) = (moments[lanes[lane].events.upperBound - 1] + 2_000_000_000, nextStart(afterLane: lane))
+        let heard = lanes.flatMap { other in
+            let later = other.events[other.events.partitioningIndex { moments[$0] > start }...].prefix {
+                moments[$0] < end
+            }
+            return later.filter {
+                partners[$0] < 0 && payload(RaftMessageReceived.self, at: $0)?.message.from == lanes[lane].member
+            }
+        }.map(moment)
+        // A member that resumes receives old messages, but all at once.
+        guard let first = heard.min(), let last = heard.max(), last - first > 100_000_000 else { return nil }
+        return first
+    }
+}

@@ -1,0 +1,141 @@
+// Run.swift: a whole run at a glance, and its numbered episodes.
+//
+// A trace has hundreds of events per second even when nothing happens. `RunSummary` reduces them to what the timeline draws: the
+// members' phases, the clients' requests and the lifetimes of leases, locks and keys. It needs no Raft messages, so it works
+// just as well on the outline of a long trace (RunReader.swift).
+//
+// An episode is a part of the run that has a diagram of its own:
+//
+//     election      a fault, transfer or membership change, and who led afterwards
+//     replication   a member comes back after missing entries, joins, or has to discard entries
+//     write, read   one request, unless it's part of a load or a lock
+//
+// Episodes are numbered in the order they began, so a number stays valid while the cluster keeps running.
+//
+// READ NEXT  RunRequests.swift
+
+package import Identifiers
+package import Trace
+
+package struct Episode: Sendable {
+    package enum Kind: String, Sendable { case election, replication, write, read }
+
+    package let kind: Kind
+    /// Counted from 1. It's 0 for an episode that the timeline doesn't list, such as a catch-up that hasn't begun.
+    package var number = 0
+    /// The members it's about.
+    package var members: [MemberID]
+    /// The moment that identifies it: the first step of an election, a member's return or a request's arrival.
+    package let start: Int64
+    /// When the election was won or the request took effect.
+    package var end: Int64
+    /// For replication: since when the members were away.
+    package var awaySince: Int64?
+    /// For replication: whether they had to discard entries.
+    package var discards = false
+    /// The event at `start`. It lets us find the episode again in a history that has more detail.
+    var anchor: (origin: TraceOrigin, sequence: EventSequence)?
+}
+
+extension Episode {
+    init(_ kind: Kind, of members: [MemberID], at event: Int, until end: Int64, in history: CausalHistory) {
+        let record = history.record(at: event)
+        let start = kind == .election ? history.moment(of: event) : history.recordedMoment(of: event)
+        self.init(kind: kind, members: members, start: start, end: end)
+        anchor = (TraceOrigin(member: record.member, epoch: record.epoch), record.sequence)
+    }
+
+    package func firstEvent(in history: CausalHistory) -> Int? {
+        guard let (origin, sequence) = anchor,
+            let lane = history.lanes.firstIndex(where: { $0.member == origin.member && $0.epoch == origin.epoch })
+        else { return nil }
+        return history.event(sequence, inLane: lane)
+    }
+}
+
+package struct RunSummary {
+    package let history: CausalHistory
+    package let phases: [Interval<Phase>]
+    package let elections: [ElectionEpisode]
+    package let data: RunData
+    package let requests: RunRequests
+    package private(set) var episodes: [Episode] = []
+    /// The members that are still away at the end, and missing entries.
+    package private(set) var absences: [Episode] = []
+
+    package init(_ history: CausalHistory) {
+        // A request that reached no member may be the last thing that happened.
+        let end = max(history.moments.max() ?? 0, history.typedRequests.last?.time.upperBound ?? .min)
+        self.history = history
+        phases = history.phases(until: end)
+        elections = history.elections
+        data = RunData(history, phases)
+        requests = RunRequests(history, data, end: end)
+        var all = elections.map(\.episode) + findCatchUps()
+        all += requests.single.filter(\.value.isEpisode).compactMap(\.value.episode)
+        episodes = all.enumerated().sorted { ($0.element.start, $0.offset) < ($1.element.start, $1.offset) }.map(
+            \.element)
+        for index in episodes.indices { episodes[index].number = index + 1 }
+    }
+
+    /// Events that change no member's state but explain what follows: alarms, and faults that aren't intervals.
+    package var remarks: [(event: Int, content: Event)] {
+        var alarms: Set<TraceAlarm> = []
+        let events = Chronicle(history, only: EventKinds(AlarmChanged.kind, FaultInjected.kind))
+            .remainingEvents
+        return events.map { (event: $0, content: history.record(at: $0).event) }.filter { remark in
+            switch remark.content {
+            // Every member reports an alarm, and only the first report is news.
+            case .alarmChanged(let change):
+                change.active ? alarms.insert(change.alarm).inserted : alarms.remove(change.alarm) != nil
+            case .faultInjected(let report): [.messagesDisturbed, .messagesNormal, .diskFails].contains(report.fault)
+            default: false
+            }
+        }
+    }
+
+    private mutating func findCatchUps() -> [Episode] {
+        let ofLoad = requests.load.filter { $0.value.isWrite && $0.value.reply == .success }.map(\.end)
+        var found: [Episode] = []
+        for member in history.members {
+            // Being away only matters if another member's log grew in the meantime.
+            let growth = data.growth.filter { $0.leader != member }.map(\.moment) + ofLoad
+            for away in timesAway(of: member) where growth.contains(where: { away.start <= $0 && $0 <= away.end }) {
+                let next = phases.first { $0.start == away.end }?.value.members[member]
+                let episode = Episode(
+                    kind: .replication, members: [member], start: away.end, end: away.end, awaySince: away.start)
+                if next?.presence == .running {
+                    found.append(episode)
+                } else if away.end == phases.last?.end {
+                    absences.append(episode)
+                }
+            }
+        }
+
+        // Entries are usually discarded right after a return, but a leader that lost its followers was never away itself.
+        for event in Chronicle(history, only: EventKinds(EntriesTruncated.kind)).remainingEvents {
+            let (member, moment) = (history.member(at: event), history.moment(of: event))
+            let known = found.lastIndex { $0.members == [member] && (0..<3_000_000_000).contains(moment - $0.start) }
+            if known == nil { found.append(Episode(kind: .replication, members: [member], start: moment, end: moment)) }
+            found[known ?? found.count - 1].discards = true
+            found[known ?? found.count - 1].end = moment
+        }
+        return found
+    }
+
+    /// When a member couldn't receive or store the leader's entries.
+    private func timesAway(of member: MemberID) -> [Interval<Bool>] {
+        var leader = MemberID.none
+        var isCut = false
+        let founders = phases.first { $0.value.leader != nil }?.value.members ?? [:]
+        return phases.joined { phase in
+            leader = phase.leader ?? leader
+            guard let state = phase.members[member], ![.unknown, .removed].contains(state.presence) else { return nil }
+            if state.presence == .notStarted { return founders[member] == nil ? true : nil }
+            // When the leader is isolated, its followers aren't away, unless they had lost their link before.
+            isCut =
+                phase.isInMinority(member) || (isCut ? state.unreachable : phase.lostLinks(of: member)).contains(leader)
+            return state.presence != .running || state.disk == .hangingDisk || isCut ? true : nil
+        }
+    }
+}
