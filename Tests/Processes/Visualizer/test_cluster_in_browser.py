@@ -120,6 +120,46 @@ def test_a_story_is_printed_with_one_step_on_each_page(browser):
     assert len(re.findall(rb"/Type /Page\b", document)) == len(steps)
 
 
+def test_the_cloudflare_story_links_its_source_but_a_story_from_the_url_cannot(browser):
+    link = 'a[href="https://blog.cloudflare.com/a-byzantine-failure-in-the-real-world/"]'
+    browser.visit("story=cloudflare")
+    assert browser.text(f"#story {link}")
+    browser.visit("slides=cloudflare")
+    assert len(browser.texts(f".slide {link}")) == len(steps_of(browser, "cloudflare"))
+    for head in ("title", "source"):
+        browser.visit(f"story=own&text={head}: https://example.com%0A%0Asay: <a>https://example.com</a>")
+        assert not browser.texts("#story a") and bool(browser.text("#problem:not([hidden])")) == (head == "source")
+
+
+def test_the_cloudflare_story_shows_the_entry_that_n1_is_missing(browser):
+    browser.visit("story=cloudflare&step=6")
+    assert [len(browser.texts(f'[data-name="{name}"] .cell')) for name in ("n1", "n2", "n3")] == [2, 3, 3]
+    assert len(browser.texts(".cell.is-pointed")) == 2
+
+
+def test_the_cloudflare_story_explains_why_n2_ignores_a_higher_term(browser):
+    browser.visit("story=cloudflare&step=4")
+    assert "CheckQuorum" in browser.text("#caption") and browser.text('[data-name="n2"] .term.is-pointed') == "term 2"
+    # The "paper" style turns CheckQuorum off, so n2 adopts n1's term and the story's claim fails.
+    browser.visit("stories")
+    browser.evaluate("site.stories.find(({ name }) => name === 'cloudflare').steps[0].setup.style = 'paper'")
+    browser.visit("story=cloudflare&step=4")
+    assert "step 3 " in browser.text("#problem").lower()
+
+
+@pytest.mark.parametrize("address, is_won", [
+    ("majority&do=1000:isolate n1&do=1500:put x 1 --endpoints=n1&do=2500:timeout n2&at=5000", True),
+    ("replace&do=9000:member remove n3&do=10000:member add n4&do=11000:start n4&at=15000", True),
+    ("undo&do=9000:compact 7&at=12000", False),
+], ids=["broken", "repaired", "failed"])
+def test_a_won_challenge_is_green_and_a_failed_one_is_red(browser, address, is_won):
+    browser.visit(f"challenge={address}")
+    browser.wait(100)
+    red, green, _ = map(int, re.findall(r"\d+", browser.evaluate("getComputedStyle(document.querySelector('#goal b')).color")))
+    assert green > red if is_won else red > 2 * green
+    assert browser.text("#goal").startswith("Solved." if is_won else "That went wrong.")
+
+
 def test_figure_8_needs_the_rule_that_it_explains(browser):
     browser.evaluate("site.stories.find(({ name }) => name === 'figure-8').steps[0].setup.without = 'commit-own-term'")
     browser.visit("story=figure-8&step=4")

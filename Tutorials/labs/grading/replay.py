@@ -20,7 +20,7 @@ def verdict(browser, address):
     if browser.evaluate("document.body.dataset.state") == "failed":
         return {"challenge": "", "solved": False, "text": browser.text("#problem")}
     text = browser.text("#goal")
-    is_solved = text.startswith(("Solved.", "You have lost a confirmed write."))
+    is_solved = browser.evaluate("site.sandbox.challenge.verdict?.state") == "solved"
     return {"challenge": browser.evaluate("site.sandbox.challenge.task.name"), "solved": is_solved, "text": text.removeprefix("Solved. ")}
 
 

@@ -138,7 +138,7 @@ export class Challenge {
     const { state, words } = this.verdict;
     if (state === "failed") return `*That went wrong.* ${words}`;
     if (state === "solved") {
-      return `*${this.isRepair ? "Solved" : "You have lost a confirmed write"}.* ${words} ${lesson}`;
+      return `*Solved.${this.isRepair ? "" : " You've shown why Raft needs this rule."}* ${words} ${lesson}`;
     }
     if (this.isRuleOn) return `*The rule is on:* “${rule}” Whatever you do now, no confirmed write is lost.`;
     if (!this.showsHints) {
@@ -155,8 +155,8 @@ export class Challenge {
   draw() {
     const hasEnded = Boolean(this.task) && this.verdict.state !== "open";
     const isRepaired = this.isRepair && this.verdict.state === "solved";
-    document.body.classList.toggle("is-won", hasEnded && !isRepaired);
-    document.body.classList.toggle("is-repaired", isRepaired);
+    document.body.classList.toggle("is-won", this.verdict?.state === "solved");
+    document.body.classList.toggle("is-failed", this.verdict?.state === "failed");
     if (!this.task) return;
     const { progress, sandbox: { scene, run, time } } = this;
     const words = this.words(progress);

@@ -285,31 +285,39 @@ const preVote = [
   },
 ];
 
-// The facts are from https://blog.cloudflare.com/a-byzantine-failure-in-the-real-world/, whose nodes 1 to 3 are n1 to
-// n3. The settings, the requests, and the moments at which packets get through are our reconstruction.
+// The facts are from Cloudflare's postmortem, whose nodes 1 to 3 are n1 to n3. The settings, the requests, and
+// the moments at which packets get through are our reconstruction.
 const ledByN3 = (style) => ({ members: 3, seed: 13, style, actions: [[0, "timeout n3"]], start: 1000 });
+const onlyN1Lags = both(holds("n2", 2, 6), holds("n3", 2, 6), not(holds("n1", 2, 6)));
 const cloudflare = [
   {
     setup: ledByN3("legacy"),
-    look: { hides: ["logs"], mutes: ["", ...routine] },
-    enter: ["put db healthy"],
+    look: { mutes: ["", ...routine] },
+    enter: ["put db alive"],
     until: both(printed("OK"), quiet),
     claim: both(printed("OK"), is("n3", "leader", 2)),
     say: "2 November 2020, at Cloudflare. Database clusters [report through etcd|reply] that their primary is " +
       "healthy. We replay the day without pre-votes, which was etcd's default then.",
   },
   {
-    enter: ["cut n1 n3", "put db healthy"],
+    enter: ["cut n1 n3", "put db alive"],
     until: both(printed("OK"), quiet),
-    say: "A switch half fails, and loses packets [between n1 and the leader|cut]. Both still reach n2: a " +
-      "*partial partition*.",
+    claim: both(printed("OK"), onlyN1Lags),
+    say: "A faulty switch drops packets [between n1 and the leader|cut], so n1 misses [entry 6|entry 6]. Both " +
+      "can still reach n2: this is a *partial partition*.",
   },
   {
-    until: is("n1", "candidate", 4),
-    linger: 200,
-    claim: both(is("n1", "candidate", 4), is("n2", "follower", 2)),
-    say: "n1 misses the heartbeats, and starts [one election after another|n1 role]. n2 still hears the leader, " +
-      "and stays with it.",
+    until: both(is("n1", "candidate", 4), flies("vote?", "n1")),
+    claim: both(carries("vote?", "term", 4), not(isLost("vote?")), is("n2", "follower", 2)),
+    say: "Without heartbeats, n1 starts one election after another and reaches [term 4|n1 term]. Normally, a " +
+      "member that sees a higher term adopts it.",
+  },
+  {
+    // See `adoptTerm` in Elections.swift, and section 4.2.3 of the Raft thesis.
+    after: 150,
+    claim: both(is("n1", "candidate", 4), is("n2", "follower", 2), is("n3", "leader", 2), quiet),
+    say: "But n2 [stays in term 2|n2 term]. With etcd's *CheckQuorum*, a member ignores vote requests if it has " +
+      "heard from its leader within the election timeout.",
   },
   {
     ask: {
@@ -319,21 +327,21 @@ const cloudflare = [
     enter: ["mend n1 n3"],
     until: is("n3", "follower"),
     claim: count("leader", 0),
-    say: "In our replay, one heartbeat gets through, and the reply has the higher term of n1. The healthy leader " +
-      "[steps down|n3 role].",
+    say: "In our replay, one heartbeat gets through, and n1 replies with its higher term. Only vote requests are " +
+      "ignored, so the healthy leader [steps down|n3 role].",
   },
   {
-    enter: ["cut n1 n3", "put db healthy --endpoints=n3"],
+    enter: ["cut n1 n3", "put db alive --endpoints=n3"],
     after: 900,
-    claim: both(waits(), count("leader", 0)),
-    say: "The next report [has to wait|reply], because an election blocks all writes. n1 cannot win it: its log " +
-      "lacks an entry.",
+    claim: both(waits(), count("leader", 0), onlyN1Lags),
+    say: "The next report [has to wait|reply], because an election blocks all writes. n1 cannot win it: " +
+      "its log is missing [entry 6|entry 6].",
   },
   {
     until: is("n3", "leader"),
     linger: 20,
     claim: both(voted("n2", "n3"), is("n1", "candidate")),
-    say: "As Cloudflare describes it, n1 [votes for itself|n1 note], and n2 [for n3|n2 note]. That gives no " +
+    say: "As Cloudflare describes it, n1 [votes for itself|n1 role], and n2 [for n3|n2 role]. That gives no " +
       "leader that n1 can reach, so it all begins again.",
   },
   {
@@ -344,7 +352,7 @@ const cloudflare = [
       "stayed read-only until the switch recovered, after six minutes.",
   },
   {
-    enter: ["cut n1 n3", "put db healthy --endpoints=n3"],
+    enter: ["cut n1 n3", "put db alive --endpoints=n3"],
     after: 900,
     claim: waits(),
     say: "[Without their reports|reply], two databases replaced their healthy primaries, and had to rebuild all " +
@@ -352,7 +360,7 @@ const cloudflare = [
   },
   {
     setup: ledByN3("etcd"),
-    look: { hides: ["logs"], mutes: ["", ...routine] },
+    look: { mutes: ["", ...routine] },
     enter: ["cut n1 n3"],
     after: 3500,
     until: quiet,
@@ -365,13 +373,13 @@ const cloudflare = [
       say: "Again a few packets get through. Which member leads afterwards?",
       member: (name) => is(name, "leader"),
     },
-    enter: ["mend n1 n3", 500, "cut n1 n3", "put db healthy"],
+    enter: ["mend n1 n3", 500, "cut n1 n3", "put db alive"],
     until: both(printed("OK"), quiet),
     claim: is("n3", "leader", 2),
     say: "Stray packets now do no harm. n3 [still leads term 2|n3 role], and the report [gets its OK|reply].",
   },
   {
-    enter: ["put db healthy --endpoints=n1"],
+    enter: ["put db alive --endpoints=n1"],
     until: noAnswer(),
     say: "Pre-votes do not repair the switch, though. A client that asks only n1 gets [no answer|reply], so give " +
       "each client the addresses of all members.",
@@ -461,6 +469,12 @@ export const raftStories = [
     steps: figure8,
   },
   { name: "pre-vote", title: "Pre-votes", about: "How a member returns without deposing the leader.", steps: preVote },
-  { name: "cloudflare", title: "Six minutes at Cloudflare", about: "A true story of one bad link.", steps: cloudflare },
+  {
+    name: "cloudflare",
+    title: "Six minutes at Cloudflare",
+    about: "A true story of one bad link.",
+    source: "https://blog.cloudflare.com/a-byzantine-failure-in-the-real-world/",
+    steps: cloudflare,
+  },
   { name: "snapshot", title: "Far behind", about: "A snapshot for a member whose entries are gone.", steps: farBehind },
 ];

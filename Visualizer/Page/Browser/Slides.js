@@ -7,6 +7,7 @@ import { element, fill } from "Elements.js";
 import { control, marked } from "Player.js";
 import { RingWithPointer } from "Pointer.js";
 import { choicesOf } from "Question.js";
+import { citation } from "Storyteller.js";
 import { Takes } from "Takes.js";
 
 export async function showSlides(story, player) {
@@ -29,14 +30,15 @@ export async function showSlides(story, player) {
 }
 
 /** A slide repeats the IDs of the stage, so that the same styles apply. The stage comes first in the document. */
-function addSlide({ title, steps }, number, { scene, shownLook, inside, caption }) {
+function addSlide({ title, steps, source }, number, { scene, shownLook, inside, caption }) {
   const stage = element("div", { id: "ring", class: "ring", inert: "" });
+  const cite = element("cite", {}, citation(source));
   const ask = steps[number + 1]?.ask;
   const choices = Object.keys(choicesOf(ask ?? {}, scene)).map((words) => element("i", {}, words));
   control("slides").append(element(
     "article",
     { class: "slide" },
-    element("h2", {}, title, element("small", {}, `${number + 1} / ${steps.length}`)),
+    element("h2", {}, title, cite, element("small", {}, `${number + 1} / ${steps.length}`)),
     stage,
     element("div", { id: "ledger", hidden: "" }),
     element("p", { class: "caption" }, element("span", {}, marked(caption))),

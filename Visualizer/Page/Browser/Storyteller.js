@@ -13,8 +13,15 @@ import { choiceButtons, deedControls, feedback } from "Question.js";
 import { stories } from "Stories.js";
 import { Takes } from "Takes.js";
 
+/** Links a true story's source, spelled out so it survives printing. A story from the URL can't set `source`. */
+export function citation(source) {
+  const attributes = { href: source, target: "_blank", rel: "noreferrer" };
+  return source ? ["Source: ", element("a", attributes, source.replace(/^https:\/\/|\/$/g, ""))] : [];
+}
+
 export class Storyteller {
   story = null;
+  source = control("story").appendChild(element("cite", {}));
 
   constructor(player) {
     this.player = player;
@@ -54,6 +61,7 @@ export class Storyteller {
       throw new Error(`this story has the steps 1 to ${count}, and no step “${step.slice(0, 20)}”`);
     }
     this.story = story;
+    fill(this.source, citation(story.source));
     this.takes = new Takes(story, this.player.simulator);
     this.player.ring.isReadOnly = true;
     fill(
