@@ -68,6 +68,8 @@ package struct Network: Sendable {
     package var conditions: NetworkConditions
     /// The links that are cut.
     package private(set) var cutLinks: Set<Link> = []
+    /// Extra milliseconds for every message to or from a member.
+    package internal(set) var extraDelays: [MemberID: Int] = [:]
     private var random: RandomGenerator
 
     package init(conditions: NetworkConditions, random: RandomGenerator) {
@@ -79,7 +81,8 @@ package struct Network: Sendable {
     package mutating func send(over link: Link) -> [Int] {
         if cutLinks.contains(link) || random.happens(perMille: conditions.dropPerMille) { return [] }
         let isDoubled = random.happens(perMille: conditions.doublePerMille)
-        return isDoubled ? [drawDelay(), drawDelay()] : [drawDelay()]
+        let extra = extraDelays[link.from, default: 0] + extraDelays[link.to, default: 0]
+        return isDoubled ? [drawDelay() + extra, drawDelay() + extra] : [drawDelay() + extra]
     }
 
     private mutating func drawDelay() -> Int {

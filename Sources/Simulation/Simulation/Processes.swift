@@ -247,6 +247,16 @@ extension Cluster {
         }
     }
 
+    /// Delays all of a member's messages, as if it were far away. A delay of 0 ends the fault.
+    package func setDelay(of id: MemberID, _ milliseconds: Int) {
+        guard let amount = milliseconds > 0 ? milliseconds : network.extraDelays[id] else { return }
+        network.extraDelays[id] = milliseconds > 0 ? milliseconds : nil
+        let (fault, what): (TraceFault, String) = (
+            milliseconds > 0 ? .messagesDisturbed : .messagesNormal, "messages take \(amount) ms longer"
+        )
+        note(FaultInjected(fault: fault, what: what, delay: milliseconds), on: member(id))
+    }
+
     /// Changes the duration of syncs on a member's disk. If it no longer hangs, the next tick continues its work.
     package func setSyncTime(of id: MemberID, _ time: ClosedRange<Int>) {
         member(id).syncTime = time

@@ -148,18 +148,23 @@ package struct FaultInjected: EventPayload {
     package var syncTime: Int = 0
     /// For `messagesDisturbed` and `messagesNormal`: the fault in words.
     package var what: String = ""
+    /// For `messagesDisturbed` and `messagesNormal`: how many milliseconds all of this member's messages are delayed
+    /// from now on, in each direction.
+    package var delay: Int = 0
 
     package init() {}
     package init(
         fault: TraceFault,
         unreachable: [MemberID] = [],
         syncTime: Int = 0,
-        what: String = ""
+        what: String = "",
+        delay: Int = 0
     ) {
         self.fault = fault
         self.unreachable = unreachable
         self.syncTime = syncTime
         self.what = what
+        self.delay = delay
     }
 
     package mutating func fields(_ visitor: inout some FieldVisitor) {
@@ -167,5 +172,6 @@ package struct FaultInjected: EventPayload {
         visitor.field("unreachable", &unreachable)
         visitor.field("sync_time", &syncTime)
         visitor.field("what", &what)
+        visitor.field("delay", &delay)
     }
 }

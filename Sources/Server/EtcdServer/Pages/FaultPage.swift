@@ -239,6 +239,15 @@ final class FaultPage: HTTPService {
         }
     }
 
+    /// The delay that applies to every link of this member, in both directions.
+    private var commonDelay: Int {
+        let others = server.member.membership.peers.map(\.id).filter { $0 != server.member.id }
+        return faults.active.values.filter {
+            $0.kind == .delay && $0.direction == .both && others.allSatisfy($0.peers.contains)
+        }
+        .reduce(0) { $0 + $1.amount }
+    }
+
     /// The trace event for the beginning or the end of a fault.
     private func event(_ fault: Fault, hasBegun: Bool) -> FaultInjected {
         switch fault.kind {
@@ -246,7 +255,8 @@ final class FaultPage: HTTPService {
             let unreachable = faults.unreachable
             return FaultInjected(unreachable.isEmpty ? .linksHealed : .linksCut, unreachable: unreachable)
         case .cut, .drop, .delay:
-            return FaultInjected(hasBegun ? .messagesDisturbed : .messagesNormal, what: effect(of: fault))
+            return FaultInjected(
+                fault: hasBegun ? .messagesDisturbed : .messagesNormal, what: effect(of: fault), delay: commonDelay)
         case .pause: return FaultInjected(hasBegun ? .pause : .resume)
         case .slowDisk where hasBegun: return FaultInjected(.diskSlow, syncTime: fault.amount)
         case .hangDisk where hasBegun: return FaultInjected(.diskHangs)
