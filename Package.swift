@@ -324,7 +324,8 @@ let visualizer: [Target] = [
         dependencies: ["Bytes", "Diagrams", "EmbeddedFiles", "Identifiers", "JSON", "Trace", "TraceModel"],
         path: "Visualizer/Page/Replay"),
     .target(
-        name: "Prompts", dependencies: ["Bytes", "Diagrams", "Identifiers", "Trace", "TraceModel"],
+        name: "Prompts",
+        dependencies: ["Bytes", "Diagrams", "EtcdAPI", "GoText", "Identifiers", "Protobuf", "Trace", "TraceModel"],
         path: "Visualizer/Page/Prompts", swiftSettings: unoptimized),
     .target(
         name: "Sandbox",
@@ -389,7 +390,7 @@ let tools: [Target] = [
         name: "playground",
         dependencies: [
             "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC",
-            "Graphviz", "HTTP", "HTTP2Session", "Identifiers", "JSON", "Kubernetes", "KubernetesStory", "OptionReader",
+            "Graphviz", "HTTP", "HTTP2Session", "Identifiers", "JSON", "KubernetesStory", "OptionReader",
             "Prompts", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd", "etcdctl", "etcdutl",
         ], path: "Sources/Tools/playground", swiftSettings: unoptimized),
     .executableTarget(

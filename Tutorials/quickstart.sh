@@ -94,7 +94,7 @@ expect 'leader' playground start --tag quickstart
 
 # ---- use ------------------------------------------------------------------------------------------
 chapter 'use: write and read keys'
-expect 'ok, revision' playground put /lesson/1 a key and its value
+expect 'OK' playground put /lesson/1 a key and its value
 # The ports of the members, as `status` prints them.
 endpoints=$(playground status | grep -o '127.0.0.1:[0-9]*' | paste -sd,)
 expect 'a key and its value' etcdctl --endpoints="$endpoints" get /lesson/1
@@ -123,7 +123,7 @@ rm -rf "$pictures"
 mkdir -p "$pictures"
 expect 'elected' playground draw election
 show playground draw election "$pictures/election.svg"
-expect 'ok, revision' playground put /lesson/3 written by two of three members
+expect 'OK' playground put /lesson/3 written by two of three members
 show playground draw write "$pictures/write.svg"
 
 # ---- timeline -------------------------------------------------------------------------------------

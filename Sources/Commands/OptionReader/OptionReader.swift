@@ -56,6 +56,9 @@ package struct OptionReader<Failure: Error> {
         return value
     }
 
+    /// Treats the current option as an argument, for a subcommand that parses its own flags.
+    package mutating func passOn() { arguments.append(option + (attached.take().map { "=" + $0 } ?? "")) }
+
     package mutating func number<Number: FixedWidthInteger>(_: Number.Type) throws(Failure) -> Number {
         let text = try value()
         guard let number = Number(text) else { throw failure("\(option) needs a number, not `\(text)`") }

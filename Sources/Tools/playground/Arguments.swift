@@ -3,12 +3,14 @@
 // READ NEXT  Commands.swift
 
 import OptionReader
+import Prompts
 
 struct Arguments {
     /// The command and its arguments; empty for the prompt.
     private(set) var words: [String] = []
     private(set) var tag: String?
-    private(set) var servesPage = false
+    /// Nil without a page, and 0 for any free port.
+    private(set) var pagePort: UInt16?
     private(set) var runsKubernetes = false
     private(set) var options = Cluster.Options()
     /// The options that only a new cluster can have.
@@ -16,8 +18,7 @@ struct Arguments {
 
     init(_ arguments: [String]) throws(Problem) {
         // The value of a put may be a negative number.
-        var reader = OptionReader(arguments, allowsDashInArguments: true) { Problem($0) }
-        var ofCommand: [String] = []
+        var reader = OptionReader(arguments.prefix { $0 != "--" }, allowsDashInArguments: true) { Problem($0) }
         while let option = try reader.nextOption() {
             if ["--members", "--slow-motion", "--tls"].contains(option) { creating.append(option) }
             switch option {
@@ -29,20 +30,21 @@ struct Arguments {
                 }
                 options.size = size
             case "--slow-motion": options.isSlow = true
-            case "--page": servesPage = true
+            case "--page": pagePort = pagePort ?? 0
+            case "--page-port": pagePort = try reader.number(UInt16.self)
             case "--kubernetes": runsKubernetes = true
-            case "--lecture", "--details", "--figure": ofCommand.append(option)
-            case "--rev": ofCommand += [option, try reader.value()]
             case "--tls": options.hasTLS = true
             case "--help", "-h": words = ["help"]
-            default:
-                throw Problem(
-                    "unknown option `\(option)`; `playground --help` lists all. A value may begin with `--` if the word `--` "
-                        + "is before it")
+            default: reader.passOn()
             }
         }
-        words += reader.arguments + ofCommand
-        if servesPage, let command = words.first, command != "help" {
+        // `--` ends our own options. A command such as `put` needs to see it too, but another program doesn't.
+        let isForCommand = reader.arguments.first.map { !Grammar.programs.contains($0) } ?? false
+        words += reader.arguments + arguments.drop { $0 != "--" }.dropFirst(isForCommand ? 0 : 1)
+        if let option = words.first, option.hasPrefix("--"), !option.hasPrefix("--endpoints") {
+            throw Problem("unknown option `\(option)`; `playground --help` lists all")
+        }
+        if pagePort != nil, let command = words.first, command != "help" {
             throw Problem("the page ends with the prompt, so --page takes no command. Run `playground --page`")
         }
         if runsKubernetes, let command = words.first, command != "help" {
@@ -63,7 +65,8 @@ struct Arguments {
           --members N      1, 3, 5 or 7 members instead of 3
           --slow-motion    heartbeats and elections take five times longer
           --tls            encrypt all connections
-          --page           also show the cluster in a browser, with buttons that break it
+          --page           also show the cluster in a browser, with its own prompt
+          --page-port N    the same, on a port of your choice
           --kubernetes     also start a real Kubernetes that keeps its data in the cluster
 
 

@@ -5,11 +5,17 @@
 import Bytes
 import Disk
 import Files
+import Prompts
 
 /// The message for a command that has failed. Where possible, it says what the user can do.
 struct Problem: Error, CustomStringConvertible {
     let description: String
     init(_ description: String) { self.description = description }
+}
+
+/// Reports a mistake in a command like any other problem.
+func checking<Value>(_ body: () throws(Mistake) -> Value) throws(Problem) -> Value {
+    do { return try body() } catch { throw Problem(error.description) }
 }
 
 extension FileSystem {

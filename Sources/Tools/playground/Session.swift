@@ -6,12 +6,14 @@
 //
 // READ NEXT  Waiting.swift
 
+import Bytes
 import EtcdAPI
 import EtcdCaller
 import Files
 import GRPC
 import Identifiers
 import Protobuf
+import Synchronization
 
 final class Session {
     let cluster: Cluster
@@ -20,45 +22,53 @@ final class Session {
     /// Whether the members end with this program.
     var ownsMembers = false
     let client: EtcdCaller
-    /// The load that runs in the background of the prompt.
-    var load: Load?
-    /// The watches that run in the background of the prompt.
-    var watches: [BackgroundWatch] = []
-    /// The output of a command, for the live page. Nil if this session prints to the terminal.
-    var pageLines: [String]?
+    let background: Background
+    /// Where the output goes if the commands come from the live page. Nil for the terminal.
+    var page: PageCommand?
+
+    /// What keeps running between commands. The terminal and the page share it, so either can stop what the other started.
+    final class Background: Sendable {
+        let load = Mutex<Load?>(nil)
+        let watches = Mutex<[BackgroundWatch]>([])
+    }
+
+    var load: Load? { background.load.withLock { $0 } }
 
     static let isColored = StandardStream.output.wantsColor
+    var isColored: Bool { Self.isColored && page == nil }
 
-    init(_ cluster: Cluster) throws(Problem) {
+    init(_ cluster: Cluster, _ background: Background = Background()) throws(Problem) {
         self.cluster = cluster
+        self.background = background
         do throws(ClientSettingsError) { client = try EtcdCaller(cluster.clientSettings) } catch {
             throw Problem(error.description)
         }
     }
 
     func say(_ text: String) {
-        if pageLines == nil { StandardStream.output.write(text + "\n") } else { pageLines?.append(text) }
+        if text.isEmpty { return }
+        if page == nil { StandardStream.output.write(text + "\n") } else { page?.say(text) }
     }
 
-    /// Makes a call to any member. If it fails, throws a problem with etcd's own message.
     @discardableResult
-    func call<Request: UnaryRequest>(_ request: Request) throws(Problem) -> Request.Response {
-        try response(in: result { done in client.call(request, done: done) })
+    func callLeader<Request: UnaryRequest>(_ request: Request) throws(Problem) -> ByteSlice {
+        try send(request.encoded(), as: Request.path) { () throws(Problem) in try leader().member }
     }
 
-    /// Makes a call to the leader. If that member loses its role meanwhile, the next leader gets the call if that is safe.
-    @discardableResult
-    func callLeader<Request: UnaryRequest>(_ request: Request, attempts: Int = 3) throws(Problem) -> Request.Response {
-        let leader = try leader().member
-        let client = (try? client.only(leader.clientURL)) ?? client
-        let result = try result { done in client.call(request, done: done) }
-        if case .failure(let status) = result, attempts > 1, status.allowsRepeating(Request.path, wasSent: true) {
-            return try callLeader(request, attempts: attempts - 1)
+    /// Sends a request to one member. If that fails in a way that makes a retry safe, it chooses a member again.
+    func send(_ request: ByteSlice, as path: String, attempts: Int = 3, to choose: () throws(Problem) -> Member)
+        throws(Problem) -> ByteSlice
+    {
+        let url = try choose().clientURL
+        let channel = ((try? client.only(url)) ?? client).channel
+        let result: Result<ByteSlice, GRPCStatus> = try result { done in
+            channel.unary(
+                path, timeout: cluster.clientSettings.requestTimeout, { $0.append(request.view) },
+                done: { reply, _ in done(reply) })
         }
-        return try response(in: result)
-    }
-
-    private func response<Response>(in result: Result<Response, GRPCStatus>) throws(Problem) -> Response {
+        if case .failure(let status) = result, attempts > 1, status.allowsRepeating(path, wasSent: true) {
+            return try send(request, as: path, attempts: attempts - 1, to: choose)
+        }
         do throws(GRPCStatus) { return try result.get() } catch {
             let hint = error.code == .unavailable || error.code == .deadlineExceeded
             throw Problem(error.message + (hint ? "\n`status` shows which members are running and connected." : ""))
@@ -80,6 +90,11 @@ final class Session {
         }
         guard let leader else { throw Problem("there is no leader: more than half of the members must be running") }
         return leader
+    }
+
+    func runningMember(_ name: String) throws(Problem) -> Member {
+        guard let member = cluster[name], member.process != nil else { throw Problem("\(name) is not running") }
+        return member
     }
 
     /// Finds `n2`, or one of the words that stand for a member: `leader`, `follower`.

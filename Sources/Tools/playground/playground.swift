@@ -128,9 +128,12 @@ enum Playground {
         session.introduce()
         if let kubernetes { try session.startKubernetes(kubernetes) }
         defer { kubernetes?.stop() }
-        let buttons = arguments.servesPage ? Buttons(for: cluster, ownsMembers: session.ownsMembers) : nil
-        defer { buttons?.close() }
-        if let buttons { session.say("In a browser on this machine:\n  \(try LivePage.start(for: cluster, buttons))") }
+        let page = arguments.pagePort.map { (port: $0, prompt: PagePrompt(sharing: session)) }
+        defer { page?.prompt.close() }
+        if let page {
+            session.say(
+                "In a browser on this machine:\n  \(try LivePage.start(for: cluster, on: page.port, page.prompt))")
+        }
         var prompt = Prompt(session)
         let hasSucceeded = prompt.run()
         if !session.ownsMembers {

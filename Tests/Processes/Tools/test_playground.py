@@ -56,14 +56,14 @@ def test_each_command_has_help_and_the_tutorials_examples_work(desk):
 def test_a_cluster_in_the_background_survives_kills_and_restarts(desk):
     line = desk.run("start --tag class")
     assert len(desk.processes()) == 3, "`start` should leave three processes"
-    assert "revision 2" in desk.run("put color light blue"), "`put` should print the revision"
+    assert desk.run("put color light blue").endswith("OK\n"), "`put` should print what etcdctl prints"
     assert desk.etcdctl(line, "get color") == "color\nlight blue\n", "etcdctl should read what `put` has written"
     printed = re.search(r"(.* --endpoints=.*)", line).group(1)
     output = subprocess.run(["/bin/bash", "-c", printed], env={**desk.environment, "PATH": "/none"}, capture_output=True, text=True,
                             check=False).stdout
     assert output == "color\nlight blue\n", f"the printed command should work without our programs in the PATH: {printed}"
     desk.etcdctl(line, "put shape round")
-    assert "shape = round" in desk.run("get sh*"), "`get` should read what etcdctl has written"
+    assert "shape\nround\n" in desk.run("get sh*"), "`get` should read what etcdctl has written"
 
     before, processes = leader(desk, line), desk.processes()
     desk.run("kill leader")
@@ -77,7 +77,7 @@ def test_a_cluster_in_the_background_survives_kills_and_restarts(desk):
     assert desk.processes() == processes, "a second `start` should keep the processes"
     assert "--members is for new ones" in desk.run("start --tag class --members 5", status=1), "options of an existing cluster"
     desk.run("put flag -- --verbose")
-    assert "flag = --verbose" in desk.run("get flag"), "a value that looks like an option"
+    assert "flag\n--verbose\n" in desk.run("get flag"), "a value that looks like an option"
     for command in ("status", "draw replication"):
         assert max(map(len, desk.run(command).splitlines())) <= 80, f"`{command}` should fit into 80 columns"
 
@@ -152,7 +152,7 @@ def test_etcdctl_notices_each_fault_and_heal_ends_it(desk):
         wait_for(lambda: "true, false" in desk.etcdctl(others, "endpoint status", seconds=2), f"a new leader after `{command}`")
         wait_for(lambda: "OK" in desk.etcdctl(others, "put a b", seconds=2), f"a put after `{command}`")
         for number in range(5):
-            assert "ok" in desk.run(f"put a {number}") and f"a = {number}" in desk.run("get a"), f"`put` and `get` after `{command}`"
+            assert "OK" in desk.run(f"put a {number}") and f"a\n{number}\n" in desk.run("get a"), f"`put` and `get` after `{command}`"
         desk.run("heal")
         wait_for(lambda: desk.etcdctl(line, "endpoint status", seconds=5).count("true, false") == 1, f"one leader after `{command}`")
     follower = next(port for port in (1, 2, 3) if leader(desk, line) % 100 != port)

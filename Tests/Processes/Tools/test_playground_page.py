@@ -1,64 +1,46 @@
 """test_playground_page.py: `playground --page` and `playground replay`, in Chromium and with requests that a browser would never send.
 
-Set ETCD_PICTURES to a folder to keep screenshots.
+Set ETCD_PICTURES to a directory to keep screenshots.
 """
-import http.client
-import json
+import contextlib
 import os
+import pathlib
 import re
+import select
 import socket
-import subprocess
+import socketserver
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
+from xml.etree import ElementTree
 
 import pytest
 
 from harness.members import wait_for
-from harness.servers import JUDGES_TIMES
-from harness.ui.browser import Browser
-from harness.ui.playground import PLAYGROUND, Desk
+from harness.servers import JUDGES_TIMES, at_end, work_directory
+from harness.ui.live_page import LiveCluster, LivePage
+from harness.ui.playground import Desk
 
-
-class Playground:
-    """A prompt with a page. It reads its commands from a pipe."""
-
-    def __init__(self):
-        self.desk = Desk()
-        self.process = self.desk.spawn([PLAYGROUND, "--page"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        self.address = self.read_until("/?token=").split()[-1]
-        self.port, self.token = re.fullmatch(r"http://127\.0\.0\.1:(\d+)/\?token=([0-9a-f]{32})", self.address).groups()
-
-    def read_until(self, text):
-        while text not in (line := self.process.stdout.readline()):
-            assert line and not line.startswith("Error"), f"the prompt should print `{text}`, not `{line}`"
-        return line
-
-    def type(self, command, reply):
-        print(command, file=self.process.stdin, flush=True)
-        return self.read_until(reply)
-
-    def request(self, target, body=None, **headers):
-        """Returns the status and the text of the response. TOKEN in the target stands for the token."""
-        connection = http.client.HTTPConnection("127.0.0.1", int(self.port), timeout=120)
-        connection.request("GET" if body is None else "POST", target.replace("TOKEN", self.token), body, headers)
-        with connection.getresponse() as response:
-            return response.status, response.read().decode()
-
-    def faults(self):
-        return re.findall(r"^n\d: .*", self.desk.run("status"), re.M)
-
-    def close(self):
-        self.process.stdin.close()
-        return self.process.wait()
+#: Every path, with a body if it takes a POST.
+PATHS = {"/": None, "/data": None, "/output": None, "/command": "kill n1", "/diagram": "draw", "/complete": "ki"}
+#: Captions for single events, which go by too quickly to read.
+CHATTER = r"commits up to|replies to request|heartbeat|->|undefined|NaN"
 
 
 @pytest.fixture
 def live():
-    return Playground()
+    return LiveCluster()
+
+
+@pytest.fixture
+def calm():
+    """With an election timeout of five seconds, even a busy machine keeps its leader."""
+    return LiveCluster("--slow-motion")
 
 
 @pytest.fixture(scope="module")
 def chromium():
-    with Browser() as browser:
+    with LivePage(1280, 720) as browser:
         yield browser
 
 
@@ -68,105 +50,328 @@ def browser(chromium):
     chromium.reset()
 
 
-def test_the_page_refuses_strangers_and_other_commands(live):
-    """Without the token, from another site, or with another command, nothing happens. Other addresses of the machine do not connect."""
-    assert live.request("/data?token=TOKEN")[0] == live.request("/?token=TOKEN", Host=f"localhost:{live.port}")[0] == 200, "the right address"
-    for path, body in (("/", None), ("/data", None), ("/command", "kill n1")):
-        for query in ("", "?token=", "?token=" + "0" * 32, "?token=" + live.token[:-1], "?token=TOKEN0"):
+def test_every_path_checks_the_token_the_host_and_the_origin(live):
+    hosts = ["example.com", "127.0.0.1.example.com", "localhost.example.com", "localhost:1@example.com"]
+    strangers = [{"Host": host + port} for host in hosts for port in ("", f":{live.port}")] + [
+        {"Origin": "http://example.com"}, {"Origin": "null"}, {"Origin": "http://127.0.0.1:1", "Sec-Fetch-Site": "same-site"},
+        # After DNS rebinding, the browser believes that the attacker's page is ours.
+        {"Host": "example.com", "Origin": "http://example.com", "Sec-Fetch-Site": "same-origin"}]
+    for path, body in PATHS.items():
+        for query in ("", "?token=", "?token=" + "0" * 32, "?token=" + live.token[:-1], "?token=TOKEN0", "?xtoken=TOKEN"):
             status, text = live.request(path + query, body)
-            assert status == 403 and live.token not in text, f"{path}{query} has the status {status}"
-        for headers in ({"Host": f"example.com:{live.port}"}, {"Host": f"127.0.0.1.example.com:{live.port}"}, {"Origin": "http://example.com"},
-                        {"Origin": "null"}, {"Origin": "http://127.0.0.1:1", "Sec-Fetch-Site": "same-site"}):
-            assert live.request(path + "?token=TOKEN", body, **headers)[0] == 403, f"{path} accepts {headers}"
-    for body in ("put a b", "stop n1", "remove n1", f"replay {live.desk.directory}/x.html", "draw election", "", b"\xff\0", "help"):
-        assert live.request("/command?token=TOKEN", body)[0] == 400, f"the page accepts `{body}`"
-    for body in ("kill", "kill n9", "kill n1 n2", "slow-disk n1 -1", "slow-disk n1 " + "9" * 30):
-        assert live.request("/command?token=TOKEN", body)[0] == 409, f"`{body}` should fail"
-    assert live.request("/command?token=TOKEN", "kill n1" + " " * 300)[0] == 413, "a long body should be rejected"
-    assert live.request("/command?token=TOKEN&kill%20n1")[0] == 403 and live.request("/command?token=TOKEN")[0] == 404, "GET runs no command"
-    # A server that listens on all addresses would accept this one too.
+            assert status == 403 and live.token not in text, f"{path}{query} returned {status}"
+        for headers in strangers:
+            assert live.request(path + "?token=TOKEN", body, **headers)[0] == 403, f"{path} accepted {headers}"
+    assert live.attempt("kill n1" + " " * 300)[0] == 413, "a long body should be rejected"
+    assert live.request("/command?token=TOKEN&kill%20n1")[0] == 404, "a GET shouldn't run a command"
+    assert len(live.desk.processes()) == 3 and live.output() == [], "a rejected request ran its command"
+
+    for path, body in {**PATHS, "/command": "help"}.items():
+        for host in (f"127.0.0.1:{live.port}", "localhost:1234", "[::1]:1234"):
+            assert live.request(path + "?token=TOKEN", body, Host=host, Origin=f"http://{host}")[0] == 200, f"{path} rejected {host}"
+    # A server that listened on every interface would accept this address too.
     with socket.socket() as other:
-        assert other.connect_ex(("127.0.0.2", int(live.port))) != 0, "the page should listen on 127.0.0.1 only"
-    assert len(live.desk.processes()) == 3, "all members should still run"
-    assert "takes no command" in live.desk.run("status --page", status=1), "--page needs a prompt"
+        assert other.connect_ex(("127.0.0.2", live.port)) != 0, "the page should listen on 127.0.0.1 only"
 
 
-def press(browser, button, member, reply):
-    browser.choose("#target", member)
-    browser.click(f"#{button}")
-    browser.wait_for("!document.getElementById('reply').textContent.endsWith('…')")
-    assert reply in browser.text("#reply"), f"the button `{button}` replies: {browser.text('#reply')}"
+def test_the_page_cannot_run_programs_or_write_files(live):
+    live.retry("put a 1")
+    file = f"{live.directory}/x"
+    forbidden = [("etcdctl", "snapshot save x.db"), ("etcdutl", "wal dump n1"), ("kubectl", "get pods"), ("replay", ""),
+                 ("replay", f"{file}.html"), ("wipe", "n1"), ("commands", ""), ("exit", "")]
+    for path in ("/command?token=TOKEN", "/diagram?token=TOKEN"):
+        for name, rest in forbidden:
+            for disguise in (name, f"  {name}", f'"{name}"', f"'{name}'", f'{name[:2]}""{name[2:]}', f"--endpoints=n1 {name}",
+                             f"--endpoints n1 {name}", f"-w table {name}", f"-- {name}"):
+                reply = live.request(path, f"{disguise} {rest}")
+                assert reply == (409, f"Error: `{name}` only works in the playground's terminal"), f"{disguise} {rest}"
+        for line in ("draw x.svg", f"draw timeline {file}.png", 'draw election "x.txt"', "draw 1 x.'dot'", "draw key a x.pdf",
+                     "--lecture draw timeline x.svg", "draw timeline -- x.svg", "draw kubernetes x.html", "draw write x.mmd"):
+            status, text = live.request(path, line)
+            assert status == 409 and "can't write files" in text, f"`{line}` returned {status}: {text[:200]}"
+        for line in ("clean", "status; replay", "status\nreplay", "txn then replay", "snapshot save x.db", "start n1 --data-dir=x",
+                     "logs ../../x", "member add ../x", b"\xff\0", "kill", "kill n9", "kill n1 n2", "delay n1 -1", "slow-disk n1 " + "9" * 30):
+            assert live.request(path, line)[0] == 409, f"`{line}` should fail"
+    assert live.request("/complete?token=TOKEN", "etcd") == live.request("/complete?token=TOKEN", "replay x.html") == (200, "")
+    assert os.listdir(live.directory) == [] and len(live.desk.processes()) == 3
+
+
+def test_members_started_from_the_page_exit_with_the_playground(live):
+    live.run("kill n1")
+    live.run("start n1")
+    live.roles()
+    live.process.stdin.close()
+    assert live.process.wait() == 0
+    wait_for(live.desk.is_clean, "all members to exit")
+
+
+def test_a_page_needs_a_free_port_and_a_prompt():
+    desk = Desk()
+    assert "takes no command" in desk.run("status --page", status=1)
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        assert "Choose a free port" in desk.run(f"--members 1 --page-port {taken.getsockname()[1]}", status=1)
+    wait_for(lambda: not desk.processes(), "the member to exit")
+
+
+def forward(port):
+    """Relays TCP connections to a port, like `ssh -L`. Returns the port that it listens on."""
+    class Relay(socketserver.BaseRequestHandler):
+        def handle(self):
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as remote:
+                other = {remote: self.request, self.request: remote}
+                while data := (source := select.select(list(other), [], [])[0][0]).recv(65536):
+                    other[source].sendall(data)
+
+    server = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay)
+    server.daemon_threads = True
+    threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+    at_end(server.server_close)
+    at_end(server.shutdown)
+    return server.server_address[1]
 
 
 @pytest.mark.browser
-def test_each_button_has_the_effect_of_its_command(live, browser):
-    browser.open(live.address)
-    press(browser, "kill", "n2", "killed")
-    assert not live.desk.processes("n2") and len(live.desk.processes()) == 2, "only the process of n2 should have ended"
-    browser.wait_for("document.querySelector('.stage').textContent.includes('down')")
-    browser.keep_picture("killed")
-    # Without a majority, `start` must not keep the next button waiting.
-    for button, member, reply in (("kill", "n1", "killed"), ("kill", "n3", "killed"), *(("start", f"n{n}", "Started") for n in (1, 2, 3))):
-        press(browser, button, member, reply)
-    wait_for(lambda: "leader " in live.desk.run("status") and "down" not in live.desk.run("status"), "the members to serve again")
-    browser.choose("#peer", "n3")
-    healed = live.desk.run("heal").strip()
-    for button, command in (("pause", "pause n1"), ("slow-disk", "slow-disk n1 200"), ("isolate", "isolate n1"), ("cut", "cut n1 n3")):
-        reply, wanted = live.desk.run(command).strip(), live.faults()
-        press(browser, "heal", "n1", healed)
-        assert wanted and not live.faults(), f"`heal` should end {wanted}"
-        press(browser, button, "n1", reply)
-        assert live.faults() == wanted, f"the button `{button}` causes {live.faults()}, and the command {wanted}"
-        live.desk.run("heal")
+def test_a_chosen_port_can_be_forwarded_from_a_different_one(browser):
+    # Binding without listening reserves the port, yet still lets the playground listen on it.
+    with socket.socket() as reserved:
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind(("127.0.0.1", 0))
+        live = LiveCluster("--page-port", str(reserved.getsockname()[1]))
+        assert live.port == reserved.getsockname()[1]
+    origin = f"http://localhost:{forward(live.port)}/"
+    browser.begin(f"{origin}?token={live.token}")
+    browser.enter("kill n3")
+    browser.expect("#output", "n3 was killed")
+    assert [url for url in browser.requests if not url.startswith((origin, "data:"))] == []
+    live.process.stdin.close()
+    browser.expect("#problem:not([hidden])", "isn't responding")
+
+
+def assert_steady(browser):
+    """Takes 30 samples, spread over several polls. Returns their captions."""
+    samples = browser.evaluate("""(async () => {
+        const samples = [], count = (selector) => document.querySelectorAll(selector).length;
+        while (samples.length < 30) {
+            // After a late poll the page reaches the very end of its data, where some traces have already stopped.
+            const atEnd = live.present.scene(live.present.now).members.filter((member) => !member.isUnrecorded).length;
+            const solid = Math.min(atEnd, count(".member:not(.is-unrecorded, .is-down)"));
+            samples.push([solid, count(".member.is-leader"), document.getElementById("told").textContent]);
+            await new Promise((done) => setTimeout(done, 100));
+        }
+        return samples;
+    })()""")
+    unsteady = [sample for sample in samples if sample[:2] != [3, 1] or re.search(CHATTER, sample[2])]
+    assert not unsteady, f"{len(unsteady)} of 30 samples lack a member, the leader or a milestone"
+    return {caption for *_, caption in samples}
+
+
+def wait_for_entry(browser, label):
+    wait_for(lambda: all(browser.texts(f'[data-name="n{n}"] .cell.is-committed[data-label="{label}"]') for n in (1, 2, 3)),
+             f"the entry {label} in every log")
 
 
 @pytest.mark.browser
-def test_the_page_opens_with_the_members_and_their_leader(live, browser):
-    browser.load(live.address, "document.querySelectorAll('.member').length === 3 && Boolean(document.querySelector('.is-leader'))")
-    browser.keep_picture("ring")
+def test_an_idle_page_is_steady_and_labels_earlier_entries(calm, browser):
+    calm.run("put old 1")
+    # Reads add no entries, but they push the write out of the recent events that the page receives in full.
+    size = calm.trace_bytes()
+    while calm.trace_bytes() < size + 300_000:
+        calm.run("get old")
+    calm.run("put __proto__ 3")
+    calm.run("put new 2")
+    browser.begin(calm.url)
+    for label in ("old=1", "__proto__=3", "new=2"):
+        wait_for_entry(browser, label)
+    assert not browser.texts('.cell[data-label="…"]')
+    browser.expect("#told", "put new 2: (?!.*under load)")
+    assert len(assert_steady(browser)) == 1, "the caption changed although nothing happened"
+    browser.keep_picture("idle")
 
 
-def delay(live, browser, key):
-    """Writes a key at the prompt, and returns the seconds until the page shows it."""
-    live.type(f"put {key} blue", "ok")
-    begin = time.monotonic()
-    browser.wait_for(f"document.querySelector('.keys').textContent.includes({json.dumps(key)})")
-    return time.monotonic() - begin
+@pytest.mark.browser
+def test_the_page_shows_typed_and_external_requests_and_completes_their_keys(calm, browser):
+    browser.begin(calm.url)
+    browser.enter("put color red")
+    browser.expect("#output div", "› put color red\nOK")
+    wait_for_entry(browser, "color=red")
+
+    endpoint = re.search(r"--listen-client-urls[ =](\S+)", calm.desk.run("commands"))[1]
+    assert calm.desk.etcdctl(f"--endpoints={endpoint}", "put outside <img>") == "OK\n"
+    wait_for_entry(browser, "outside=<img>")
+    browser.expect("#told", "put outside")
+    browser.wait_for("""Boolean(document.querySelector('[data-episode][title*="put outside"]'))""")
+
+    for typed, completed in (("ge", "get "), ("ou", "outside "), ("--end", "--endpoints="), ("f", "follower ")):
+        browser.type(typed)
+        browser.press("Tab")
+        browser.wait_for(f"document.getElementById('line').value.endsWith('{completed}')")
+    browser.press("Enter")
+    browser.expect("#output div", "› get outside --endpoints=follower\noutside\n<img>")
+    assert not browser.texts("main img"), "a value was parsed as HTML"
+
+
+def role(name):
+    return f'.member[data-name="{name}"] .part'
+
+
+@pytest.mark.browser
+def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, browser):
+    browser.begin(live.url)
+
+    # On a busy machine the leader can change at any time, so we repeat the write until one leader has seen it through.
+    for attempt in range(10):
+        old = live.roles()[0]
+        if live.attempt(f"put before {attempt} --endpoints={old}")[0] == 200 and live.roles()[0] == old:
+            break
+    browser.use_menu(old, "kill")
+    browser.expect(role(old), "down")
+    assert not live.desk.processes(old) and len(live.desk.processes()) == 2
+    wait_for(lambda: (new := browser.text(".member.is-leader .called")) and re.search(rf"{new} [a-z ]*term \d", browser.text("#told")),
+             "a caption that names the new leader")
+    browser.wait_for(f"live.time > {browser.evaluate('live.time')} + 1000")
+    assert not re.search(CHATTER, browser.text("#told")) and browser.texts(".strip-outage")
+    browser.keep_picture("failover")
+
+    # Rewind to the write. The strip rescales as it grows, so a click can miss.
+    episode = f'[data-episode][title*="put before {attempt}"]'
+    number = browser.evaluate(f"document.querySelector('{episode}').dataset.episode")
+    wait_for(lambda: browser.click(episode) or browser.text("#open-diagram") == f"Diagram {number}", "the episode to be selected")
+    browser.expect(role(old), "leader")
+    assert browser.text("#now") == "Go live"
+    browser.keep_picture("rewound")
+
+    downloads = work_directory()
+    browser.call("Page.setDownloadBehavior", behavior="allow", downloadPath=downloads)
+    browser.click("#open-diagram")
+    browser.wait_for("document.querySelector('#diagram[open] img')?.naturalWidth > 0")
+    browser.keep_picture("diagram")
+    browser.click("#download")
+    file = pathlib.Path(downloads, f"episode-{number}.svg")
+    wait_for(lambda: file.exists() and file.stat().st_size, "the download")
+    assert "put before" in " ".join(ElementTree.parse(file).getroot().itertext()).replace("\xa0", " ")
+    browser.click("#diagram button")
+
+    browser.click("#details")
+    browser.wait_for(f"""[...document.querySelector('#replay[open] iframe')?.contentDocument.querySelectorAll('.head') ?? []]
+        .some((head) => head.textContent.startsWith('{old}leader'))""")
+    browser.click("#replay button")
+
+    browser.click("#now")
+    browser.expect(role(old), "down")
+    assert browser.text("#now") != "Go live"
+    browser.use_menu(old, "start")
+    browser.expect(role(old), "follower|leader")
+
+
+@pytest.mark.browser
+def test_heal_works_while_a_write_hangs(calm, browser):
+    """If `heal` had to wait for the write, the write would time out instead of succeeding."""
+    for name in calm.roles()[1:]:
+        calm.retry(f"hang-disk {name}")
+    with ThreadPoolExecutor() as pool:
+        write = pool.submit(calm.run, "put a 1")
+        wait_for(lambda: any(row.startswith("Still waiting") for row in calm.output()), "the write to hang")
+        calm.retry("heal")
+        assert write.result().endswith("OK")
+
+    # The page has a queue of its own. A starved browser can't beat the write's timeout, so here we make a write hang forever.
+    browser.begin(calm.url)
+    browser.evaluate("""{ const send = fetch;
+        window.fetch = (url, options) => options.body === "put a 2" ? new Promise(() => {}) : send(url, options); }""")
+    browser.enter("put a 2")
+    heals = calm.output().count("› heal")
+    browser.click("#heal")
+    wait_for(lambda: calm.output().count("› heal") > heals, "the page to send `heal`")
+
+
+@pytest.mark.browser
+@pytest.mark.prerelease
+def test_the_page_shows_outages_and_keeps_its_labels_across_a_restart(live, browser):
+    live.run("load 1")
+    browser.begin(live.url)
+    live.run("stop")
+    browser.expect("#told", "writes are unavailable")
+    live.run("start")
+    size = live.trace_bytes()
+    wait_for(lambda: live.trace_bytes() > size + 300_000, "the restart to drop out of the recent events")
+    assert browser.texts('.cell[data-label="load"]') and not browser.texts('.cell[data-label="…"]')
+
+    for name in live.roles()[:2]:
+        live.run(f"kill {name}")
+    browser.enter("put waiting 1")
+    browser.expect("#told", r"put waiting.*Waiting for n\d")
+
+
+@pytest.mark.browser
+@pytest.mark.prerelease
+def test_a_delayed_write_is_not_answered_on_the_stage_before_it_commits(calm, browser):
+    for name in calm.roles()[1:]:
+        calm.run(f"delay {name} 300")
+    calm.run("put slow 1")
+    browser.begin(calm.url)
+    browser.expect("#told", "put slow 1: revision")
+    assert browser.evaluate("""live.filmAt(live.episode.start).then((film) => {
+        const reply = film.flights.find(({ to }) => to === "");
+        return film.scene(reply.start + 0.001).members.find(({ role }) => role === "leader").entries.at(-1).state;
+    })""") == "committed"
+
+
+@pytest.mark.browser
+@pytest.mark.prerelease
+def test_each_menu_item_has_the_effect_of_its_command(calm, browser):
+    browser.begin(calm.url)
+    name = calm.roles()[1]
+    for command, amount, cure in (("pause", "", "resume"), ("slow-disk", 500, "mend-disk"), ("hang-disk", "", "mend-disk"),
+                                  ("delay", 200, None), ("isolate", "", None)):
+        browser.use_menu(name, command)
+        browser.expect("#output div", rf"› {command} .*\n.*(until|longer).*$")
+        faults = wait_for(calm.faults, f"`{command}` to take effect")
+        browser.use_menu(name, cure) if cure else browser.click("#heal")
+        wait_for(lambda: not calm.faults(), f"`{command}` to end")
+        calm.desk.run(f"{command} {name} {amount}")
+        assert calm.faults() == faults
+        calm.retry("heal")
 
 
 @pytest.mark.browser
 @pytest.mark.benchmark
-def test_a_write_appears_without_a_reload_also_under_load(live, browser):
-    """Earlier keys and the leader stay when their events are no longer the newest."""
-    browser.open(live.address)
-    idle = max(delay(live, browser, f"idle{number}") for number in range(3))
-    live.type("load", "per second")
-    traces = next(os.path.join(folder, "trace") for folder, names, _ in os.walk(live.desk.directory) if "trace" in names)
-    wait_for(lambda: sum(entry.stat().st_size for entry in os.scandir(traces)) > 8_000_000, "long traces")
-    busy = max(delay(live, browser, f"busy{number}") for number in range(5))
+@pytest.mark.parametrize("size", [1_000_000, pytest.param(8_000_000, marks=pytest.mark.prerelease)])
+def test_the_page_is_steady_under_load_and_still_shows_a_write(calm, browser, size):
+    calm.run("put a 0")
+    browser.begin(calm.url)
+    browser.enter("load")
+    browser.expect("#told", "under load")
+    wait_for(lambda: calm.trace_bytes() > size, "long traces", 600)
+    assert_steady(browser)
+    calm.run("put b 1")
+    start = time.monotonic()
+    browser.expect(".pairs", "b=1")
+    latency = time.monotonic() - start
     browser.keep_picture("load")
-    text, count = browser.text(".stage"), json.loads(live.request("/data?token=TOKEN")[1])[0]["futures"][0]["count"]
-    assert "idle0" in text and "leader" in text and count < 4000, f"the page has {count} events, and shows: {text[:600]}"
-    live.type("load stop", "longest time")
-    assert max(idle, busy) < 1 or not JUDGES_TIMES, f"a write appears after {idle:.2f} s, under load after {busy:.2f} s"
-    print(f"a write appears after at most {idle:.2f} s, under load {busy:.2f} s")
+    assert "a=0" in browser.text(".pairs"), "the load's keys crowded out an earlier one"
+    response = len(calm.request("/data?token=TOKEN")[1])
+    print(f"the write appeared after {latency:.2f} s, and a poll returns {response} bytes")
+    assert response < 500_000 and (latency < 2 or not JUDGES_TIMES)
 
 
 @pytest.mark.browser
-def test_a_replay_opens_from_the_disk_and_ends_with_the_last_write(live, browser):
-    path = os.path.join(live.desk.directory, ".run.html")
-    live.type("put aLastKey blue", "ok")
-    wait_for(lambda: "aLastKey" in live.request("/data?token=TOKEN")[1], "the write in the traces")
-    assert "must end in .html" in live.desk.run("replay n1", status=1), "the name of the file should be checked"
-    live.desk.run(f"replay {path}")
-    browser.open("file://" + path)
+@pytest.mark.parametrize("is_long", [False, pytest.param(True, marks=pytest.mark.prerelease)], ids=["short", "long"])
+def test_a_replay_covers_the_whole_run_and_marks_what_it_omits(live, browser, is_long):
+    live.retry("put first 1")
+    if is_long:
+        live.run("load")
+        wait_for(lambda: live.trace_bytes() > 28_000_000, "more events than a replay can hold", 900)
+        live.run("load stop")
+    live.retry("put last 2")
+    wait_for(lambda: "last=2" in live.request("/data?token=TOKEN")[1], "the write to reach the traces")
+    assert "must end in .html" in live.desk.run("replay n1", status=1)
+    live.desk.run(f"replay {live.directory}/run.html")
+    browser.load(f"file://{live.directory}/run.html", "Boolean(window.viewer)")
+    browser.click('[data-episode][title*="put first"]')
+    browser.keep_picture("long-replay" if is_long else "replay")
+    assert browser.texts(".member.is-leader") and "last" not in browser.text("#ring")
+    hatches = browser.evaluate("[...document.querySelectorAll('.strip-omitted')].map((band) => getComputedStyle(band).backgroundImage)")
+    assert bool(hatches) == is_long and all("gradient" in hatch for hatch in hatches)
+    browser.click("#view")
     browser.click("#last")
-    browser.wait_for("document.querySelector('.keys').textContent.includes('aLastKey')")
-    assert browser.evaluate("document.getElementById('live').hidden"), "a file should have no buttons for faults"
-
-
-def test_the_end_of_the_prompt_ends_the_members_that_a_button_has_started(live):
-    for command in ("kill n1", "start n1"):
-        assert live.request("/command?token=TOKEN", command)[0] == 200, f"`{command}` should work"
-    assert live.close() == 0, "the prompt should end normally"
-    wait_for(live.desk.is_clean, "the end of all members")
+    assert {"first", "last"} <= set(browser.texts(".keys .key td"))

@@ -1,5 +1,9 @@
-"""test_playground_prompt.py: the prompt of `playground` in a pseudo-terminal: each command, editing, Ctrl-C and signals."""
+"""test_playground_prompt.py: the prompt of `playground` in a pseudo-terminal: each command, editing, Ctrl-C and signals.
+
+The first tests are short enough for CI. Some of them give their commands from a shell, where each one is a new process.
+"""
 import os
+import re
 import signal
 import time
 
@@ -9,8 +13,6 @@ from harness.members import wait_for
 from harness.servers import work_directory
 from harness.ui.playground import Desk, Terminal
 
-pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
-
 
 @pytest.fixture
 def desk(monkeypatch):
@@ -18,14 +20,69 @@ def desk(monkeypatch):
     return Desk()
 
 
+def test_tab_completes_keys_flags_and_endpoints(desk):
+    terminal = Terminal(desk, "--members 1")
+    terminal.expect("playground> ")
+    terminal.type("put color blue\r")
+    terminal.expect("OK")
+    # Tab finds keys in the trace, which the member writes a little later.
+    wait_for(lambda: "put color blue: revision" in desk.run("draw"), "the put in the trace")
+    terminal.type("get co\t--pre\t--end\tn\t\r")
+    terminal.expect("get color --prefix --endpoints=n1", "color\r\nblue")
+    terminal.type("get color --endpoints=\t")
+    terminal.expect("--endpoints=n1", "--endpoints=leader", "--endpoints=follower")
+
+
+def test_flags_from_a_shell_are_never_stored_as_data(desk):
+    desk.run("start")
+    desk.run("put a 1 --endpoints=n2")
+    assert desk.run("get a").endswith("a\n1\n")
+    for flag in ("--endpoint=n2", "--verbose", "-x"):
+        assert "unknown flag" in desk.run(f"put typo 1 {flag}", status=1)
+    assert "typo" not in desk.run("get typo")
+    desk.run("put k -- --v")
+    assert desk.run("get k").endswith("k\n--v\n")
+
+    leases = [re.search(r"lease (\w+) granted", desk.run("lease grant 600"))[1] for _ in range(2)]
+    desk.run("put session up --lease=last")
+    assert "attached keys([session])" in desk.run(f"lease timetolive {leases[-1]} --keys")
+
+    desk.run("kill n2")
+    assert "n2 is not running" in desk.run("put a 2 --endpoints=n2", status=1)
+
+
+def test_mend_after_isolate_leaves_the_other_link_cut(desk):
+    output = desk.run("", script="isolate n1\nmend n1 n2\nstatus\n")
+    assert re.findall(r"(n\d): messages to and from (.*) are lost", output) == [("n1", "n3"), ("n3", "n1")], output
+
+
+def test_a_wiped_member_is_replaced_step_by_step(desk):
+    def member_id():
+        return re.search(r"(\w+), started, n3", desk.run("member list"))[1]
+
+    desk.run("start --tag wiped")
+    desk.run("put color blue")
+    old = member_id()
+    desk.run("wipe n3")
+    assert not desk.processes("n3") and not os.path.exists(f"{desk.directory}/wiped/n3/data")
+    # The leader rejects membership changes until it has been connected to its peers for five seconds.
+    wait_for(lambda: "removed from" in desk.run("member remove n3", status=None), "the removal")
+    wait_for(lambda: "added to" in desk.run("member add n3", status=None), "the addition")
+    desk.run("start n3")
+    assert desk.run("get color --endpoints=n3").endswith("color\nblue\n")
+    assert member_id() != old
+
+
+@pytest.mark.prerelease
+@pytest.mark.slow
 def test_watches_and_partitions_work_and_a_typo_gets_a_suggestion(desk):
     terminal = Terminal(desk, "--members 5")
     terminal.expect("playground> ")
     for command, *replies in [
-        ("watch /pets/*", "Watching /pets/*"), ("put /pets/cat Tom", "watch: /pets/cat = Tom, revision 2"),
-        ("partition n1 n2 | n3 n4 n5", "n1 n2 | n3 n4 n5. `heal`"),
+        ("watch /pets/*", "Watching /pets/*"), ("put /pets/cat Tom", "PUT\r\n/pets/cat\r\nTom"),
+        ("partition n1 n2 | n3 n4 n5", "n1 n2 | n3 n4 n5 until `heal`"),
                               ("status", "n1: messages to and from n3, n4, n5", "n5: messages to and from n1, n2"),
-        ("heal", "All faults"), ("del /pets/*", "1 key deleted", "watch: /pets/cat was deleted"), ("get /pets/cat", "no such key"),
+        ("heal", "All faults"), ("del /pets/*", "\n1\r\n", "DELETE\r\n/pets/cat"), ("del /pets/cat", "\n0\r\n"),
         ("partition n1|n1", "each member only once"), ("partition n4", "n4 | n1 n2 n3 n5"), ("watch stop", "All watches have ended"),
         ("stauts", "did you mean `status`?"), ("draw elction", "did you mean `election`?"), ("kill leeder", "did you mean `leader`?"),
     ]:
@@ -37,18 +94,20 @@ def test_watches_and_partitions_work_and_a_typo_gets_a_suggestion(desk):
     assert terminal.wait() == 0 and desk.is_clean(), "`exit` should end the watch and the cluster"
 
 
+@pytest.mark.prerelease
+@pytest.mark.slow
 def test_two_prompts_run_at_once_with_tab_history_and_a_live_table(desk):
     one, two = Terminal(desk), Terminal(desk, "--members 1")
     for terminal in (one, two):
         terminal.expect("playground> ")
     assert len(desk.processes()) == 4, "two clusters should run at the same time"
     one.type("put color blue\r")
-    one.expect("ok, revision 2")
-    two.type("get color\r")
-    two.expect("no such key")
+    one.expect("OK")
+    two.type("del color\r")
+    two.expect("\n0\r\n")
     one.type("\x1b[A\x7f\x7f\x7f\x7fred\r")
     one.expect("color red")
-    one.expect("ok, revision 3")
+    one.expect("OK")
     one.type("tra\t\tle")
     one.expect("leader")
     one.type("\x03")
@@ -71,21 +130,26 @@ def test_two_prompts_run_at_once_with_tab_history_and_a_live_table(desk):
 
 #: What to type at the prompt, and a text that the program must then print. etcdctl judges the results below.
 TYPED = [
-    ("status", "leader"), ("put color blue", "ok, revision 2"), ("get color", "color = blue"), ("data config", "keys were written"),
-    ("watch pet", "Watching pet"), ("put pet Tom", "watch: pet = Tom"), ("del pet", "1 key deleted"), ("watch stop", "All watches have ended"),
+    ("status", "leader"), ("put color blue", "OK"), ("get color", "color\r\nblue"), ("data config", "keys were written"),
+    ("watch pet", "Watching pet"), ("put pet Tom", "PUT\r\npet\r\nTom"), ("del pet", "DELETE\r\npet"), ("watch stop", "All watches have ended"),
     ("load 1", "confirmed writes are there"), ("load -1", "`-1` is not a number"),
     ("etcdctl member list", "started, n3"), ("etcdutl wal dump n1", "color"), ("help get", "example: get"),
     ("kubectl get pods", "`playground --kubernetes` starts it"), ("logs n1", "ready to serve"), ("commands", "--initial-cluster"),
     ("draw write", "a majority"), ("pause follower", "> "), ("heal", "All faults have ended"), ("cut n1 n2", "> "),
     ("heal", "All faults have ended"), ("isolate follower", "> "), ("heal", "All faults have ended"), ("slow-disk n1 50", "> "),
-    ("partition follower", "only within these groups"), ("heal", "All faults have ended"),
+    ("partition follower", "The network is split"), ("heal", "All faults have ended"),
     ("hang-disk follower", "> "), ("heal", "All faults have ended"), ("kill n1", "n1 was killed"), ("start n1", "n1"),
     ("stop n2", "n2"), ("start n2", "n2"), ("restart n3", "n3"), ("transfer n1", "n1"), ("add", "votes from now on"),
-    ("replay typed.html", "The replay is"), ("remove n2", "n2"),
+    ("endpoint status", "n4, "), ("member list", "started, n4"), ("txn mod(x) = 0 then put x 1", "SUCCESS"), ("lease grant 60", "granted"),
+    ("fill photo 100", "OK"), ("compact 2", "compacted revision 2"), ("defrag", "Finished"), ("delay n3 5", "5 ms longer"),
+    ("delay n3 0", "no delay"), ("resume n3", "not paused"), ("mend n1 n3", "works"), ("mend-disk n3", "works normally"),
+    ("replay typed.html", "The replay is"), ("wipe n2", "its data was deleted"), ("remove n2", "n2"),
 ]
 
 
 @pytest.mark.etcd
+@pytest.mark.prerelease
+@pytest.mark.slow
 def test_each_command_works_at_the_prompt(desk):
     listed = {line.split()[0] for line in desk.run("help").split("\n\n")[-1].splitlines() if line.startswith("  ")}
     assert listed - {"exit"} <= {command.split()[0] for command, _ in TYPED}, f"TYPED lacks some of the commands {sorted(listed)}"
@@ -110,11 +174,13 @@ def interrupt(terminal, command, delay):
     time.sleep(delay)
     terminal.type("\x03")
     begin = time.monotonic()
-    terminal.type("help get\r")
-    terminal.expect("example: get")
+    terminal.type("help del\r")
+    terminal.expect("example: del")
     assert time.monotonic() - begin < 5, f"`{command}` should end soon after Ctrl-C"
 
 
+@pytest.mark.prerelease
+@pytest.mark.slow
 def test_ctrl_c_ends_only_the_running_command(desk):
     terminal = Terminal(desk)
     terminal.expect("playground> ")
@@ -124,14 +190,19 @@ def test_ctrl_c_ends_only_the_running_command(desk):
         assert len(before - set(desk.processes())) <= 1, f"Ctrl-C during `{command}` should not end other members"
     terminal.type("heal\r")
     terminal.expect("All faults have ended")
+    # A wiped member can't rejoin, so we finish its removal if Ctrl-C interrupted that.
+    if "\nn2 " in desk.run("status"):
+        desk.run("remove n2")
     desk.run("start")
-    assert "ok, revision" in desk.run("put color green"), "a write after all of that"
+    assert "OK" in desk.run("put color green"), "a write after all of that"
     table = desk.run("status")
     assert "stopped" not in table and "no leader" not in table, f"all members should work in the end:\n{table}"
     terminal.type("exit\r")
     assert terminal.wait() == 0 and desk.is_clean(), "`exit` should end the prompt and remove the data"
 
 
+@pytest.mark.prerelease
+@pytest.mark.slow
 def test_without_a_majority_a_command_waits_and_says_why(desk):
     """Ctrl-C ends it, and a write continues when the members return."""
     terminal = Terminal(desk, "--tag three")
@@ -148,12 +219,14 @@ def test_without_a_majority_a_command_waits_and_says_why(desk):
     terminal.type("put color blue\r")
     terminal.expect("needs 2 of its 3 members", "Ctrl-C")
     desk.run("start --tag three")
-    terminal.expect("ok, revision")
+    terminal.expect("OK")
     terminal.type("exit\r")
     assert terminal.wait() == 0, "`exit` should end the prompt"
     desk.run("clean --tag three")
 
 
+@pytest.mark.prerelease
+@pytest.mark.slow
 def test_a_killed_prompt_ends_its_own_members_and_no_others(desk):
     desk.run("start --tag stays --members 1")
     for number in (signal.SIGKILL, signal.SIGTERM, signal.SIGHUP):

@@ -2,6 +2,9 @@
 import contextlib
 import datetime
 import glob
+import http.client
+import json
+import math
 import queue
 import re
 import subprocess
@@ -9,12 +12,15 @@ import threading
 import time
 import urllib.request
 
-from playground_truth import Truth
+from playground_truth import Truth, Write
 from replay_facts import Facts
 
 from harness.members import PATIENCE, wait_for
 from harness.servers import ETCDCTL
 from harness.ui.playground import PLAYGROUND, Desk
+
+#: Patterns for `until`: what `get` prints for a missing key, and the count that `del` prints.
+MISSING, DELETED = r"\A\Z", r"(?m)^\d+$"
 
 
 class Prompt:
@@ -27,7 +33,7 @@ class Prompt:
         threading.Thread(target=lambda: [*map(self.lines.put, self.process.stdout), self.lines.put(None)], daemon=True).start()
         self.directory, self.names = f"{self.desk.directory}/run", [f"n{number + 1}" for number in range(members)]
         self.traces, self.truth = ["--from", f"{self.directory}/trace"], Truth(self.directory, self.names)
-        #: Each command with its output, in order.
+        #: Each command with its reply, in order.
         self.transcript = []
         self.greeting = self.type("")
 
@@ -42,6 +48,8 @@ class Prompt:
 
     def type(self, command):
         """Returns what the command prints. The prompt repeats each line before it runs it, so a comment marks the end."""
+        write = re.match(r"(?:put|del) (\S+)(?: (.+))?", command)
+        before = self.revision_bounds()[0] if write else None
         typed = time.time()
         print(f"{command}\n# done", file=self.process.stdin, flush=True)
         self.typed.append(command)
@@ -49,10 +57,38 @@ class Prompt:
         while (line := self.lines.get(timeout=10 * PATIENCE)) != "> # done\n":
             assert line is not None, f"the playground has ended at `{command}`: {output}"
             output += line * (line != f"> {command}\n")
+
+        # Watch events and progress messages can appear in the middle of any command's output.
+        reply = re.sub(r"(?m)^((PUT|DELETE)\n.*\n|Still waiting: ).*\n", "", output)
         if command:
-            self.transcript.append((command, output))
-            self.truth.learn(command, output, typed, time.time())
+            self.transcript.append((command, reply))
+            self.truth.learn(command, reply, typed, time.time())
+        if write:
+            last = math.inf if "Error:" in reply else self.revision_bounds()[1]
+            self.truth.writes.append(Write(*write.groups(), "Error:" not in reply and reply != "0\n", before + 1, last))
         return output
+
+    def revision_bounds(self):
+        """A lower and an upper bound for the newest revision. We ask for each member's Status, because a read would show on the timeline."""
+        first_port, revisions, is_complete = int(re.search(r"--endpoints=\S+?:(\d+)", self.greeting)[1]), [0], True
+        for name in glob.glob("n[0-9]", root_dir=self.directory):
+            # A paused member wouldn't reply, and it can't have acknowledged the write either.
+            if any(fault.begun < fault.ended == math.inf for fault in self.truth.faults_of(name, "pause")):
+                continue
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", first_port + int(name[1:]) - 1, timeout=2)) as connection:
+                try:
+                    connection.request("POST", "/v3/maintenance/status", "{}")
+                    revisions.append(int(json.load(connection.getresponse())["header"]["revision"]))
+                except ConnectionRefusedError:
+                    continue
+                except TimeoutError:
+                    is_complete = False
+        return max(revisions), max(revisions) if is_complete else math.inf
+
+    def put(self, pair):
+        """Writes a key and returns its revision. No other client may be writing."""
+        self.until(f"put {pair}", "OK")
+        return wait_for(lambda: (last := self.revision_bounds()[1]) < math.inf and last, "every member's status")
 
     def until(self, command, pattern):
         """Repeats a command until its output matches."""
@@ -64,9 +100,9 @@ class Prompt:
             raise AssertionError(f"{error}:\n{outputs[-1]}") from error
 
     def live(self):
-        address = re.search(r"http://\S+token=\w+", self.greeting)[0].replace("/?", "/data?")
+        address = re.search(r"http://\S+token=\w+", self.greeting)[0].replace("/?", "/data?details=1&")
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(address, timeout=10 * PATIENCE) as response:
-            return Facts(response.read().decode())
+            return Facts(json.dumps(json.load(response)["replay"]))
 
     def transaction(self, text, seconds=PATIENCE):
         """Gives the text to `etcdctl txn`, for the first member, and returns what it prints."""

@@ -1,11 +1,12 @@
 """playground_truth.py: what really happened in a playground, learned without its traces.
 
     the faults        from the commands, their replies, and the times at which they were typed and answered
-    the revisions     from the replies to the client
+    the revisions     from the members' Status before and after each write
     the leaders       from the members' logs
     entries, votes    from the members' write-ahead logs
 """
 import dataclasses
+import itertools
 import math
 import pathlib
 import re
@@ -13,6 +14,26 @@ import struct
 
 #: By how many seconds the time of an event can differ from that of the clock which the test reads.
 CLOCK_ERROR = 0.05
+#: The fault that a command starts on one member, and the faults that a command ends.
+STARTS = {"kill": "crash", "pause": "pause", "slow-disk": "slow", "hang-disk": "hang"}
+ENDS = {"start": ["crash"], "resume": ["pause"], "heal": ["pause", "cut", "slow", "hang"],
+        **dict.fromkeys(["mend-disk", "slow-disk", "hang-disk"], ["slow", "hang"])}
+LINK_COMMANDS = ("cut", "mend", "isolate", "partition")
+
+
+def named(text):
+    return re.findall(r"\bn\d\b", text)
+
+
+def cuts(*sides):
+    return {("cut", *sorted(link)) for pair in itertools.combinations(sides, 2) for link in itertools.product(*pair) if link[0] != link[1]}
+
+
+def cuts_after(before, verb, reply, members):
+    """The links that are cut after one of LINK_COMMANDS has succeeded. We read the reply because the command may just say `leader`."""
+    links = cuts(named(reply), members) if verb == "isolate" else cuts(*map(named, reply.split("|" if verb == "partition" else " ")))
+    assert links, f"the reply to `{verb}` names no link: {reply}"
+    return links if verb == "partition" else before - links if verb == "mend" else before | links
 
 
 @dataclasses.dataclass
@@ -25,35 +46,68 @@ class Fault:
     begun: float
     #: By this time, it had ended.
     ended: float = math.inf
+    #: False if the member may have had nothing to record, such as when its links were already cut.
+    is_new: bool = True
+
+
+@dataclasses.dataclass
+class Write:
+    """A put, or a del if it has no value. Its revision is in `first...last`, a single number unless another client was writing too."""
+    key: str
+    value: str | None
+    is_acknowledged: bool
+    first: int
+    last: float
 
 
 class Truth:
     def __init__(self, directory, names):
-        self.directory, self.names, self.faults = pathlib.Path(directory), names, []
-        #: The key and the value of each revision that the client was told (None for a deletion), and the keys of all its attempts.
-        self.revisions, self.keys = {}, set()
+        self.directory, self.names = pathlib.Path(directory), names
+        self.faults, self.writes, self.cuts = [], [], set()
+
+    @property
+    def keys(self):
+        return {write.key for write in self.writes}
+
+    def allows(self, revision, key, value=None):
+        """Whether this revision can belong to the key, and to the value if one is given."""
+        possible = [write for write in self.writes if write.first <= revision <= write.last]
+        certain = [write for write in possible if write.is_acknowledged and write.first == write.last]
+        if not certain and key.startswith("load/"):
+            return True
+        return any(write.key == key and (value is None or write.value in (None, value)) for write in certain or possible)
 
     def learn(self, command, reply, typed, answered):
         verb, *words = command.split()
-        if verb in ("put", "del"):
-            self.keys.add(words[0])
-            if found := re.search(r"(?:ok|deleted), revision (\d+)\n", re.sub(r"(?m)^watch: .*\n", "", reply)):
-                self.revisions[int(found[1])] = (words[0], words[1] if verb == "put" else None)
-        elif kind := {"kill": "crash", "pause": "pause", "slow-disk": "slow", "hang-disk": "hang"}.get(verb):
-            self.add(kind, set(re.findall(r"\bn\d\b", reply)), reply, typed, answered)
-        elif verb in ("cut", "isolate", "partition"):
-            self.add("cut", words if verb == "cut" else self.names, reply, typed, answered)
-        elif verb == "start" and "serve" in reply or verb == "heal" and "have ended" in reply:
-            for fault in self.faults:
-                if (fault.kind == "crash") == (verb == "start") and fault.begun < math.inf:
-                    fault.ended = min(fault.ended, answered)
+        is_done = "Error:" not in reply
+        if is_done and verb in ENDS:
+            self.end(named(reply) if words else self.names, ENDS[verb], answered)
+        if is_done and verb == "heal":
+            self.cuts = set()
 
-    def add(self, kind, members, reply, typed, answered):
-        is_done = "`heal` ends this" in reply or "was killed" in reply
-        for member in members:
-            # A picture shows the events of a paused member at the end of its pause, and a member that is down has none.
-            is_absent = kind != "crash" and any(fault.ended > typed for fault in self.faults_of(member, "pause", "crash"))
-            self.faults.append(Fault(kind, member, typed, answered if is_done and not is_absent else math.inf))
+        if verb in STARTS:
+            assert named(reply) or not is_done, f"the reply to `{command}` names no member: {reply}"
+            for member in set(named(reply)):
+                self.add(STARTS[verb], member, typed, answered if is_done else math.inf)
+        elif verb in LINK_COMMANDS:
+            members, before = words if verb in ("cut", "mend") else self.names, self.cuts
+            # A failed command may have cut any link between its members.
+            self.cuts = cuts_after(before, verb, reply, self.names) if is_done else before | cuts(members, members)
+            for member in members:
+                if own := {link for link in self.cuts if member in link}:
+                    self.add("cut", member, typed, answered if is_done else math.inf, is_new=bool(own - before))
+                else:
+                    self.end([member], ["cut"], answered)
+
+    def add(self, kind, member, typed, begun, is_new=True):
+        # A picture shows the events of a paused member at the end of its pause, and a member that is down has none.
+        is_absent = kind != "crash" and any(fault.ended > typed for fault in self.faults_of(member, "pause", "crash"))
+        self.faults.append(Fault(kind, member, typed, math.inf if is_absent else begun, is_new=is_new))
+
+    def end(self, members, kinds, when):
+        for fault in self.faults:
+            if fault.member in members and fault.kind in kinds and fault.begun < math.inf:
+                fault.ended = min(fault.ended, when)
 
     def faults_of(self, member, *kinds):
         return [fault for fault in self.faults if fault.member == member and fault.kind in kinds]

@@ -4,12 +4,10 @@ Most histories are scenarios of the simulator. Set ETCD_PICTURES to a folder to 
 
 READ NEXT  test_replays_of_clusters.py
 """
-import http.server
 import json
 import os
 import re
 import tempfile
-import threading
 
 import pytest
 import replay_moments
@@ -17,12 +15,10 @@ from replay_moments import Trace, Viewer, plain
 
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, wait_for
-from harness.servers import CHECKOUT, Server, at_end
+from harness.servers import CHECKOUT, Server
 from harness.ui.visualizer import pictures_folder, printed
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.browser, pytest.mark.slow]
-
-DATA = re.compile(r'<script type="application/json">(.*?)</script>\n')
 
 
 @pytest.fixture(scope="module")
@@ -66,8 +62,8 @@ def test_mouse_and_keyboard_move_through_the_events(browser):
         assert browser.evaluate("viewer.stage.last - viewer.step") == 1, "the distance from the end"
         use("first")
         browser.says("n1 starts (3.5.33)")
-    browser.click("#position")
-    assert abs(browser.evaluate("viewer.step / viewer.stage.last") - 0.5) < 0.05, "a click on the slider does not lead to the middle"
+    browser.click('[data-episode="3"]')
+    browser.says("n1 crashes")
     browser.demo("follower-repair")
     browser.press("r")
     assert re.search("truncates|no contact|rejects", browser.text(".what")), f"this is no error: {browser.text('.what')}"
@@ -223,6 +219,7 @@ def test_predictions_are_asked_before_their_answers_and_judged(browser):
     while question := browser.text(".question b"):
         if not asked:
             assert "grants" not in browser.text("main"), "the page shows the vote before the viewer has predicted it"
+            assert browser.count("[data-episode], .strip-role.as-leader") == 0, "the timeline gives the winner away"
         if len(asked) == 8:
             browser.keep_picture("predict")
         browser.click('[data-name="Yes"]') if len(asked) % 2 else browser.press("y")
@@ -311,49 +308,6 @@ def test_a_message_that_was_not_recorded_is_not_shown_as_lost(browser):
     assert browser.texts(".head")[-1] == "n3followerterm 1last known", "the member whose trace has ended"
     browser.search("text", "grants n1 its pre-vote")
     assert browser.texts(".head")[0] == "2unknown", "the member whose name and role are missing"
-
-
-def test_a_live_page_follows_new_events_and_sends_its_commands(browser):
-    """A server of the test stands in for the playground, and replies with one history after the other."""
-    pages = [printed("demo", name, "--format", "html").replace('"isLive":0', '"isLive":1') for name in ("election", "leader-dies")]
-    state = {"page": 0, "commands": []}
-
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def reply(self, text):
-            self.send_response(200 if self.path.endswith("?token=secret") else 403)
-            self.send_header("Content-Type", "text/html; charset=utf-8")
-            self.end_headers()
-            self.wfile.write(text.encode())
-
-        def do_GET(self):
-            page = pages[state["page"]]
-            self.reply(f"[{','.join(DATA.findall(page))}]" if self.path.startswith("/data?") else page)
-
-        def do_POST(self):
-            state["commands"].append(self.rfile.read(int(self.headers["Content-Length"])).decode())
-            self.reply(f"<b>done {len(state['commands'])}")
-
-        def log_message(self, *_):
-            pass
-
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
-        at_end(server.shutdown)
-        browser.open(f"http://127.0.0.1:{server.server_port}/?token=secret")
-        browser.click("#back")
-        assert browser.evaluate("document.getElementById('now').ariaPressed") == "false", "following after a step back"
-        state["page"], title = 1, browser.evaluate("document.title")
-        browser.click("#now")
-        browser.wait_for(f"document.title !== {json.dumps(title)} && viewer.step === viewer.stage.last")
-        browser.says("n1 commits up to 6")
-        browser.choose("#target", "n3")
-        for number, name in enumerate(["kill", "start", "pause", "slow-disk", "isolate", "cut", "heal"]):
-            browser.click(f"#{name}")
-            browser.wait_for(f"document.getElementById('reply').textContent === '<b>done {number + 1}'")
-        browser.keep_picture("live")
-        server.shutdown()
-    assert state["commands"] == ["kill n3", "start n3", "pause n3", "slow-disk n3 200", "isolate n3", "cut n3 n2", "heal"], "the commands"
-    browser.wait_for("document.getElementById('notice').textContent.includes('does not reply')")
 
 
 def test_a_replay_opens_with_the_ring_and_its_details_show_the_same_moment(browser):

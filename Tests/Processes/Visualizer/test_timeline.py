@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 import pytest
-from piped_prompt import Prompt, flat
+from piped_prompt import DELETED, MISSING, Prompt, flat
 from test_true_headlines import hurried, roles, settle, written
 from timeline_rows import check_faults, check_requests, check_timeline, eventually, leaders, parse, read_rows
 
@@ -24,7 +24,7 @@ from harness.ui.visualizer import printed, visualizer
 @pytest.fixture
 def prompt():
     with Prompt("timeline") as prompt:
-        prompt.until("put color blue", "ok, revision")
+        prompt.until("put color blue", "OK")
         yield prompt
 
 
@@ -33,18 +33,18 @@ def scripted():
     """A run with crashes, a pause, network faults and a slow disk. Tests share it, so they only draw."""
     with Prompt("scripted") as prompt:
         # A killed member loses the events it hasn't written yet, so we wait for each put to appear.
-        prompt.until("put color blue", "ok, revision")
+        prompt.until("put color blue", "OK")
         row_of(prompt, "put color blue.*revision")
         for number, fault in enumerate(["kill leader", "pause follower", "isolate follower", "cut n1 n2", "slow-disk n3 20", "kill n1", "kill n2"]):
             time.sleep(0.3)
             prompt.until(fault, "^(?!.*Error)")
-            prompt.until(f"put step {number}", "ok, revision")
+            prompt.until(f"put step {number}", "OK")
             settle(prompt)
             row_of(prompt, f"put step {number}.*revision")
-        prompt.until("get color", "color = blue")
-        prompt.until("del step", "deleted|no such key")
-        prompt.until("get step", "no such key")
-        prompt.until("put shape round", "ok, revision")
+        prompt.until("get color", "color\nblue")
+        prompt.until("del step", DELETED)
+        prompt.until("get step", MISSING)
+        prompt.until("put shape round", "OK")
         row_of(prompt, "put shape round.*revision")
         yield prompt
 
@@ -153,17 +153,17 @@ def test_a_lock_passes_from_its_holder_to_the_waiter(prompt):
 
 
 def test_an_ordinary_key_under_the_prefix_blocks_a_lock(prompt):
-    prompt.until("put job/config 1", "ok, revision")
+    prompt.until("put job/config 1", "OK")
     background(prompt, "n1", "lock", "--ttl=600", "job")
     row_of(prompt, r"client \S+ still waits for lock job")
-    prompt.until("del job/config", "deleted|no such key")
+    prompt.until("del job/config", DELETED)
     row_of(prompt, r"client \S+ still holds lock job")
 
 
 @pytest.mark.prerelease
 def test_a_timeout_is_not_attributed_to_another_write_of_the_same_key(prompt):
     leader, (follower, _) = roles(prompt)
-    prompt.until(f"isolate {follower}", "heal")
+    prompt.until(f"isolate {follower}", "until `")
     other = threading.Timer(1, lambda: background(prompt, leader, "put", "color", "green").wait())
     other.start()
     assert "Error" in prompt.type(f"etcdctl put color red --endpoints={follower} --command-timeout=3s")
@@ -174,9 +174,9 @@ def test_a_timeout_is_not_attributed_to_another_write_of_the_same_key(prompt):
 def test_a_watch_is_only_sent_the_revisions_of_its_key(prompt):
     prompt.until("watch color", "Watching")
     row_of(prompt, "watch color begins")
-    other, own = (prompt.until(f"put {key} red", r"ok, (revision \d+)")[1] for key in ("other", "color"))
-    row_of(prompt, f"watch color is sent {own}$")
-    assert f"watch color is sent {other}" not in [row.note for row in read_rows(prompt.directory)]
+    other, own = (prompt.put(f"{key} red") for key in ("other", "color"))
+    row_of(prompt, f"watch color is sent revision {own}$")
+    assert f"watch color is sent revision {other}" not in [row.note for row in read_rows(prompt.directory)]
 
 
 def test_a_write_times_out_during_an_outage(prompt):
@@ -202,7 +202,7 @@ def test_a_late_commit_is_drawn_with_its_quorum(prompt):
             prompt.type(f"kill {name}")
         assert not hurried(prompt, "put color red", leader)
         prompt.type(f"start {followers[0]}")
-        return prompt.until("get color", r"color = (\w+)")[1] == "red"
+        return prompt.until("get color", r"color\n(\w+)")[1] == "red"
     wait_for(commit_late, "a write that commits late", 5 * PATIENCE)
     diagram = drawn(prompt, "draw write", "│.* on disk .* on disk .* took effect .*The client sent")
     assert "2 of 3 is a majority" in flat(diagram), diagram
@@ -212,7 +212,7 @@ def test_a_late_commit_is_drawn_with_its_quorum(prompt):
 
 def test_a_resumed_leader_is_not_labeled_as_paused_while_it_answers_a_read(prompt):
     leader, _ = roles(prompt)
-    prompt.until(f"pause {leader}", "heal")
+    prompt.until(f"pause {leader}", "until `")
     reader = background(prompt, leader, "get", "color", f"--command-timeout={PATIENCE}s")
     row_of(prompt, f"get color via {leader}")
     row_of(prompt, rf"(?!{leader})n\d wins term")
@@ -225,10 +225,10 @@ def test_a_resumed_leader_is_not_labeled_as_paused_while_it_answers_a_read(promp
 
 def test_prefixes_counts_and_read_marks(prompt):
     for pair in ("/c/a 1", "/c/b 1", "/c/a 2"):
-        revision = int(prompt.until(f"put {pair}", r"ok, revision (\d+)")[1])
+        revision = prompt.put(pair)
     diagram = drawn(prompt, "draw mvcc /c/*", "/c/a 1 .* 2 .*/c/b 1 ")
     assert "^ read" not in diagram and "color" not in diagram, diagram
-    prompt.until(f"get /c/a --rev={revision - 1}", "/c/a = ")
+    prompt.until(f"get /c/a --rev={revision - 1}", "/c/a\n")
     drawn(prompt, "draw mvcc /c/*", r"\^ read")
     prompt.until("etcdctl get /c/ --prefix --count-only -w fields", '"Count" : 2')
     drawn(prompt, "draw read", "counted 2 keys")
@@ -300,7 +300,7 @@ def test_long_traces_keep_their_episodes_and_a_deleted_file_is_unknown(prompt):
     early = episode_of(prompt, "put color blue")
     prompt.type("load")
     wait_for(lambda: written(prompt) > 7e6, "traces that are too long to read in full", 5 * PATIENCE)
-    prompt.until("put color red", "ok, revision")
+    prompt.until("put color red", "OK")
     size = written(prompt)
     wait_for(lambda: written(prompt) > size + 7e6, "as much again after the put", 5 * PATIENCE)
     prompt.type("load stop")

@@ -10,7 +10,7 @@ import re
 import time
 
 import pytest
-from piped_prompt import Prompt, flat
+from piped_prompt import DELETED, MISSING, Prompt, flat
 from timeline_rows import check_timeline
 
 from harness.members import PATIENCE, wait_for
@@ -69,12 +69,12 @@ def expire(prompt, key):
         return "OK" in prompt.type(f"etcdctl put {key} up --lease={lease}")
     wait_for(attach, "a key with a lease", 3 * PATIENCE)
     time.sleep(2)
-    prompt.until(f"get {key}", "no such key")
+    prompt.until(f"get {key}", MISSING)
 
 
 def test_a_write_without_a_majority_is_drawn_with_its_value_and_its_end():
     with Prompt("discarded") as prompt:
-        prompt.until("put color blue", "ok, revision")
+        prompt.until("put color blue", "OK")
         leader, followers = roles(prompt)
         for name in followers:
             prompt.type(f"kill {name}")
@@ -85,7 +85,7 @@ def test_a_write_without_a_majority_is_drawn_with_its_value_and_its_end():
         prompt.type(f"kill {leader}")
         prompt.type(f"start {followers[0]}")
         prompt.type(f"start {followers[1]}")
-        prompt.until("get color", "color = blue")
+        prompt.until("get color", "color\nblue")
         settle(prompt)
         if is_stored:
             expect(prompt, "replication", rf".*{leader} .*kept `put color red`.* discarded it")
@@ -94,9 +94,9 @@ def test_a_write_without_a_majority_is_drawn_with_its_value_and_its_end():
 
 def test_a_write_that_reaches_no_leader_or_no_member_is_still_the_subject():
     with Prompt("unheard") as prompt:
-        prompt.until("put color blue", "ok, revision")
+        prompt.until("put color blue", "OK")
         _, (follower, other) = roles(prompt)
-        prompt.until(f"isolate {follower}", "heal")
+        prompt.until(f"isolate {follower}", "until `")
         assert not hurried(prompt, "put color red", follower)
         expect(prompt, "write", "`put color red` ended with an error")
         prompt.type(f"kill {follower}")
@@ -107,7 +107,7 @@ def test_a_write_that_reaches_no_leader_or_no_member_is_still_the_subject():
 
 def test_transactions_leases_long_values_and_new_members_are_named():
     with Prompt("named", members=1) as prompt:
-        revision = prompt.until(f"put alice {'123456789-' * 5}", r"revision (\d+)")[1]
+        revision = prompt.put(f"alice {'123456789-' * 5}")
         expect(prompt, "write", "`put alice 123456789-123456789-123…` succeeded")
         for branch in ("put alice 2", "get alice"):
             assert "FAILURE" in prompt.transaction(f'value("alice") = "{branch[0]}"\n\n{branch}\n\n\n')
@@ -116,8 +116,8 @@ def test_transactions_leases_long_values_and_new_members_are_named():
         expect(prompt, "replication", r"`txn \(put bob 1\)` was copied")
         expire(prompt, "session")
         expect(prompt, "mvcc", "`session` was `up`.*deleted when its lease expired")
-        prompt.until("del alice", "deleted")
-        prompt.until(f"get alice --rev={revision}", "alice = 123")
+        prompt.until("del alice", DELETED)
+        prompt.until(f"get alice --rev={revision}", "alice\n123")
         wait_for(lambda: printed("mvcc", "--from", prompt.directory) == printed("mvcc", *prompt.traces), "the same picture from both folders")
         prompt.type("add")
         expect(prompt, "replication", "n2 joined with an empty log.* caught up in")
@@ -137,9 +137,9 @@ def test_a_lease_is_a_subject_and_its_expiry_is_not_mistaken_for_a_forwarded_wri
 
 def test_a_read_is_not_drawn_with_a_confirmation_that_came_after_its_client_gave_up():
     with Prompt("late") as prompt:
-        prompt.until("put color blue", "ok, revision")
+        prompt.until("put color blue", "OK")
         _, (follower, _) = roles(prompt)
-        prompt.until(f"isolate {follower}", "heal")
+        prompt.until(f"isolate {follower}", "until `")
         assert not hurried(prompt, "get color", follower)
         settle(prompt)
         time.sleep(1)
@@ -149,10 +149,10 @@ def test_a_read_is_not_drawn_with_a_confirmation_that_came_after_its_client_gave
 
 def test_an_error_is_drawn_before_the_commit_that_came_later():
     with Prompt("gave-up") as prompt:
-        prompt.until("put color blue", "ok, revision")
+        prompt.until("put color blue", "OK")
         leader, (follower, _) = roles(prompt)
         prompt.type(f"kill {follower}")
-        prompt.until(f"hang-disk {leader}", "heal")
+        prompt.until(f"hang-disk {leader}", "until `")
         assert not hurried(prompt, "put color red", leader)
         settle(prompt)
         picture = flat(prompt.type("draw write"))
@@ -162,12 +162,12 @@ def test_an_error_is_drawn_before_the_commit_that_came_later():
 
 def test_the_keys_of_long_traces_do_not_come_from_a_member_that_is_cut_off():
     with Prompt("keys", 5) as prompt:
-        prompt.until("put first 1", "ok, revision")
+        prompt.until("put first 1", "OK")
         leader, followers = roles(prompt)
-        prompt.until(f"partition {' '.join(followers[:2])} | {leader} {' '.join(followers[2:])}", "heal")
+        prompt.until(f"partition {' '.join(followers[:2])} | {leader} {' '.join(followers[2:])}", "until `")
         prompt.type("load")
         wait_for(lambda: written(prompt) > 10e6, "more events than one picture reads", 5 * PATIENCE)
-        prompt.until("put second 2", "ok, revision")
+        prompt.until("put second 2", "OK")
         prompt.type("load stop")
         picture = prompt.until("draw mvcc", r".*\nsecond +2.*")[0]
         assert re.search(r"\nfirst +1", picture), picture
@@ -175,12 +175,12 @@ def test_the_keys_of_long_traces_do_not_come_from_a_member_that_is_cut_off():
 
 def test_two_faults_that_end_together_are_one_repair():
     with Prompt("together") as prompt:
-        prompt.until("put color blue", "ok, revision")
+        prompt.until("put color blue", "OK")
         _, (paused, successor) = roles(prompt)
-        prompt.until(f"cut {paused} {successor}", "heal")
-        prompt.until(f"pause {paused}", "heal")
+        prompt.until(f"cut {paused} {successor}", "until `")
+        prompt.until(f"pause {paused}", "until `")
         for value in range(3):
-            prompt.until(f"put color {value}", "ok, revision")
+            prompt.until(f"put color {value}", "OK")
         prompt.type(f"transfer {successor}")
         settle(prompt)
         expect(prompt, "replication", rf".*{paused} .*(missed \d writes|discarded)")
@@ -188,7 +188,7 @@ def test_two_faults_that_end_together_are_one_repair():
 
 def test_heal_reaches_the_others_while_a_restarted_member_is_cut_off():
     with Prompt("restarted") as prompt:
-        prompt.until("isolate n1", "heal")
+        prompt.until("isolate n1", "until `")
         prompt.type("restart n1")
         prompt.until("status", r"\nn1 [- ]*starting")
         prompt.until("heal", "All faults have ended")
@@ -197,8 +197,8 @@ def test_heal_reaches_the_others_while_a_restarted_member_is_cut_off():
 def test_a_restart_of_one_end_does_not_repair_a_link_to_a_paused_member():
     with Prompt("one-end") as prompt:
         _, (paused, isolated) = roles(prompt)
-        prompt.until(f"pause {paused}", "heal")
-        prompt.until(f"isolate {isolated}", "heal")
+        prompt.until(f"pause {paused}", "until `")
+        prompt.until(f"isolate {isolated}", "until `")
         time.sleep(1)
         prompt.type(f"restart {isolated}")
         assert "repaired" not in prompt.until("draw election", ".*More:")[0]
@@ -208,7 +208,7 @@ def test_a_member_that_stops_does_not_repair_its_links():
     with Prompt("stop") as prompt:
         leader, (follower, _) = roles(prompt)
         prompt.type(f"kill {follower}")
-        prompt.until(f"isolate {leader}", "heal")
+        prompt.until(f"isolate {leader}", "until `")
         prompt.type(f"stop {leader}")
         assert "repaired" not in prompt.until("draw election", f".*{leader} stopped.*More:")[0]
 
@@ -227,7 +227,7 @@ def test_a_successor_that_is_left_alone_steps_down_in_the_picture(command, sente
 
 def test_a_part_of_long_traces_knows_the_members_and_the_request_that_failed():
     with Prompt("long", 5) as prompt:
-        prompt.until("put color blue", "ok, revision")
+        prompt.until("put color blue", "OK")
         prompt.type("load")
         _, (removed, follower, *_) = roles(prompt)
         prompt.until(f"remove {removed}", "was removed")
@@ -242,17 +242,17 @@ def test_a_part_of_long_traces_knows_the_members_and_the_request_that_failed():
 
 def test_outcomes_are_found_beyond_the_part_of_long_traces_that_is_read():
     with Prompt("outcomes") as prompt:
-        prompt.until("put color blue", "ok, revision")
+        prompt.until("put color blue", "OK")
         prompt.type("load")
         _, (follower, _) = roles(prompt)
-        prompt.until(f"pause {follower}", "heal")
+        prompt.until(f"pause {follower}", "until `")
         assert not hurried(prompt, "put color red", follower)
         size = written(prompt)
         wait_for(lambda: written(prompt) > size + 9e6, "more events than one picture reads", 5 * PATIENCE)
         prompt.type("heal")
         prompt.type("load stop")
         settle(prompt)
-        has_effect = "red" in prompt.until("get color", " = .*")[0]
+        has_effect = "red" in prompt.until("get color", "color\n.*")[0]
         expect(prompt, "write", "`put color red` ended with an error" + (".*took effect anyway" if has_effect else "(?!.*traces that)"))
         expect(prompt, "replication", r".*(caught up in|discarded)")
         for name in roles(prompt)[1]:
@@ -280,7 +280,7 @@ def random_request(prompt, choose, key):
 def random_run(seed):
     choose = random.Random(seed)
     with Prompt(f"headlines-{seed}", choose.choice([3, 3, 5])) as prompt:
-        prompt.until("put a 0", "ok, revision")
+        prompt.until("put a 0", "OK")
         has_load = choose.random() < 0.3
         prompt.type("load" if has_load else choose.choice(["add", "transfer", "del a"]))
         # Each request has a key of its own, because one that has failed can take effect after the next.
@@ -289,6 +289,7 @@ def random_run(seed):
             other = choose.choice(others)
             prompt.type(choose.choice([f"kill {leader}", f"kill {other}", f"pause {leader}", f"isolate {leader}", f"cut {leader} {other}"]))
             failed = random_request(prompt, choose, key)
+        prompt.type(choose.choice([f"resume {leader}", f"mend {leader} {other}", "status"]))
         if has_load:
             for command in ["heal", "start", "load stop"]:
                 prompt.type(command)
@@ -296,7 +297,7 @@ def random_run(seed):
         check_timeline(prompt)
         if failed:
             def effect():
-                has_effect = failed[1] in prompt.until(f"get {failed[0]}", " = .*|no such key")[0]
+                has_effect = failed[1] in prompt.until(f"get {failed[0]}", rf"(?m)^{failed[0]}\n.*|{MISSING}")[0]
                 return ".*(took effect anyway|traces that w)" if has_effect else "(?!.*took effect anyway)`put"
             expect(prompt, "write", effect)
         expect(prompt, "replication", r"(?!.*not caught up).*(caught up|discarded|was copied|traces that were read)")
@@ -307,7 +308,7 @@ def random_run(seed):
             expect(prompt, "mvcc", "`session` was .*deleted when its lease (expired|ended)")
         else:
             key, value = prompt.until("draw mvcc", r"^`(\w)` .*?is\s+`?(\w+)`?\s+now").groups()
-            prompt.until(f"get {key}", "no such key" if value == "deleted" else f"{key} = {value}\n")
+            prompt.until(f"get {key}", MISSING if value == "deleted" else f"{key}\n{value}\n")
         print(f"seed {seed}: {prompt.history().replace('status; ', '')}")
 
 

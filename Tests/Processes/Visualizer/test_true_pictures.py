@@ -36,7 +36,7 @@ def test_a_pause_is_drawn_above_the_timeout_that_it_causes():
         # On a busy machine, the last election can have another reason than the pause. Such a round does not count.
         rounds = 0
         for _ in range(20):
-            old = prompt.until("pause leader", r"^(n\d) does nothing")[1]
+            old = prompt.until("pause leader", r"(n\d) is paused")[1]
             prompt.until("status", rf"\n(?!{old})n\d +leader")
             time.sleep(1)
             prompt.type("heal")
@@ -66,7 +66,7 @@ def test_the_live_page_does_not_claim_that_a_log_lacks_the_entries_of_forgotten_
         prompt.type("load")
         wait_for(lambda: int(re.search(r"load: (\d+)", prompt.type("status"))[1]) > 100, "100 writes", 3 * PATIENCE)
         prompt.type("pause leader")
-        prompt.until("put color blue", "ok, revision")
+        prompt.until("put color blue", "OK")
         prompt.type("heal")
         wait_for(lambda: int(re.search(r"load: (\d+)", prompt.type("status"))[1]) > 400, "400 writes", 3 * PATIENCE)
         prompt.type("load stop")
@@ -81,7 +81,7 @@ def test_a_write_is_found_although_some_members_apply_it_much_later():
         for name in minority:
             for other in set(prompt.names) - set(minority):
                 prompt.type(f"cut {name} {other}")
-        prompt.until("put color green", "ok, revision")
+        prompt.until("put color green", "OK")
 
         def written():
             return sum(map(os.path.getsize, glob.glob(f"{prompt.directory}/trace/*.ndjson")))
@@ -101,8 +101,8 @@ def test_an_election_names_a_hanging_disk_that_was_slow_before():
         prompt.type("load")
         # On a busy machine, the leader can lose an election before it notices its disk.
         for _ in range(10):
-            old = prompt.until("slow-disk leader 20", r"of (n\d) takes")[1]
-            prompt.until(f"hang-disk {old}", "heal")
+            old = prompt.until("slow-disk leader 20", r"on (n\d) takes")[1]
+            prompt.until(f"hang-disk {old}", "until `")
             prompt.until("status", rf"\n{old} [^\n]* lagging ")
             prompt.until("status", rf"\n(?!{old})n\d +leader")
             picture = prompt.until("draw election --details", r".*Votes for.*")[0]
@@ -115,7 +115,7 @@ def test_an_election_names_a_hanging_disk_that_was_slow_before():
 @pytest.mark.etcd
 def test_a_transaction_is_found_by_each_key_and_shows_its_comparisons():
     with Prompt("txn", members=1) as prompt:
-        revision = prompt.until("put /a 1", r"revision (\d+)")[1]
+        revision = prompt.put("/a 1")
         for text, key, lines in [
             ('mod("/a") = "280"\n\nput /b 1\n\nget /a\n\n', "/a", [f"if mod_revision(/a) = 280: no, it is {revision}", "else: 1 operation"]),
             ('value("/a") != "2"\ncreate("/c") = "0"\n\nput /d 1\n\n\n', "/d",
@@ -154,7 +154,7 @@ def test_pictures_of_some_keys_show_only_their_watchers_and_long_keys_stay_disti
 
         table = drawn("mvcc")
         names = set(re.findall(r'(?m)^(\S+) +{"kind', table))
-        stored = re.findall(r"(?m)^(\S+) = ", prompt.type("get /*"))
+        stored = set(re.findall(r"(?m)^/\S+$", prompt.type("get /* --keys-only")))
         assert "All keys begin with /registry/." in table and len(names) == len(stored), \
             f"the prefix should be written once:\n{table}"
         for name in names:
@@ -216,13 +216,13 @@ def judge_write(key, prompt):
     reply = prompt.type(f"draw write {key} {path} --details")
     if "The diagram is" not in reply or "This is request" not in pathlib.Path(path).read_text():
         # The last events of a killed member are lost.
-        is_told = key in [key for key, _ in truth.revisions.values()]
+        is_told = any(write.key == key and write.is_acknowledged for write in truth.writes)
         assert not is_told or any(truth.had(name, "crash") for name in truth.names), f"the write of {key} is missing: {reply}"
         return
     picture = pathlib.Path(path).read_text()
     judge_faults(picture, truth)
     if found := re.search(r"this is revision (\d+)", picture):
-        assert truth.revisions.get(int(found[1]), [key])[0] == key, f"{key} does not have revision {found[1]}: {truth.revisions}"
+        assert truth.allows(int(found[1]), key), f"{key} does not have revision {found[1]}: {truth.writes}"
     if found := re.search(r"((?:n\d, )*(?:n\d and )?n\d) wrote the entry[^<]*commitIndex advanced", picture):
         holders = re.findall(r"n\d", found[1])
         assert 2 * len(holders) > len(truth.names), f"{holders} are no majority"
@@ -246,7 +246,7 @@ def judge_times(steps, truth):
                 assert truth.had(culprit, kind, since, when), f"{what} at {when}, but the faults are {truth.faults}"
                 assert not silence or culprit in (member, silence[1]), f"{what}: this fault separates other members"
     last = {step["member"]: step["wall"] for step in steps}
-    for fault in truth.faults:
+    for fault in (fault for fault in truth.faults if fault.is_new):
         if fault.begun + CLOCK_ERROR < last.get(fault.member, 0) and (fault.kind == "crash" or not truth.had(fault.member, "crash", fault.begun)):
             times = [when for member, kind, when in shown if (member, kind) == (fault.member, fault.kind)]
             assert any(fault.typed - CLOCK_ERROR <= when <= fault.begun + CLOCK_ERROR for when in times), f"{fault} is shown at {times}"
@@ -277,8 +277,7 @@ def judge_replay(facts, prompt):
         # Each member creates the entries of the first term itself, and may apply them before it has stored them.
         assert entry[0] == 1 or 2 * sum(entry in log for log in stored.values()) > len(stored), f"no majority has stored {entry}"
     for row in facts["revisions"]:
-        key, value = truth.revisions.get(row["revision"], (row["key"], None))
-        assert key == row["key"] and key in truth.keys and value in (None, row["value"]), f"revision {row['revision']} is not {row}"
+        assert row["key"] in truth.keys and truth.allows(row["revision"], row["key"], row["value"]), f"{row} is not in {truth.writes}"
     assert not (poor := poor_sentences(steps)), "\n".join(poor[:10])
 
 
@@ -297,7 +296,7 @@ def judge_plain(kind, prompt):
         for voter in re.findall(r"n\d", voters):
             assert winner in {vote for _, vote in truth.stored(voter)[1]}, f"{voter} has not stored this vote:\n{picture}"
     if found := re.search(r"^`put (\S+) (\S+)` succeeded.* ((?:n\d, )*(?:n\d and )?n\d) wrote the entry.* this is revision (\d+)", words):
-        assert truth.revisions.get(int(found[4]), (found[1], found[2])) == (found[1], found[2]), f"{truth.revisions}:\n{picture}"
+        assert truth.allows(int(found[4]), found[1], found[2]), f"{truth.writes}:\n{picture}"
         assert any(found[1].encode() in data for data in truth.stored(found[3][-2:])[0].values()), f"not on that disk:\n{picture}"
     return picture
 
@@ -324,6 +323,13 @@ def random_fault(choose, names):
                           f"slow-disk {member} 200", f"hang-disk {member}"])
 
 
+def random_repair(choose, truth):
+    """A command that ends a single fault."""
+    verbs = {"pause": "resume", "slow": "mend-disk", "hang": "mend-disk"}
+    repairs = [f"{verbs[fault.kind]} {fault.member}" for fault in truth.faults if fault.kind in verbs]
+    return choose.choice(repairs + [f"mend {one} {other}" for _, one, other in sorted(truth.cuts)] or ["status"])
+
+
 def random_run(seed, members):
     """A few faults under load. The pictures are drawn while the faults last, or after they have ended."""
     choose = random.Random(seed)
@@ -334,6 +340,8 @@ def random_run(seed, members):
             for _ in range(choose.choice([1, 2, 2, 3])):
                 prompt.type(random_fault(choose, prompt.names))
                 time.sleep(choose.uniform(0, 3))
+            if choose.random() < 0.5:
+                prompt.type(random_repair(choose, prompt.truth))
             prompt.type(choose.choice([f"put key2 {choose.randrange(1000)}", "del key1"]))
             if is_early := choose.random() < 0.5:
                 judge_pictures(prompt, seed)
@@ -364,14 +372,14 @@ def test_plain_pictures_of_random_sessions_fit_a_screen_and_a_slide(members):
     for seed in range(first, first + count):
         choose = random.Random(10 * seed + members)
         with Prompt(f"plain-{seed}", members) as prompt:
-            prompt.until("put color blue", "ok, revision")
+            prompt.until("put color blue", "OK")
             if members > 1:
                 prompt.type(random_fault(choose, prompt.names))
                 time.sleep(choose.choice([0, 2.5]))
             prompt.type(f"put {choose.choice(['color', '/config/db/url'])} {choose.randrange(1000)}")
             prompt.type("heal")
             prompt.type("start")
-            prompt.until("get color", "color = ")
+            prompt.until("get color", "color\n")
             for kind in KINDS:
                 judge_plain(kind, prompt)
             # The three forms must show the same traces.

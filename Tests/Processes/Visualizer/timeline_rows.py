@@ -11,7 +11,7 @@ import itertools
 import re
 import time
 
-from playground_truth import Truth
+from playground_truth import LINK_COMMANDS, Truth, cuts, cuts_after, named
 
 from harness.members import PATIENCE
 from harness.ui.visualizer import printed
@@ -26,7 +26,7 @@ NOTES = {
     "reply": rf"{COMMAND}: (?P<result>.+?)(?: after [\d.]+ m?s)?(?:; (?P<effect>{EFFECT}))?",
     "arrival": COMMAND,
     "member": r"\S+ (steps down|campaigns|starts|(fails to hand|hands) over to .+|added|added as a learner|promoted to voter"
-              r"|discards uncommitted entries|can reach a leader again)",
+              r"|discards uncommitted entries|can reach a leader again|is (no longer )?delayed by .+)",
     "gap": r"\S+'s state is (unknown from here|known again)",
     "data": r"(load:|load up to here:|watch|lease …\w+|client …\w+) .+",
     "edge": "",
@@ -93,15 +93,8 @@ def eventually(check):
 DOWN = ("crashes", "stopped")
 REPAIRS = {"restarts": DOWN, "resumes": ("paused",), "disk recovers": ("disk slows", "disk hangs")}
 SYMBOLS = {"crashes": "×", "stopped": "×", "paused": "=", "disk slows": "~", "disk hangs": "#"}
-VERBS = {"kill": "crashes", "stop": "stopped", "start": "restarts", "pause": "paused", "slow-disk": "disk slows", "hang-disk": "disk hangs"}
-
-
-def named(text):
-    return re.findall(r"\bn\d\b", text)
-
-
-def cuts(*sides):
-    return {("cut", *sorted(link)) for pair in itertools.combinations(sides, 2) for link in itertools.product(*pair) if link[0] != link[1]}
+VERBS = {"kill": "crashes", "stop": "stopped", "start": "restarts", "pause": "paused", "slow-disk": "disk slows", "hang-disk": "disk hangs",
+         "resume": "resumes", "mend-disk": "disk recovers"}
 
 
 def changed(state, verb, members):
@@ -121,12 +114,15 @@ def typed_states(prompt):
     state, members = set(), set(prompt.names)
     for command, reply in prompt.transcript:
         verb, before = command.split()[0], state
-        reply = re.sub(r"(?m)^(Error|watch|load)\b.*\n", "", reply)
+        is_done, reply = "Error:" not in reply, re.sub(r"(?m)^(Error|load)\b.*\n", "", reply)
+        if verb in ("slow-disk", "hang-disk"):
+            # A disk fault replaces the previous one.
+            state = changed(state, "disk recovers", named(reply))
         if verb in VERBS:
             state = changed(state, VERBS[verb], named(reply))
-        elif verb in ("cut", "isolate", "partition") and "`heal` ends this" in reply:
-            sides = map(named, command.split("|" if verb == "partition" else " "))
-            state = state | (cuts(named(reply), members) if verb == "isolate" else cuts(*sides))
+        elif verb in LINK_COMMANDS and is_done:
+            links = {fault for fault in state if fault[0] == "cut"}
+            state = state - links | cuts_after(links, verb, reply, members)
         elif verb == "heal":
             state = {fault for fault in state if fault[0] in DOWN}
         elif verb == "add":
@@ -184,19 +180,24 @@ def expected_result(verb, reply):
     if "Error:" in reply:
         return FAILURE
     if verb != "get":
-        return found[0] if (found := re.search(r"revision \d+", reply)) else "no such key" if "no such key" in reply else r"revision \d+"
-    return "not found" if reply in ("", "no such key\n") else re.escape(reply.split()[-1])
+        assert re.fullmatch(r"OK\n" if verb == "put" else r"\d+\n", reply), f"unknown reply to `{verb}`: {reply!r}"
+        return "no such key" if reply == "0\n" else r"revision \d+"
+    return re.escape(reply.split()[-1]) if reply else "not found"
 
 
 def check_requests(prompt, rows):
     """Every put, del, transaction and single-key get has its own row."""
     drawn = [found for row in rows if (found := row.match("reply"))]
+    writes = iter(prompt.truth.writes)
     for command, reply in prompt.transcript:
         words = [word for word in command.removeprefix("etcdctl ").split() if not word.startswith("--")]
-        reply = re.sub(r"(?m)^(watch|load)\b.*\n", "", reply)
+        write = next(writes) if command.startswith(("put ", "del ")) else None
         if words[0] in ("put", "del", "get", "txn") and (result := expected_result(words[0], reply)):
             own = [found for found in drawn if found["command"].split()[:len(words)] == words and re.fullmatch(result, found["result"])]
             assert own, f"no row says `{result}` for `{command}`, whose reply was {reply!r}"
+            if write and write.is_acknowledged:
+                own = [found for found in own if write.first <= int(found["result"].split()[1]) <= write.last]
+                assert own, f"no row has the revision of {write}"
             drawn.remove(own[0])
     # The prompt may try several members, which leaves extra failures, but never an extra acknowledgment.
     extra = [found[0] for found in drawn if found["command"].startswith(("put", "del")) and not re.fullmatch(FAILURE, found["result"])]

@@ -7,7 +7,8 @@ import { brokenRules } from "Challenges.js";
 import { element, fill, set } from "Elements.js";
 import { verdictOf } from "Judge.js";
 import { veiled } from "Machines.js";
-import { control, marked } from "Player.js";
+import { control } from "Player.js";
+import { marked } from "Pointer.js";
 import { repairs } from "Repairs.js";
 
 export const challenges = [...brokenRules, ...repairs];

@@ -1,5 +1,5 @@
-// Menu.js: what a click on a member or a message opens. Each item enters a command, and the time stops while the menu
-// is open.
+// Menu.js: what a click on a member or a message opens. Each item enters a command, and playback stops while the menu
+// is open, unless the page is following a real cluster.
 //
 // READ NEXT  Inside.js
 
@@ -8,8 +8,8 @@ import { insideLeader, insideMessage } from "Inside.js";
 import { control } from "Player.js";
 
 export class Menu {
-  constructor(sandbox) {
-    this.sandbox = sandbox;
+  constructor(view) {
+    this.view = view;
     control("menu").addEventListener("keydown", (event) => {
       const items = [...control("menu").querySelectorAll("button")];
       const direction = { ArrowUp: -1, ArrowDown: 1 }[event.key];
@@ -21,8 +21,8 @@ export class Menu {
 
   /** Pairs of words and a command. */
   items(name) {
-    const { scene, run, nextWrite, player } = this.sandbox;
-    const { role, disk } = scene.members.find((member) => member.name === name);
+    const { scene, nextWrite, player } = this.view;
+    const { role, disk, delay } = scene.members.find((member) => member.name === name);
     const others = scene.members.map((member) => member.name).filter((other) => other !== name);
     const isIsolated = others.length > 0 && others.every((other) => player.ring.isCut(name, other));
     const runs = role !== "down" && role !== "paused";
@@ -31,12 +31,15 @@ export class Menu {
       role !== "down" && (runs ? ["Pause", `pause ${name}`] : ["Resume", `resume ${name}`]),
       runs && role !== "leader" && ["Let its timer run out", `timeout ${name}`],
       others.length > 0 && !isIsolated && ["Cut all its links", `isolate ${name}`],
+      delay
+        ? ["End its delay", `delay ${name} 0`]
+        : runs && others.length > 0 && ["Delay its messages", `delay ${name} 200`],
       disk ? ["Repair its disk", `mend-disk ${name}`] : runs && ["Slow its disk down", `slow-disk ${name} 500`],
       runs && disk !== "disk hangs" && ["Let its disk hang", `hang-disk ${name}`],
       runs && ["Write here", `${nextWrite} --endpoints=${name}`],
       runs && ["Read here", `get x --endpoints=${name}`],
       ["Open its disk", `disk ${name}`],
-      run.setup.style !== "manual" && others.length > 0 && ["Remove from the cluster", `remove ${name}`],
+      others.length > 0 && ["Remove from the cluster", `remove ${name}`],
     ].filter(Boolean);
   }
 
@@ -46,13 +49,13 @@ export class Menu {
     if (flight && !flight.isLost) items.push(["Lose this message", `drop ${flight.from} ${flight.to} ${flight.end}`]);
     const choose = (command) => () => {
       control("menu").hidePopover();
-      this.sandbox.act(command);
+      this.view.act(command);
     };
     showMenu(
       what,
       node,
-      this.sandbox.scene,
-      items.map(([words, command]) =>
+      this.view.scene,
+      items.filter(([, command]) => this.view.offers(command.split(" ")[0])).map(([words, command]) =>
         element("button", { role: "menuitem", "data-command": command.split(" ")[0], onclick: choose(command) }, words)
       ),
     );

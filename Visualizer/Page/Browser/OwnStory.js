@@ -3,7 +3,7 @@
 // The text comes from an address, so it is never executed. It can only name commands of the prompt and functions of
 // Claims.js.
 //
-// READ NEXT  Sandbox.js
+// READ NEXT  ClusterView.js
 
 import * as claims from "Claims.js";
 import { led } from "Setups.js";

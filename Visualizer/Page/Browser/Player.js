@@ -1,38 +1,30 @@
-// Player.js: what stories and the sandbox share: the ring, the loop of frames, the details, and messages about
-// problems.
+// Player.js: what stories, the sandbox and the live page share: the ring, the animation loop, the details, and error
+// messages.
 //
 // READ NEXT  Storyteller.js
 
 import { element, fill } from "Elements.js";
-import { pointing, RingWithPointer } from "Pointer.js";
-import { Simulator, Trap } from "Simulator.js";
 
 export const control = (id) => document.getElementById(id);
 
-/** Text in which `this` is a command, *this* is a new word, and [this|n1] points (Pointer.js). */
-export function marked(text) {
-  const match = pointing.exec(text);
-  if (!match) return styled(text);
-  const rest = text.slice(match.index + match[0].length);
-  return [styled(text.slice(0, match.index)), element("mark", {}, styled(match[1])), marked(rest)];
-}
-
-function styled(text) {
-  return text.replace(/(term|revision|entry|`) (?=\d)/g, "$1\u00a0").split(/(`[^`]+`|\*[^*]+\*)/).map((
-    part,
-    place,
-  ) => (place % 2 ? element(part[0] === "`" ? "code" : "b", {}, part.slice(1, -1)) : part));
-}
+/** The members have stopped at a check of their own, or at a bug. */
+export class Trap extends Error {}
 
 export class Player {
-  simulator = new Simulator(control("program").textContent);
-  ring = new RingWithPointer(control("ring"));
   /** Receives the seconds since the last frame, or 0 while the reader looks into a message or a menu. */
   onFrame = null;
   /** A page with several embedded stories plays only those that can be seen. */
   isVisible = true;
 
-  constructor() {
+  constructor(ring, simulator) {
+    [this.ring, this.simulator] = [ring, simulator];
+    const root = document.documentElement;
+    control("theme").addEventListener("click", () => {
+      const isDark = root.dataset.theme
+        ? root.dataset.theme === "dark"
+        : matchMedia("(prefers-color-scheme: dark)").matches;
+      root.dataset.theme = isDark ? "light" : "dark";
+    });
     new IntersectionObserver((entries) => {
       this.isVisible = entries.at(-1).isIntersecting;
     }).observe(document.body);
@@ -100,13 +92,11 @@ export class Player {
 
   /** Opens the replay of a film, with the same page as `visualizer replay`. It has the same modules as this one. */
   showDetails(film, time) {
-    const bytes = Uint8Array.from(atob(control("replay-page").textContent), (letter) => letter.charCodeAt(0));
+    const frame = decodeURIComponent(control("replay-page").textContent);
     const script = (type, text) => `<script type="${type}">${text}</${"script"}>\n`;
-    const data = film.sandbox.replay.map((part) =>
-      script("application/json", JSON.stringify(part).replaceAll("<", "\\u003c"))
-    );
+    const data = film.replay.map((part) => script("application/json", JSON.stringify(part).replaceAll("<", "\\u003c")));
     const modules = script("importmap", document.querySelector('[type="importmap"]').textContent);
-    const srcdoc = [new TextDecoder().decode(bytes), modules, script("module", 'import "Start.js";'), ...data].join("");
+    const srcdoc = [frame, modules, script("module", 'import "Start.js";'), ...data].join("");
     const now = film.stepAt(time);
     const onload = ({ target: { contentWindow: { viewer }, contentDocument } }) => {
       // The way back to the ring is the button of the dialog.

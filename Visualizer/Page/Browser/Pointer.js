@@ -5,10 +5,25 @@
 //
 // READ NEXT  Question.js
 
-import { fill, shape } from "Elements.js";
+import { element, fill, shape } from "Elements.js";
 import { RingWithTable } from "LogTable.js";
 
 export const pointing = /\[([^\]|]+)\|([^\]]+)\]/;
+
+/** Text in which `this` is a command, *this* is a new word, and [this|n1] points. */
+export function marked(text) {
+  const match = pointing.exec(text);
+  if (!match) return styled(text);
+  const rest = text.slice(match.index + match[0].length);
+  return [styled(text.slice(0, match.index)), element("mark", {}, styled(match[1])), marked(rest)];
+}
+
+function styled(text) {
+  return text.replace(/(term|revision|entry|`) (?=\d)/g, "$1\u00a0").split(/(`[^`]+`|\*[^*]+\*)/).map((
+    part,
+    place,
+  ) => (place % 2 ? element(part[0] === "`" ? "code" : "b", {}, part.slice(1, -1)) : part));
+}
 
 /** The selector of each part, in which `$` stands for the name. */
 const parts = {

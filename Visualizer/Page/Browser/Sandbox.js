@@ -6,13 +6,13 @@
 // READ NEXT  Narration.js
 
 import { Challenge } from "Challenge.js";
+import { ClusterView } from "ClusterView.js";
 import { limits, link, linkOfRun, readActions, readSetup, readTime } from "Links.js";
-import { Menu } from "Menu.js";
 import { Narration } from "Narration.js";
 import { operatorsLook } from "OperatingClaims.js";
 import { control } from "Player.js";
-import { Prompt } from "Prompt.js";
 import { led } from "Setups.js";
+import { intervalsOf } from "Timeline.js";
 
 /**
  * A film is replaced when less than this is left of it, in milliseconds. Of its past, it has all events for `memory`.
@@ -22,38 +22,20 @@ const [reserve, memory] = [1500, 7000];
  * With this seed, the timers of n2 and n3 differ so much that the first crash leads to an election with one candidate.
  */
 const calmSeed = 13;
+const noIntervals = [];
 
-export class Sandbox {
+export class Sandbox extends ClusterView {
   run = null;
   narration = new Narration();
 
   constructor(player) {
-    [this.player, this.prompt, this.menu, this.challenge] = [
-      player,
-      new Prompt(this),
-      new Menu(this),
-      new Challenge(this),
-    ];
-    const actions = {
-      play: () => this.play(!this.isPlaying),
-      details: () => player.showDetails(this.film, this.time),
-      write: () => this.act(this.nextWrite),
-      read: () => this.act("get x"),
-      heal: () => this.act("heal"),
-      add: () => this.act("add"),
-    };
-    for (const [id, action] of Object.entries(actions)) {
-      control(id).addEventListener("click", () => this.film && action());
-    }
+    super(player, 10);
+    this.challenge = new Challenge(this);
     // This also works after a trap, when there is no film.
     control("again").addEventListener("click", () => this.again());
-    control("time").addEventListener("input", ({ target }) => this.film && this.seek(Number(target.value)));
     addEventListener("keydown", (event) => {
       const isCovered = control("replay").open || control("menu").matches(":popover-open");
       if (event.key === "Escape" && this.film && !this.isStale && this.scene.disk && !isCovered) this.act("disk close");
-      if (event.key !== " " || !this.film || !event.target.matches("body, #disk")) return;
-      event.preventDefault();
-      this.play(!this.isPlaying);
     });
   }
 
@@ -120,8 +102,7 @@ export class Sandbox {
   }
 
   play(isPlaying, isRemembered = true) {
-    this.isPlaying = isPlaying;
-    control("play").textContent = isPlaying ? "Pause" : "Play";
+    super.play(isPlaying);
     if (isRemembered) this.remember();
   }
 
@@ -146,12 +127,12 @@ export class Sandbox {
     this.load(true);
   }
 
-  choose(what, node) {
-    if (!this.film) return;
-    if (what.command) this.act(what.command);
-    else if (what.time) this.seek(what.time);
-    else if (what.link) this.act(`${this.player.ring.isCut(...what.link) ? "mend" : "cut"} ${what.link.join(" ")}`);
-    else this.menu.open(what, node);
+  complete(line) {
+    return this.player.simulator.askAt(this.run, this.time, 0, `complete ${line}`);
+  }
+
+  offers(command) {
+    return command !== "remove" || this.run.setup.style !== "manual";
   }
 
   seek(time) {
@@ -180,6 +161,15 @@ export class Sandbox {
         "ready",
       ];
       [this.player.onFrame, control("problem").hidden] = [(seconds) => this.frame(seconds), true];
+      // After going back in time, the timeline still shows what has happened since.
+      if (this.longest?.run !== this.run || film.end > this.longest.end) {
+        const intervals = intervalsOf(film.replay[0].futures[0]).filter(({ kind }) => kind !== "omitted");
+        this.longest = {
+          run: this.run,
+          end: film.end,
+          intervals: intervals.map((item) => ({ ...item, end: Math.min(item.end, film.end) })),
+        };
+      }
       this.narration.use(film, this.begin);
       this.frame(0);
     } catch (error) {
@@ -197,27 +187,24 @@ export class Sandbox {
       // In a challenge, the reader follows the task instead.
       const read = this.challenge.task ? Infinity : this.narration.limit(this.time, watched);
       this.time = Math.min(film.advance(this.time, watched), read, film.end - 2 * film.latency, limits.time);
-      this.furthest = Math.max(this.furthest, this.time);
       if (this.time > film.end - reserve) this.load(false);
     }
     if (this.shown === this.time) return;
-    this.shown = this.time;
+    [this.shown, this.furthest] = [this.time, Math.max(this.furthest, this.time)];
     this.scene = film.scene(this.time);
     if (this.challenge.task) this.challenge.judge(film, this.time);
     const visible = this.challenge.isRepair ? this.challenge.visiblePart(this.scene, film.sandbox) : this.scene;
-    this.player.ring.draw(this.player.isCalm && this.isPlaying ? { ...visible, flights: [] } : visible);
+    // The lanes would give away the fault that a repair challenge asks you to find.
+    this.draw(visible, visible.isVeiled ? noIntervals : this.longest.intervals, this.begin, this.furthest);
     const opening = this.begin > 0
       ? "n1 leads. Click a member, a link or a message."
       : "The members have started, and wait for a leader.";
     if (!this.challenge.isRepair) this.narration.draw(this.scene, opening);
-    Object.assign(control("time"), {
-      min: this.begin,
-      max: Math.max(10_000, Math.ceil(this.furthest)),
-      value: this.time,
-    });
-    const clock = `${(this.time / 1000).toFixed(1)} s`;
-    if (control("clock").textContent !== clock) control("clock").textContent = control("time").ariaValueText = clock;
-    this.prompt.draw(film.sandbox.lines.slice(this.opening.length).filter((line) => !line.isAutomatic), this.time);
+    const rows = film.sandbox.lines.slice(this.opening.length).filter((line) => !line.isAutomatic)
+      .flatMap(({ time, text, outputs }) => [{ time, text: `› ${text}`, isTyped: true }, ...outputs]);
+    this.prompt.draw(
+      rows.filter((row) => row.time <= this.time && row.text).sort((one, other) => one.time - other.time),
+    );
     this.challenge.draw();
   }
 

@@ -14,9 +14,7 @@
 
 import { Chapter } from "Chapter.js";
 import { FilmOfMachines } from "Machines.js";
-
-/** The members have stopped at a check of their own, or at a bug. */
-export class Trap extends Error {}
+import { Trap } from "Player.js";
 
 export class Simulator {
   waiting = [];
@@ -60,12 +58,15 @@ export class Simulator {
     return this.send({ request });
   }
 
-  async film({ setup, actions }, time, ahead = 4000) {
+  /** Runs until `ahead` milliseconds after `time`, and then asks Entrance.swift a question. */
+  askAt({ setup, actions }, time, ahead, question) {
     const words = `${setup.members} ${setup.seed} ${setup.style} ${setup.without ?? ""}`;
-    const data = JSON.parse(
-      await this.send({ setup: words, actions, present: Math.floor(time), end: Math.floor(time) + ahead }),
-    );
-    return new FilmOfMachines(new Chapter(data.replay[1]), data);
+    return this.send({ setup: words, actions, present: Math.floor(time), end: Math.floor(time) + ahead, question });
+  }
+
+  async film(run, time, ahead = 4000) {
+    const data = JSON.parse(await this.askAt(run, time, ahead, "film"));
+    return Object.assign(new FilmOfMachines(new Chapter(data.replay[1]), data), { replay: data.replay });
   }
 }
 
@@ -113,7 +114,7 @@ function serve() {
     return JSON.stringify(past.slice(0, current.past.length)) === JSON.stringify(current.past) && past.every(isNew);
   }
 
-  async function film({ setup, actions, present, end }) {
+  async function film({ setup, actions, present, end, question }) {
     const past = actions.filter(([time]) => time <= present);
     if (!leadsTo(setup, past, present)) {
       await restart();
@@ -126,7 +127,7 @@ function serve() {
     if (copy.length < used) copy = new Uint8Array(used + (8 << 20));
     copy.set(new Uint8Array(exports.memory.buffer, 0, used));
     perform(actions.slice(past.length).filter(([time]) => time <= end), end);
-    const reply = ask("film");
+    const reply = ask(question);
     new Uint8Array(exports.memory.buffer).set(copy.subarray(0, used));
     return { reply, bytes: exports.memory.buffer.byteLength };
   }

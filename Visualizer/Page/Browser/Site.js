@@ -2,7 +2,7 @@
 //
 //     Site.js --> Storyteller.js   plays Stories.js, or a teacher's OwnStory.js
 //             --> Slides.js        prints them
-//             --> Sandbox.js, with Narration.js, Prompt.js, Menu.js and Challenge.js
+//             --> Sandbox.js, with Narration.js and Challenge.js. It shares ClusterView.js with the live page (Live.js)
 //                     |
 //                     v
 //                 Player.js --> Simulator.js --> the members, compiled from Swift (Embedded/Entrance.swift)
@@ -17,13 +17,15 @@ import { element, fill } from "Elements.js";
 import { currentFields, link } from "Links.js";
 import { example, ownStory } from "OwnStory.js";
 import { control, Player } from "Player.js";
+import { RingWithPointer } from "Pointer.js";
 import { repairs } from "Repairs.js";
 import { Sandbox } from "Sandbox.js";
+import { Simulator } from "Simulator.js";
 import { showSlides } from "Slides.js";
 import { course, stories } from "Stories.js";
 import { Storyteller } from "Storyteller.js";
 
-const player = new Player();
+const player = new Player(new RingWithPointer(control("ring")), new Simulator(control("program").textContent));
 const [storyteller, sandbox] = [new Storyteller(player), new Sandbox(player)];
 const root = document.documentElement;
 
@@ -174,12 +176,6 @@ function route() {
   }
 }
 
-control("theme").addEventListener("click", () => {
-  const isDark = root.dataset.theme
-    ? root.dataset.theme === "dark"
-    : matchMedia("(prefers-color-scheme: dark)").matches;
-  root.dataset.theme = isDark ? "light" : "dark";
-});
 control("play-own").addEventListener("click", () => {
   const text = ["text", control("script").value.toWellFormed()];
   // The browser's Back button then returns to this text.

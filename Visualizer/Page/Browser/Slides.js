@@ -4,8 +4,8 @@
 // READ NEXT  Stories.js
 
 import { element, fill } from "Elements.js";
-import { control, marked } from "Player.js";
-import { RingWithPointer } from "Pointer.js";
+import { control } from "Player.js";
+import { marked, RingWithPointer } from "Pointer.js";
 import { choicesOf } from "Question.js";
 import { citation } from "Storyteller.js";
 import { Takes } from "Takes.js";

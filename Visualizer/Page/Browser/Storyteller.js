@@ -8,7 +8,8 @@
 import { element, fill } from "Elements.js";
 import { link, linkOfRun } from "Links.js";
 import { showMenu } from "Menu.js";
-import { control, marked } from "Player.js";
+import { control } from "Player.js";
+import { marked } from "Pointer.js";
 import { choiceButtons, deedControls, feedback } from "Question.js";
 import { stories } from "Stories.js";
 import { Takes } from "Takes.js";

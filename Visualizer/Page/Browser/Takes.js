@@ -88,7 +88,8 @@ export class Takes {
 
 /** The prompt has rejected the line. A member that refuses to start can be the point of a story. */
 function isMistake({ time, outputs: [first] }) {
-  return first?.isError && first.time === time && !/^(Error|n\d cannot start|n\d has stopped):/.test(first.text);
+  return first?.isError && first.time === time &&
+    !/^(Error: etcdserver|n\d cannot start|n\d has stopped):/.test(first.text);
 }
 
 /** The end of a step: `linger` milliseconds after `until` has become true. */

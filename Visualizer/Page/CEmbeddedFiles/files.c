@@ -55,8 +55,11 @@ static const struct { const char *name; const unsigned char *text; } files[] = {
     {"Address.js", (const unsigned char[]){
         #embed "../ReplayPage/Address.js" suffix(, 0)
     }},
-    {"Live.js", (const unsigned char[]){
-        #embed "../ReplayPage/Live.js" suffix(, 0)
+    {"Timeline.js", (const unsigned char[]){
+        #embed "../ReplayPage/Timeline.js" suffix(, 0)
+    }},
+    {"Timeline.css", (const unsigned char[]){
+        #embed "../ReplayPage/Timeline.css" suffix(, 0)
     }},
     {"Overview.js", (const unsigned char[]){
         #embed "../ReplayPage/Overview.js" suffix(, 0)
@@ -78,6 +81,30 @@ static const struct { const char *name; const unsigned char *text; } files[] = {
     }},
     {"Ring.css", (const unsigned char[]){
         #embed "../ReplayPage/Ring.css" suffix(, 0)
+    }},
+    {"Cluster.html", (const unsigned char[]){
+        #embed "../Browser/Cluster.html" suffix(, 0)
+    }},
+    {"Cluster.css", (const unsigned char[]){
+        #embed "../Browser/Cluster.css" suffix(, 0)
+    }},
+    {"Live.js", (const unsigned char[]){
+        #embed "../Browser/Live.js" suffix(, 0)
+    }},
+    {"ClusterView.js", (const unsigned char[]){
+        #embed "../Browser/ClusterView.js" suffix(, 0)
+    }},
+    {"Player.js", (const unsigned char[]){
+        #embed "../Browser/Player.js" suffix(, 0)
+    }},
+    {"Prompt.js", (const unsigned char[]){
+        #embed "../Browser/Prompt.js" suffix(, 0)
+    }},
+    {"Menu.js", (const unsigned char[]){
+        #embed "../Browser/Menu.js" suffix(, 0)
+    }},
+    {"Inside.js", (const unsigned char[]){
+        #embed "../Browser/Inside.js" suffix(, 0)
     }},
     {"Steps.html", (const unsigned char[]){
         #embed "../../Kubernetes/KubernetesStory/Files/Steps.html" suffix(, 0)

@@ -7,8 +7,8 @@
 // any other word in capitals for a value of your choice. An argument in brackets can be omitted. After `...`, more
 // words may follow.
 //
-// Only the sandbox has flags, because it cannot run `etcdctl`. Each row with `flags` also has `--endpoints`.
-// The exception is `get --rev`, which a picture recommends.
+// A row with `flags` is a request, so it also accepts `--endpoints`. A row with `only` needs something that the other cluster
+// lacks, such as real files or a clock that can be stopped.
 //
 // READ NEXT  Grammar.swift
 
@@ -32,6 +32,23 @@ struct Syntax: Sendable {
         self.only = only
     }
 
+    /// The only commands that the live page may send. None of them runs another program or takes a path, except for `draw`,
+    /// which refuses to save a file there. A new command stays off the page until someone adds it here.
+    static let allowedOnPage: Set<String> = [
+        "status", "endpoint", "draw", "logs", "help", "put", "get", "del", "watch", "txn", "lease", "compact", "data",
+        "load",
+        "kill", "pause", "resume", "cut", "mend", "isolate", "partition", "delay", "slow-disk", "hang-disk",
+        "mend-disk", "heal",
+        "fill", "defrag", "start", "stop", "restart", "transfer", "add", "remove", "member",
+    ]
+
+    /// What to use on the real cluster instead of a command that only the sandbox has.
+    static let alternatives = [
+        "drop": "`cut` and `mend`", "timeout": "`transfer` or `pause leader`", "power-cut": "`kill`",
+        "disk": "`etcdutl wal dump n1` in the terminal",
+        "snapshot": "`etcdctl snapshot` and `etcdutl snapshot` in the terminal",
+    ]
+
     /// The arguments that are numbers. `Int` has 32 bits in a browser.
     static let numbers: [String: ClosedRange<Int64>] = [
         "SECONDS": 1...1_000_000, "MILLISECONDS": 1...60_000, "TIME": 0...Int64(Int32.max), "NUMBER": 0...Int64.max,
@@ -44,14 +61,14 @@ struct Syntax: Sendable {
         Syntax("status", "show all members", "status"),
         Syntax(
             "endpoint status|health", "ask each member, as with etcdctl", "endpoint status -w table",
-            flags: "--cluster --write-out=simple|table", only: .sandbox),
+            flags: "--cluster --write-out=simple|table"),
         Syntax(
             "draw [timeline|election|replication|write|read|mvcc|key|kubernetes|EPISODE|FROM-TO] [KEY|MEMBER] [FILE] "
                 + "[--lecture|--details] [--figure]",
             "show the timeline; `draw 3` opens an episode, and a FILE saves it", "draw"),
         Syntax("replay [FILE]", "write a web page that steps through what happened", "replay run.html"),
         Syntax("logs [MEMBER] [follow]", "show the last lines of the logs, or follow them", "logs n1"),
-        Syntax("commands", "show how to start these members by hand", "commands"),
+        Syntax("commands", "show how to start these members by hand", "commands", only: .playground),
         Syntax("help [COMMAND]", "show all arguments of a command", "help get"),
     ]
 
@@ -65,12 +82,11 @@ struct Syntax: Sendable {
             "watch KEY [END]", "print each change, until `watch stop`", "watch /config/*",
             flags: "--prefix --rev=NUMBER"),
         Syntax(
-            "txn CLAUSE...", "compare keys, and `then` or `else` change them", "txn mod(x) = 0 then put x 1", flags: "",
-            only: .sandbox),
+            "txn CLAUSE...", "compare keys, and `then` or `else` change them", "txn mod(x) = 0 then put x 1", flags: ""),
         Syntax(
             "lease grant|keep-alive|timetolive|revoke|list [TTL|ID]", "use leases; the ID `last` is the newest one",
-            "lease grant 5", flags: "--keys --once", only: .sandbox),
-        Syntax("compact NUMBER", "forget the earlier revisions", "compact 1", flags: "", only: .sandbox),
+            "lease grant 5", flags: "--keys --once"),
+        Syntax("compact NUMBER", "forget the earlier revisions", "compact 1", flags: ""),
         Syntax("data kubernetes|config", "write realistic example keys", "data kubernetes"),
         Syntax("load [SECONDS|stop]", "write and read steadily, and check that no write is lost", "load 10"),
         Syntax("etcdctl ARGUMENT...", "run etcdctl on this cluster", "etcdctl member list", only: .playground),
@@ -80,37 +96,35 @@ struct Syntax: Sendable {
 
     private static let destroy = [
         Syntax("kill MEMBER", "end a member as a crash would (kill -9)", "kill leader"),
-        Syntax("pause MEMBER", "freeze a member", "pause leader"),
-        Syntax("resume MEMBER", "let it continue", "resume n1", only: .sandbox),
+        Syntax("pause MEMBER", "pause a member, like a long GC pause", "pause leader"),
+        Syntax("resume MEMBER", "let it continue", "resume n1"),
         Syntax("cut MEMBER MEMBER", "cut the network between two members", "cut n1 n2"),
-        Syntax("mend MEMBER MEMBER", "connect them again", "mend n1 n2", only: .sandbox),
+        Syntax("mend MEMBER MEMBER", "connect them again", "mend n1 n2"),
         Syntax("isolate MEMBER", "cut a member off from all others", "isolate leader"),
         Syntax("partition MEMBER...", "split the network into groups", "partition n1 | n2 n3"),
+        Syntax("delay MEMBER MILLISECONDS|0", "delay its messages (ms each way); 0 ends it", "delay n3 200"),
         Syntax("drop MEMBER MEMBER [TIME]", "lose the next message on this link", "drop n1 n2", only: .sandbox),
         Syntax("timeout MEMBER", "let a member start an election now", "timeout n2", only: .sandbox),
         Syntax("slow-disk MEMBER [MILLISECONDS]", "make each disk sync take longer", "slow-disk n1 200"),
         Syntax("hang-disk MEMBER", "let no disk sync end", "hang-disk follower"),
-        Syntax("mend-disk MEMBER", "let a disk work again", "mend-disk n1", only: .sandbox),
+        Syntax("mend-disk MEMBER", "let a disk work again", "mend-disk n1"),
         Syntax("heal", "end all these faults, except `kill`", "heal"),
     ]
 
     private static let disks = [
         Syntax("disk MEMBER|close", "show the log and the database of a member", "disk n1", only: .sandbox),
-        Syntax("fill KEY SIZE", "write a value of this many bytes", "fill photo 1200", flags: "", only: .sandbox),
-        Syntax("defrag", "give the free pages of a database back", "defrag", flags: "", only: .sandbox),
+        Syntax("fill KEY SIZE", "write a value of this many bytes", "fill photo 1200", flags: ""),
+        Syntax("defrag", "give the free pages of a database back", "defrag", flags: ""),
         Syntax(
             "power-cut MEMBER [log|db] [BYTE]", "lose unsynced data: at random, or from a byte on", "power-cut n1",
             only: .sandbox),
         Syntax("flip MEMBER log|db BYTE", "stop a member, and flip a bit", "flip n1 log 100", only: .sandbox),
         Syntax("zero MEMBER log|db SECTOR", "stop a member, and zero a sector", "zero n1 db 0", only: .sandbox),
-        Syntax("wipe MEMBER", "end a member, and delete all its files", "wipe n3", only: .sandbox),
+        Syntax("wipe MEMBER", "end a member, and delete all its files", "wipe n3"),
     ]
 
     private static let operate = [
-        Syntax("start [MEMBER]", "start a member, or all that are not running", "start n1", only: .playground),
-        Syntax(
-            "start [MEMBER] [--force-new-cluster]", "start a member, or all that are not running", "start n1",
-            only: .sandbox),
+        Syntax("start [MEMBER] [--force-new-cluster]", "start a member, or all that are not running", "start n1"),
         Syntax("stop [MEMBER]", "end a member normally, or all of them", "stop n1"),
         Syntax("restart MEMBER", "stop a member and start it again", "restart n1"),
         Syntax("transfer [MEMBER]", "make another member the leader", "transfer n2"),
@@ -119,7 +133,7 @@ struct Syntax: Sendable {
         Syntax(
             "member add|promote|remove|list [NAME|ID]", "change the members step by step, as with etcdctl",
             "member list",
-            flags: "--learner --peer-urls=URL --write-out=simple|table", only: .sandbox),
+            flags: "--learner --peer-urls=URL --write-out=simple|table"),
         Syntax(
             "snapshot save|status|restore FILE", "save, check or restore a backup; $CLUSTER lists all machines",
             "snapshot save backup.db",
@@ -127,4 +141,30 @@ struct Syntax: Sendable {
                 + "--bump-revision=NUMBER --mark-compacted --write-out=simple|table", only: .sandbox),
         Syntax("exit", "leave the prompt", "exit"),
     ]
+}
+
+extension TypedCommand {
+    /// What both prompts print once a fault has begun or ended. Nil for commands with output of their own.
+    package var confirmation: String? {
+        let (member, all) = (words.first ?? "", words.joined(separator: " "))
+        return switch name {
+        case "kill": "\(member) was killed."
+        case "wipe": "\(member) was killed, and its data was deleted."
+        case "stop":
+            words.isEmpty ? "All members have ended. `start` continues with the same data." : "\(member) has ended."
+        case "pause": "\(member) is paused until `resume \(member)`."
+        case "resume": "\(member) is not paused now."
+        case "cut": "\(member) and \(words[1]) can't reach each other until `mend \(all)`."
+        case "mend": "The link between \(member) and \(words[1]) works."
+        case "isolate": "\(member) is isolated from the others until `heal`."
+        case "partition": "The network is split into \(all) until `heal`."
+        case "delay" where words[1] == "0": "\(member) adds no delay now."
+        case "delay": "Messages to and from \(member) take \(words[1]) ms longer."
+        case "slow-disk": "Each fsync on \(member) takes at least \(words[1]) ms, until `mend-disk \(member)`."
+        case "hang-disk": "No fsync on \(member) completes until `mend-disk \(member)`."
+        case "mend-disk": "\(member)'s disk works normally."
+        case "heal": "All faults have ended."
+        default: nil
+        }
+    }
 }

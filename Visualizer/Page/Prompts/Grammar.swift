@@ -6,7 +6,7 @@
 // members have their real names.
 //
 // SHOWN BY   SandboxTests, test_playground_prompt.py
-// READ NEXT  ExampleData.swift
+// READ NEXT  EtcdctlCalls.swift
 
 import Diagrams
 
@@ -18,7 +18,8 @@ package struct Mistake: Error, CustomStringConvertible {
 }
 
 package struct Grammar {
-    package enum Prompt: Sendable { case playground, sandbox }
+    /// `page` is the playground's live page.
+    package enum Prompt: Sendable { case playground, page, sandbox }
 
     private let prompt: Prompt
     private let members: [String]
@@ -26,7 +27,11 @@ package struct Grammar {
     package var memberInRole: (String) throws(Mistake) -> String = { $0 }
     /// Chooses the word that the user probably meant.
     package var closest: (String, [String]) -> String? = { _, _ in nil }
+    /// Lists the stored keys, for completion.
+    package var keys: () -> [String] = { [] }
     private static let roles = ["leader", "follower"]
+    /// These commands pass their arguments to another program unchecked.
+    package static let programs = ["etcdctl", "etcdutl", "kubectl"]
 
     package init(of prompt: Prompt, members: [String] = []) {
         self.prompt = prompt
@@ -34,16 +39,29 @@ package struct Grammar {
     }
 
     private var commands: [Syntax] { Syntax.groups.flatMap { $0.1 }.filter(isKnown) }
-    private func isKnown(_ syntax: Syntax) -> Bool { syntax.only == nil || syntax.only == prompt }
 
-    package func parse(_ line: [String]) throws(Mistake) -> TypedCommand {
-        let name = line.first ?? ""
-        guard let syntax = commands.first(where: { $0.name == name }) else {
+    private func isKnown(_ syntax: Syntax) -> Bool {
+        prompt == .page ? Syntax.allowedOnPage.contains(syntax.name) : syntax.only == nil || syntax.only == prompt
+    }
+
+    /// Finds a command. If it belongs to another prompt, the error says which.
+    private func syntax(named name: String) throws(Mistake) -> Syntax {
+        guard let syntax = Syntax.groups.flatMap({ $0.1 }).first(where: { $0.name == name }) else {
             let question = suggestion(for: name, among: commands.map(\.name))
             throw Mistake("there is no command `\(name)`; \(question)`help` lists all")
         }
+        if isKnown(syntax) { return syntax }
+        guard syntax.only == .sandbox else { throw Mistake("`\(name)` only works in the playground's terminal") }
+        let advice = Syntax.alternatives[name].map { "; try \($0)" } ?? ""
+        throw Mistake("`\(name)` only works in the simulated cluster (cluster.html)\(advice)")
+    }
+
+    package func parse(_ typed: [String]) throws(Mistake) -> TypedCommand {
+        let line = Self.withNameFirst(typed)
+        let name = line.first ?? ""
+        let syntax = try syntax(named: name)
         var command = TypedCommand(name: name, words: Array(line.dropFirst()))
-        if prompt == .sandbox || name == "get" { try takeFlags(of: syntax, from: &command) }
+        if !Self.programs.contains(name) { try takeFlags(of: syntax, from: &command) }
         let required = syntax.arguments.count { !$0.hasPrefix("[") }
         let most = syntax.arguments.last?.hasSuffix("...") == true ? Int.max : syntax.arguments.count
         guard (required...most).contains(command.words.count) else {
@@ -55,6 +73,7 @@ package struct Grammar {
             command.words[position] = try value(word, as: argument, of: name)
         }
         if syntax.arguments.starts(with: ["MEMBER", "MEMBER"]) { try requireDifferent(command.words) }
+        if name == "help", let topic = command.words.first { _ = try self.syntax(named: topic) }
         if name == "slow-disk", command.words.count == 1 { command.words.append("500") }
         if syntax.arguments.last == "[END]", command.words.count == 2, command.isPrefix {
             throw Mistake("a prefix needs no end")
@@ -62,27 +81,50 @@ package struct Grammar {
         return command
     }
 
-    private func flags(of syntax: Syntax) -> [String] {
-        syntax.flags.filter { prompt == .sandbox || syntax.name == "get" && $0.hasPrefix("--rev") }
+    /// As with etcdctl, flags may come before the command.
+    private static func withNameFirst(_ words: [String]) -> [String] {
+        var count = 0
+        while count < words.count, isFlag(words[count]) {
+            count += ["--endpoints", "--write-out", "-w"].contains(words[count]) ? 2 : 1
+        }
+        return count < words.count ? [words[count]] + Array(words[..<count]) + Array(words[(count + 1)...]) : words
     }
 
-    /// A value is written as `--name=value` or `--name value`.
+    /// A negative number isn't a flag. A long dash counts, because slide editors turn `--` into one.
+    static func isFlag(_ word: String) -> Bool {
+        word.hasPrefix("--")
+            || ["-", "–", "—"].contains(where: word.hasPrefix) && word.dropFirst().first?.isLetter == true
+    }
+
+    /// Moves the flags out of the command's words. A value is written as `--name=value` or `--name value`. An unknown flag is an
+    /// error, because `put` would otherwise store it as part of the value. Everything after `--` is data.
     private func takeFlags(of syntax: Syntax, from command: inout TypedCommand) throws(Mistake) {
-        for flag in flags(of: syntax) {
-            let parts = flag.split(separator: "=").map { String($0) }
-            let (name, hasValue) = (parts[0], parts.count == 2)
-            guard let position = command.words.firstIndex(where: { $0 == name || hasValue && $0.hasPrefix(name + "=") })
-            else { continue }
-            let word = command.words.remove(at: position)
-            let isNext = hasValue && word == name && position < command.words.count
-            let text = isNext ? command.words.remove(at: position) : String(word.dropFirst(name.count + 1))
-            command.flags[name] = hasValue ? try value(text, as: parts[1], of: name) : ""
+        // A transaction keeps the flags that aren't its own, and parses each operation again later.
+        let isNested = syntax.name == "txn"
+        var rest = command.words[...]
+        command.words = []
+        while let word = rest.popFirst() {
+            if word == "--" { return command.words += (isNested ? [word] : []) + Array(rest) }
+            let parts = Self.halves(of: word)
+            let name = parts[0] == "-w" ? "--write-out" : parts[0]
+            if let flag = syntax.flags.map(Self.halves).first(where: { $0[0] == name }) {
+                let text = parts.dropFirst().first ?? (flag.count == 2 ? rest.popFirst() : nil)
+                guard flag.count == (text == nil ? 1 : 2) else {
+                    throw Mistake("\(name) \(text == nil ? "needs a" : "takes no") value")
+                }
+                command.flags[name] = if let text { try value(text, as: flag[1], of: name) } else { "" }
+            } else if !Self.isFlag(word) || isNested || syntax.arguments.flatMap(choices).contains(word) {
+                command.words.append(word)
+            } else {
+                let hint = syntax.name == "put" ? "; to store it as data, write `--` before it" : ""
+                throw Mistake("unknown flag \(parts[0])\(hint)\nusage: \(usage(of: syntax))")
+            }
         }
-        let isUnknown = { (word: String) in word.hasPrefix("--") && !syntax.arguments.flatMap(choices).contains(word) }
-        // The operations of a transaction have flags of their own.
-        if syntax.name != "txn", let unknown = command.words.first(where: isUnknown) {
-            throw Mistake("\(unknown) is not valid here\nusage: \(usage(of: syntax))")
-        }
+    }
+
+    /// Splits `--name=value`.
+    private static func halves(of flag: String) -> [String] {
+        flag.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map { String($0) }
     }
 
     private func value(_ word: String, as argument: String, of name: String) throws(Mistake) -> String {
@@ -108,7 +150,7 @@ package struct Grammar {
         argument.split { "[].|".contains($0) }.map { String($0) }
     }
 
-    private func isPlaceholder(_ choice: String) -> Bool { choice == choice.uppercased() }
+    private func isPlaceholder(_ choice: String) -> Bool { choice == choice.uppercased() && choice != "0" }
 
     package static func number(_ word: String, in range: ClosedRange<Int64>) throws(Mistake) -> Int64 {
         if let number = Int64(word), range.contains(number) { return number }
@@ -151,7 +193,7 @@ package struct Grammar {
     // MARK: Help
 
     private func usage(of syntax: Syntax) -> String {
-        let flags = flags(of: syntax).map { "[\($0)]" }
+        let flags = syntax.flags.map { "[\($0)]" }
         return ([syntax.name] + syntax.arguments + flags).joined(separator: " ")
     }
 
@@ -169,13 +211,41 @@ package struct Grammar {
 
     /// What the last word of an incomplete line could become.
     package func completions(of line: String) -> [String] {
-        let words = line.split(separator: " ", omittingEmptySubsequences: false).map { String($0) }
-        let last = words[words.count - 1]
-        if words.count == 1 || words[0] == "help" { return commands.map(\.name).filter { $0.hasPrefix(last) }.sorted() }
-        guard let arguments = commands.first(where: { $0.name == words[0] })?.arguments,
-            let argument = arguments.dropFirst(words.count - 2).first ?? arguments.last(where: { $0.hasSuffix("...") })
-        else { return [] }
-        let choices = choices(of: argument).flatMap { $0 == "MEMBER" ? members + Self.roles : [$0] }
-        return choices.filter { $0.hasPrefix(last) && !isPlaceholder($0) }
+        let last = String(line.split(separator: " ", omittingEmptySubsequences: false).last ?? "")
+        let words = TypedLine(String(line.dropLast(last.count))).words
+        if words.isEmpty || words == ["help"] { return commands.map(\.name).filter { $0.hasPrefix(last) }.sorted() }
+        guard let syntax = commands.first(where: { $0.name == words[0] }) else { return [] }
+        let valued = syntax.flags.map(Self.halves).filter { $0.count == 2 }
+
+        var found: [String] = []
+        if let flag = valued.first(where: { last.hasPrefix($0[0] + "=") }) {
+            found = values(of: flag[1]).map { "\(flag[0])=\($0)" }
+        } else if let flag = valued.first(where: { $0[0] == words.last }) {
+            found = values(of: flag[1])
+        } else if last.hasPrefix("-") {
+            found =
+                syntax.flags.map(Self.halves).map { $0[0] + ($0.count == 2 ? "=" : "") }
+                + syntax.arguments.flatMap(choices)
+        } else {
+            let position = zip(words, words.dropFirst()).count { before, word in
+                !Self.isFlag(word) && !valued.contains { $0[0] == before }
+            }
+            let argument = syntax.arguments.dropFirst(position).first ?? syntax.arguments.last { $0.hasSuffix("...") }
+            found = values(of: argument ?? "")
+        }
+        return found.filter { $0.hasPrefix(last) }
+    }
+
+    private func values(of argument: String) -> [String] {
+        choices(of: argument).flatMap { choice in
+            switch choice {
+            case "MEMBER": members + Self.roles
+            case "NAME": members
+            case "ID" where argument != "[NAME|ID]": ["last"]
+            // Keys come from any client. We skip those that would need quotes or could control the terminal.
+            case "KEY", "END": keys().filter { TypedLine($0).words == [$0] && Lettering.printable($0) == $0 }
+            default: isPlaceholder(choice) ? [] : [choice]
+            }
+        }
     }
 }

@@ -1,7 +1,7 @@
 // Prompts.swift: what the prompt of `playground` shares with the one in a browser tab. START HERE.
 //
-// One controls real processes and the other a simulated cluster, but both have the same grammar and help, draw the same
-// pictures, write the same example keys, and report a load in the same words.
+// One controls real processes and the other a simulated cluster, but both have the same grammar and help, send the same
+// requests, draw the same diagrams, and print their results in the same words.
 //
 // This file parses `draw`. Its arguments can come in any order after the diagram's name:
 //
@@ -20,7 +20,7 @@ package struct DrawCommand {
     package private(set) var file: String?
     /// A member or a key.
     package private(set) var subject: String?
-    private var number: Int?
+    package private(set) var number: Int?
     private var time: ClosedRange<Int64>?
     private var isFigureOnly = false
 

@@ -10,7 +10,7 @@ package import Identifiers
 package struct TypedLine {
     package private(set) var words: [String] = []
     /// Whether the last word lacks its closing quote.
-    package let hasOpenQuote: Bool
+    private let hasOpenQuote: Bool
 
     package init(_ line: String) {
         var word: String?
@@ -32,6 +32,12 @@ package struct TypedLine {
         if let word { words.append(word) }
         hasOpenQuote = quote != nil
     }
+
+    /// The words of a line that is about to be executed.
+    package func completeWords() throws(Mistake) -> [String] {
+        if hasOpenQuote { throw Mistake("a quote is not closed") }
+        return words
+    }
 }
 
 /// A line that `Grammar` has accepted.
@@ -42,6 +48,8 @@ package struct TypedCommand {
     package var flags: [String: String] = [:]
 
     package var revision: Revision { Revision(rawValue: Int64(flags["--rev"] ?? "") ?? 0) }
+    /// The members named by `--endpoints`.
+    package var endpoints: [String]? { flags["--endpoints"]?.split(separator: ",").map { String($0) } }
     var isPrefix: Bool { flags["--prefix"] != nil || words[0].hasSuffix("*") }
 
     /// For `get`, `del` and `watch`: one key, the keys from one word to the other, or a prefix such as `a*`.

@@ -10,7 +10,7 @@
 //
 // READ NEXT  Recording.swift
 
-import JSON
+package import JSON
 
 /// One value of a fact.
 enum Cell: Hashable, Sendable {
@@ -124,6 +124,20 @@ extension JSONWriter {
     mutating func field(_ name: StaticString, _ value: Cell) {
         key(name)
         cell(value)
+    }
+
+    package mutating func field(_ name: StaticString, _ value: Int) { field(name, Cell(value)) }
+    package mutating func field(_ name: StaticString, _ value: String) { field(name, .text(value)) }
+
+    package mutating func list<Item>(_ name: StaticString, _ items: [Item], _ write: (inout Self, Item) -> Void) {
+        key(name)
+        beginArray()
+        for item in items {
+            beginObject()
+            write(&self, item)
+            endObject()
+        }
+        endArray()
     }
 
     mutating func field(_ name: StaticString, texts: [String]) {

@@ -13,6 +13,7 @@ import TraceModel
 /// The facts for the views of the members and of the logs.
 struct MemberFacts: Sendable {
     private let contents: LogStates
+    private let isRingOnly: Bool
     private var (roles, faults, unrecorded) = (Facts(), Facts(), Facts())
     private var (logs, entries, conflicts) = (Facts(), Facts(), Facts())
 
@@ -23,11 +24,14 @@ struct MemberFacts: Sendable {
         ]
     }
 
-    init(_ script: Script) { contents = LogStates(script.history) }
+    init(_ script: Script, isRingOnly: Bool) {
+        contents = LogStates(script.history)
+        self.isRingOnly = isRingOnly
+    }
 
     mutating func add(_ step: Step, _ chronicle: Chronicle, _ script: Script) {
         let id = step.record.member
-        guard let replica = chronicle.replicas[id] else { return }
+        guard !(isRingOnly && step.isMessage), let replica = chronicle.replicas[id] else { return }
         let subject = Facts.Subject(member: step.member)
         addRole(step, replica, isKnown: chronicle.knowsRole(of: id), script)
         // If the trace begins in the middle, an index may not have been reported yet.
@@ -43,6 +47,7 @@ struct MemberFacts: Sendable {
             ])
         addEntries(step, replica, script)
         if step.isAny(of: Milestone.disturbances) { addFaults(step, script) }
+        if isRingOnly { return }
         addCoverage(step, script)
         if step.occurrence.milestone != nil { addConflicts(step, chronicle.replicas, script) }
     }
@@ -64,7 +69,8 @@ struct MemberFacts: Sendable {
             entries.end(of: step.member, at: step.number) { $0.first < first || $0.first > last }
         default: return
         }
-        for position in replica.entries.indices.suffix(new) {
+        // A restart reports the whole log, but the ring only has room for its end.
+        for position in replica.entries.indices.suffix(isRingOnly ? min(new, 8) : new) {
             let (index, entry) = (
                 LogIndex(rawValue: replica.first.rawValue &+ UInt64(position)), replica.entries[position]
             )
@@ -73,6 +79,7 @@ struct MemberFacts: Sendable {
                 [
                     "member": Cell(step.member), "index": Cell(index), "term": Cell(entry.term),
                     "command": .text(script.narrator.command(entry, at: index, in: contents)),
+                    "label": .text(script.narrator.label(at: index, in: replica, contents)),
                     "beginsTerm": Cell(replica.term(at: LogIndex(rawValue: index.rawValue &- 1)) != entry.term),
                 ])
         }

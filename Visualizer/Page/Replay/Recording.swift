@@ -2,7 +2,7 @@
 //
 //     steps, messages                                   here                  the sentence, and the arrows
 //     roles, faults, unrecorded, logs, entries, ...     MemberFacts.swift     the members and their logs
-//     timers, votes, cuts, headlines                    RingFacts.swift       what only the ring shows
+//     timers, votes, cuts, progress, headlines          RingFacts.swift       what only the ring shows
 //     stores, revisions, leases, watchers               StoreFacts.swift      the keys
 //     requests, parts                                   RequestFacts.swift    where the time of a request went
 //     questions                                         Questions.swift       what a viewer can predict
@@ -45,9 +45,10 @@ struct Script: Sendable {
     func column(of member: MemberID) -> Int { columns[member] ?? -1 }
 
     /// Microseconds since the first step. Without times, the length of the longest chain of causes.
-    func time(of event: Int) -> Int64 {
-        let moment = history.moment(of: event)
-        return history.hasTimes ? (moment &- history.moment(of: events[0])) / 1000 : moment
+    func time(of event: Int) -> Int64 { time(at: history.moment(of: event)) }
+
+    func time(at moment: Int64) -> Int64 {
+        history.hasTimes ? (moment &- history.moment(of: events[0])) / 1000 : moment
     }
 
     /// A key in full, so that two keys never look the same.
@@ -65,6 +66,14 @@ struct Step {
     var event: Int { occurrence.event }
     var record: TraceRecord { occurrence.record }
 
+    /// Most events are messages, and those change neither a role nor a log.
+    var isMessage: Bool {
+        switch record.event {
+        case .raftMessageSent, .raftMessageTransmitted, .raftMessageReceived: true
+        default: false
+        }
+    }
+
     func isAny(of milestones: [Milestone]) -> Bool { occurrence.milestone.map(milestones.contains) ?? false }
 }
 
@@ -77,16 +86,18 @@ struct Recording: Sendable {
     private var ring = RingFacts()
     private var stores = StoreFacts()
     private var questions = Questions()
-    private let requests: RequestFacts
+    private let requests: RequestFacts?
+    private let timeline: TimelineStrip
 
     var count: Int { script.events.count }
 
-    init(_ request: PictureRequest, isLive: Bool) {
-        var chronicle = Chronicle(request.history)
+    init(_ request: PictureRequest, outline: CausalHistory?, isRingOnly: Bool) {
+        timeline = TimelineStrip(outline.map { PictureRequest($0) } ?? request, omissions: request.history.omissions)
+        var chronicle = isRingOnly ? Chronicle(ofMembers: request.history) : Chronicle(request.history)
         script = Script(request, events: chronicle.remainingEvents)
         title = request.title
-        members = MemberFacts(script)
-        requests = RequestFacts(script, isLive: isLive)
+        members = MemberFacts(script, isRingOnly: isRingOnly)
+        requests = isRingOnly ? nil : RequestFacts(script)
         let selection = Selection(request.filter, in: request.history)
         while let occurrence = chronicle.next(), let number = script.step(of: occurrence.event) {
             let member = occurrence.record.member
@@ -99,13 +110,22 @@ struct Recording: Sendable {
                     step.narration.isMajor && step.isAny(of: Milestone.disturbances + Milestone.roles + [.timeout])
                 step.narration.isMajor = selection.isAbout(step.event) || mattersForEveryKey
             }
-            questions.add(step, chronicle, script)
+            if !isRingOnly { questions.add(step, chronicle, script) }
             members.add(step, chronicle, script)
             ring.add(step, chronicle, script)
             stores.add(step, script)
-            add(step)
+            if isRingOnly { addBriefly(step) } else { add(step) }
             addMessage(step, chronicle)
         }
+    }
+
+    private mutating func addBriefly(_ step: Step) {
+        steps.add(
+            from: step.number, until: step.number + 1,
+            [
+                "member": Cell(step.member), "time": .number(script.time(of: step.event)),
+                "event": .text(step.record.event.kind.name.description),
+            ])
     }
 
     private mutating func add(_ step: Step) {
@@ -174,10 +194,20 @@ struct Recording: Sendable {
     func writeSummary(to json: inout JSONWriter) {
         json.field("title", .text(title ?? ""))
         json.field("count", Cell(count))
+        json.field("end", .number(time(ofStep: max(0, count - 1))))
         json.field("hasTimes", Cell(script.history.hasTimes))
         json.field("members", texts: script.names.members.map { script.names[$0] })
         json.field("inferred", .list(script.names.members.filter(script.history.isInferred).map(script.column)))
         json.field("remarks", texts: script.narrator.remarks)
+        json.list("timeline", count == 0 ? [] : timeline.items) { json, item in
+            json.field("kind", item.kind.rawValue)
+            json.field("start", .number(script.time(at: item.start)))
+            json.field("end", .number(script.time(at: item.end)))
+            json.field("member", item.member)
+            json.field("texts", texts: item.texts)
+            json.field("style", item.style)
+            json.field("number", item.number)
+        }
     }
 
     /// Writes one chapter.
@@ -187,7 +217,7 @@ struct Recording: Sendable {
         json.beginObject()
         json.key("tables")
         json.beginObject()
-        for (name, facts) in own + members.tables + ring.tables + stores.tables + requests.tables {
+        for (name, facts) in own + members.tables + ring.tables + stores.tables + (requests?.tables ?? []) {
             json.key(text: name)
             facts.write(chapter, to: &json, &texts)
         }

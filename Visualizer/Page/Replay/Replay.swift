@@ -12,8 +12,7 @@
 // A long history is cut into CHAPTERS. Each has all facts that hold during any of its steps, so the page reads only one
 // chapter at a time.
 //
-// A LIVE page has no fixed history. Twice per second it requests `data?token=T`, and expects `json` as the reply. Its
-// buttons post a command of the playground to `command?token=T`. T is the token in the page's own address.
+// The sandbox and the live page use the same data. They ask for a new, short replay whenever their cluster moves on.
 //
 // RULES    Replay-T1  Keys, values and names stay text. The JSON contains no `<`, and the page never parses them as
 //              HTML.
@@ -23,6 +22,7 @@
 import Bytes
 package import Diagrams
 import JSON
+package import TraceModel
 
 /// A history, prepared for the page.
 package struct Replay: Sendable {
@@ -31,19 +31,22 @@ package struct Replay: Sendable {
 
     private let title: String
     private let predicts: Bool
-    private let isLive: Bool
     /// One history, or two that begin in the same way.
     private let futures: [Recording]
 
     /// With `predicts`, the page hides votes and commits until the viewer has predicted them. `otherFuture` is shown
     /// next to the history, under its own title. The page has controls, so of the filters only those for keys are used.
+    /// If the history is an excerpt, the timeline comes from `outline`. `isRingOnly` skips what only the detailed views need,
+    /// which is most of the work.
     package init(
-        _ request: PictureRequest, predicts: Bool = false, otherFuture: PictureRequest? = nil, isLive: Bool = false
+        _ request: PictureRequest, predicts: Bool = false, otherFuture: PictureRequest? = nil,
+        outline: CausalHistory? = nil, isRingOnly: Bool = false
     ) {
         title = request.title ?? "Replay of " + request.names.members.map { request.names[$0] }.joined(separator: " ")
         self.predicts = predicts
-        self.isLive = isLive
-        futures = [request, otherFuture].compactMap(\.self).map { Recording($0, isLive: isLive) }
+        futures = [request, otherFuture].compactMap(\.self).map {
+            Recording($0, outline: outline, isRingOnly: isRingOnly)
+        }
     }
 
     /// The table of contents, followed by the chapters, each as JSON.
@@ -66,7 +69,6 @@ package struct Replay: Sendable {
         json.beginObject()
         json.field("title", .text(title))
         json.field("predicts", Cell(predicts))
-        json.field("isLive", Cell(isLive))
         json.field("chapterLength", Cell(Self.chapterLength))
         if futures.count == 2 { json.field("difference", Cell(futures[0].firstDifference(from: futures[1]))) }
         json.key("futures")

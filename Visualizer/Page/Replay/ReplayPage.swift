@@ -3,7 +3,7 @@
 // The JavaScript is not translated or bundled. Each file is a module, and an import map gives the browser its text as a
 // `data:` address, so the modules import each other by their file names although there is only one file.
 //
-//     Start.js --> Viewer.js: the moment and the settings <-- Controls.js, Search.js, Address.js, Live.js
+//     Start.js --> Viewer.js: the moment and the settings <-- Controls.js, Search.js, Address.js
 //                     |
 //                     v
 //                  Stage.js: one history, read with Chapter.js
@@ -15,6 +15,8 @@
 //
 //     Overview.js --> Film.js (with Flights.js): the scene at any time --> Ring.js (with RingLayout.js, RingMember.js)
 //
+// Timeline.js runs along the bottom of both. The playground's live page is assembled here too, from the sandbox's files.
+//
 // READ NEXT  Start.js
 
 import EmbeddedFiles
@@ -22,7 +24,7 @@ import EmbeddedFiles
 package enum ReplayPage {
     private static let modules = [
         "Start.js", "Chapter.js", "Viewer.js", "Stage.js", "Elements.js", "Axis.js", "MembersView.js", "LogsView.js",
-        "KeysView.js", "RequestView.js", "SentenceView.js", "Controls.js", "Search.js", "Address.js", "Live.js",
+        "KeysView.js", "RequestView.js", "SentenceView.js", "Controls.js", "Search.js", "Address.js", "Timeline.js",
         "Overview.js", "Film.js", "Flights.js", "Ring.js", "RingLayout.js", "RingMember.js",
     ]
 
@@ -30,20 +32,32 @@ package enum ReplayPage {
     package static let style = embeddedFile("Page.css")
     package static let elements = embeddedFile("Elements.js")
 
-    /// Everything before the data.
-    private static let head = """
-        \(embeddedFile("Page.html"))<style>
-        \(style)\(embeddedFile("Ring.css"))</style>
-        <script type="importmap">{"imports": {
-        \(modules.map { "\"\($0)\": \"data:text/javascript;charset=utf-8,\(escaped(embeddedFile($0)))\"" }.joined(separator: ",\n"))
-        }}</script>
-        <script type="module">import "Start.js";</script>
-
-        """
+    private static let frame = frame("Page.html", styles: ["Page.css", "Ring.css", "Timeline.css"])
 
     /// The page with these JSON texts, which must not contain `<`.
     package static func html(data: [String]) -> String {
-        head + data.map { "<script type=\"application/json\">\($0)</script>\n" }.joined()
+        frame + scripts(modules) + data.map { "<script type=\"application/json\">\($0)</script>\n" }.joined()
+    }
+
+    /// The live page. Its Details button opens a replay, so it carries that page's frame along.
+    package static let live =
+        frame("Cluster.html", styles: ["Ring.css", "Timeline.css", "Cluster.css"])
+        + scripts(["Live.js", "ClusterView.js", "Player.js", "Prompt.js", "Menu.js", "Inside.js"] + modules)
+        + "<script type=\"text/plain\" id=\"replay-page\">\(escaped(frame))</script>\n"
+
+    private static func frame(_ file: String, styles: [String]) -> String {
+        "\(embeddedFile(file))<style>\n\(styles.map(embeddedFile).joined())</style>\n"
+    }
+
+    /// The page starts with the first module.
+    private static func scripts(_ modules: [String]) -> String {
+        """
+        <script type="importmap">{"imports": {
+        \(modules.map { "\"\($0)\": \"data:text/javascript;charset=utf-8,\(escaped(embeddedFile($0)))\"" }.joined(separator: ",\n"))
+        }}</script>
+        <script type="module">import "\(modules[0])";</script>
+
+        """
     }
 
     /// Escapes the bytes that have a meaning in an address, in a JSON string or in a script element.

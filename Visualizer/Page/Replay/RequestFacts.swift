@@ -1,8 +1,8 @@
 // RequestFacts.swift: each request, the steps that belong to it, and where its time went.
 //
 // COST     To follow one request, `TraceModel` reads thousands of events after it. Of a busy cluster, only the slowest
-//          requests and an even sample are followed, and of a live one only the newest. The others have their arrival
-//          and their reply, and the page names the command that draws the rest.
+//          requests and an even sample are followed. The others have their arrival and their reply,
+//          and the page names the command that draws the rest.
 // READ NEXT  Questions.swift
 
 import Diagrams
@@ -13,13 +13,13 @@ import TraceModel
 /// The facts for the view of a request.
 struct RequestFacts: Sendable {
     /// How many requests are followed at most.
-    private static let (limit, liveLimit) = (2000, 20)
+    private static let limit = 2000
 
     private var (requests, parts) = (Facts(), Facts())
 
     var tables: [(String, Facts)] { [("requests", requests), ("parts", parts)] }
 
-    init(_ script: Script, isLive: Bool) {
+    init(_ script: Script) {
         let history = script.history
         let arrivals = script.events.filter { event in
             history.request(at: event).map { $0.method == .range || WriteEpisode.methods.contains($0.method) } ?? false
@@ -28,7 +28,7 @@ struct RequestFacts: Sendable {
         for event in script.events {
             if let arrival = history.request(endingAt: event) { replies[arrival] = event }
         }
-        let followed = isLive ? Set(arrivals.suffix(Self.liveLimit)) : Self.choose(arrivals, replies, history)
+        let followed = Self.choose(arrivals, replies, history)
         for arrival in arrivals { add(arrival, replies[arrival], isFollowed: followed.contains(arrival), script) }
     }
 

@@ -1,4 +1,4 @@
-// RingFacts.swift: the election timer of each member, its vote, the links that are cut, and the sentence.
+// RingFacts.swift: the election timer of each member, its vote, its links, what it knows as leader, and the sentence.
 //
 // SHOWN BY   test_cluster_in_browser.py, which compares each timer with the timeout that ends it
 // READ NEXT  Headlines.swift
@@ -10,10 +10,14 @@ import TraceModel
 
 struct RingFacts: Sendable {
     private var (timers, votes, cuts) = (Facts(), Facts(), Facts())
+    private var (delays, progress) = (Facts(), Facts())
     private var headlines = Headlines()
 
     var tables: [(String, Facts)] {
-        [("timers", timers), ("votes", votes), ("cuts", cuts), ("headlines", headlines.facts)]
+        [
+            ("timers", timers), ("votes", votes), ("cuts", cuts), ("delays", delays), ("progress", progress),
+            ("headlines", headlines.facts),
+        ]
     }
 
     mutating func add(_ step: Step, _ chronicle: Chronicle, _ script: Script) {
@@ -25,10 +29,25 @@ struct RingFacts: Sendable {
             timers.end(subject, at: step.number)
             timers.set(subject, at: step.number, ["member": Cell(step.member), "ticks": Cell(ticks)])
         }
+        headlines.add(step, script)
+        if step.isMessage { return }
         votes.set(
             subject, at: step.number, ["member": Cell(step.member), "candidate": Cell(script.column(of: replica.vote))])
         if step.isAny(of: Milestone.disturbances) { addCuts(step, chronicle.links, script) }
-        headlines.add(step, script)
+        if replica.delay > 0, replica.activity != .down {
+            delays.set(subject, at: step.number, ["member": Cell(step.member), "milliseconds": Cell(replica.delay)])
+        } else {
+            delays.end(subject, at: step.number)
+        }
+        if case .progressChanged(let change) = step.record.event {
+            let peer = script.column(of: change.peer)
+            progress.set(
+                Facts.Subject(member: step.member, first: peer), at: step.number,
+                [
+                    "member": Cell(step.member), "peer": Cell(peer), "match": Cell(change.match),
+                    "next": Cell(change.next),
+                ])
+        }
     }
 
     private mutating func addCuts(_ step: Step, _ links: CutLinks, _ script: Script) {

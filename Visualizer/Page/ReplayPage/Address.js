@@ -5,7 +5,7 @@
 // A teacher can send this link, and the class sees the same page. Settings that have their default are left out. Events
 // are counted from 1, as the page shows them.
 //
-// READ NEXT  Live.js
+// READ NEXT  Timeline.js
 
 import { defaults } from "Viewer.js";
 
@@ -40,8 +40,7 @@ function parsed(text, usual) {
 }
 
 function write(viewer) {
-  // The numbers of a live page's events change with each reply.
-  const fields = new URLSearchParams(viewer.contents.isLive ? {} : { event: viewer.step + 1 });
+  const fields = new URLSearchParams({ event: viewer.step + 1 });
   for (const [name, usual] of Object.entries(defaults)) {
     const text = JSON.stringify(viewer.settings[name]);
     if (text !== JSON.stringify(usual)) fields.set(name, text);

@@ -30,7 +30,7 @@ export function layOut(stage, top, bottom) {
   const next = lines[countBefore(lines, (step) => step.from > now.from)] ?? now;
   const progress = viewer.stage === stage ? viewer.progress : 0;
   const moment = place(now.from) + progress * (place(next.from) - place(now.from));
-  const share = viewer.contents.isLive || viewer.predicts ? 0.9 : 0.68;
+  const share = viewer.predicts ? 0.9 : 0.68;
   const shift = Math.min(top + 18 - place(chapter.first), top + (bottom - top) * share - moment);
   const y = (step) => place(step) + shift;
   const first = Math.max(0, countBefore(chapter.steps, (step) => y(step.from) >= top) - 1) + chapter.first;

@@ -1,4 +1,4 @@
-// Controls.js: the buttons, the slider and the keyboard.
+// Controls.js: the buttons and the keyboard.
 //
 // A button names its key in Page.html. A key presses that button, and the list of keys is made from the same
 // attributes, so the three cannot disagree. Everything else can be reached with Tab.
@@ -9,7 +9,7 @@ import { element, fill } from "Elements.js";
 import { currentRequest } from "RequestView.js";
 
 const kinds = ["vote", "append", "heartbeat", "snapshot", "read", "other"];
-const landmarks = { election: ["◆", "vote"], crash: ["✕", "failure"], commit: null, error: ["!", "failure"] };
+const landmarks = ["election", "crash", "commit", "error"];
 const keyNames = { " ": "Space", ArrowLeft: "←", ArrowRight: "→" };
 const control = (id) => document.getElementById(id);
 
@@ -17,7 +17,6 @@ export function connectControls(viewer) {
   for (const [id, action] of Object.entries({ ...moves(viewer), ...switches(viewer) })) {
     control(id).addEventListener("click", (event) => action(event.shiftKey));
   }
-  control("position").addEventListener("input", ({ target }) => viewer.go(Number(target.value)));
   control("chapter").addEventListener(
     "change",
     ({ target }) => viewer.go(target.selectedIndex * viewer.contents.chapterLength),
@@ -43,7 +42,7 @@ function moves(viewer) {
     last: () => viewer.go(viewer.stage.last),
     play: () => viewer.play(!viewer.isPlaying),
     difference: () => viewer.go(viewer.contents.difference),
-    ...Object.fromEntries(Object.keys(landmarks).map((landmark) => [landmark, jump(landmark)])),
+    ...Object.fromEntries(landmarks.map((landmark) => [landmark, jump(landmark)])),
   };
 }
 
@@ -96,7 +95,7 @@ function connectKeyboard(viewer) {
   );
   // The overview has its own buttons for some keys.
   const isOfView = (button) =>
-    button.closest("header, #live") || viewer.showsOverview === Boolean(button.closest("#overview"));
+    button.closest("header") || viewer.showsOverview === Boolean(button.closest("#overview"));
   addEventListener("keydown", (event) => {
     if (isForBrowser(event)) return;
     const key = event.key.length === 1 ? event.key.toLowerCase() : event.key;
@@ -112,13 +111,11 @@ function connectKeyboard(viewer) {
 function isForBrowser({ ctrlKey, metaKey, altKey, key, target }) {
   if (ctrlKey || metaKey || altKey || control("keyboard").open) return true;
   return (key !== "Escape" && target.matches('input[type="search"], select')) ||
-    (key === " " && target.matches("button"));
+    (key === " " && target.matches("button:not([data-episode])"));
 }
 
 function showPosition(viewer) {
   const { stage, contents, step } = viewer;
-  const chapter = stage.chapterAt(step);
-  Object.assign(control("position"), { min: chapter.first, max: chapter.last, value: step });
   const { chapterTimes } = stage.future;
   fill(
     control("chapter"),
@@ -128,20 +125,8 @@ function showPosition(viewer) {
     hidden: chapterTimes.length < 2,
     selectedIndex: Math.floor(step / contents.chapterLength),
   });
-  chapter.marks ??= marks(chapter);
-  fill(control("landmarks"), !viewer.predicts && chapter.marks);
   control("play").textContent = viewer.isPlaying ? "Pause" : "Play";
   control("notice").textContent = viewer.notice;
-}
-
-/** The signs above the slider: at most one of each kind in each hundredth of its length. */
-function marks({ steps, first }) {
-  const signs = new Map();
-  for (const { from, landmark } of steps.filter((step) => landmarks[step.landmark])) {
-    const [[sign, ink], percent] = [landmarks[landmark], (100 * (from - first)) / steps.length];
-    signs.set(`${sign} ${Math.round(percent)}`, element("i", { class: ink, style: `left: ${percent}%` }, sign));
-  }
-  return [...signs.values()];
 }
 
 function showSettings(viewer) {

@@ -19,12 +19,12 @@ import { callsOf, flightsOf, typicalLatency } from "Flights.js";
 const [secondsPerFlight, idleRate] = [0.9, 220];
 
 export class Film {
-  constructor(chapter, names, sandbox = null) {
+  constructor(chapter, names, sandbox = null, findCalls = callsOf) {
     Object.assign(this, { chapter, names, sandbox });
     [this.start, this.end] = [this.timeOf(chapter.first), sandbox?.end ?? this.timeOf(chapter.last)];
     this.latency = sandbox?.latency ?? typicalLatency(this);
     this.labels = new Map(sandbox?.labels.map(({ entry, text }) => [entry, text]));
-    this.calls = callsOf(this);
+    this.calls = findCalls(this);
     this.flights = flightsOf(this);
     this.busy = this.flights.filter((flight) => !flight.isRoutine);
     this.headlines = chapter.tables.headlines.map(({ from, words }) => ({ ...this.step(from), words }));
@@ -55,7 +55,8 @@ export class Film {
     const current = this.busy.slice(Math.max(0, next - 50), next).filter((flight) =>
       time < flight.end && flight.start - time <= this.latency
     );
-    const rate = current.length > 0 ? this.latency / secondsPerFlight : Math.max(idleRate * hurry, this.latency);
+    const shortest = Math.max(this.latency, Math.min(...current.map(({ start, end }) => end - start)));
+    const rate = current.length > 0 ? shortest / secondsPerFlight : Math.max(idleRate * hurry, this.latency);
     const waiting = this.busy.slice(Math.max(0, next - 50), next).map((flight) => flight.start).filter((start) =>
       start > time
     );
@@ -80,7 +81,7 @@ export class Film {
       flights,
       calls,
       cuts: this.state.cuts,
-      progress: this.sandbox?.progress.filter((row) => row.time <= time),
+      progress: this.state.progress,
     };
   }
 
@@ -97,6 +98,7 @@ export class Film {
       "stores",
       "leases",
       "unrecorded",
+      "delays",
     ];
     const facts = Object.fromEntries(tables.map((table) => [table, this.chapter.at(step, table)]));
     const members = this.names.flatMap((name, column) => {
@@ -109,11 +111,16 @@ export class Film {
       return own.roles.length === 0 || this.wasRemoved(own.roles[0]) ? [] : [this.member(name, own, step)];
     });
     const cuts = this.chapter.at(step, "cuts").map((cut) => [this.names[cut.member], this.names[cut.peer]]);
-    return { step, members, cuts };
+    const progress = this.chapter.at(step, "progress").map((row) => ({
+      ...row,
+      leader: this.names[row.member],
+      follower: this.names[row.peer],
+    }));
+    return { step, members, cuts, progress };
   }
 
   wasRemoved(role) {
-    return role.role === "down" && this.step(role.from)?.words.endsWith("removed from the cluster");
+    return role.role === "down" && this.step(role.from)?.words?.endsWith("removed from the cluster");
   }
 
   member(name, own, step) {
@@ -139,6 +146,7 @@ export class Film {
       ) => (one.key < other.key ? -1 : 1)),
       history: own.revisions,
       disk: own.faults.find(({ fault }) => fault !== "links cut")?.fault,
+      delay: own.delays[0]?.milliseconds,
       isUnrecorded: !this.sandbox && own.unrecorded.length > 0,
       isWriting: role !== "down" && log.durable >= 0 && log.durable < log.last,
       countdown: own.timers[0] && { ...own.timers[0], pausedAt: role === "paused" ? this.timeOf(from) : Infinity },
@@ -150,9 +158,9 @@ export class Film {
    * An empty label is drawn as a crown. A leader also appends an empty entry in place of a membership change that it
    * rejects.
    */
-  label({ term, index, command, beginsTerm }) {
+  label({ term, index, command, label, beginsTerm }) {
     const words = { empty: beginsTerm ? "" : "empty", conf: "members" };
-    return this.labels.get(`${term}/${index}`) ?? words[command] ?? (/^\d+ B$/.test(command) ? "…" : command);
+    return this.labels.get(`${term}/${index}`) ?? (label || (words[command] ?? "…"));
   }
 
   /**

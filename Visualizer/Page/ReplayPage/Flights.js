@@ -9,10 +9,18 @@
 
 import { countBefore } from "Chapter.js";
 
-/** The median time that a message has needed. */
+/** The milliseconds that `delay` commands add to a message. */
+function delayOf(film, { from, member, receiver }) {
+  const own = film.chapter.at(from, "delays").filter((fact) => [member, receiver].includes(fact.member));
+  return own.reduce((sum, { milliseconds }) => sum + milliseconds, 0);
+}
+
+/** The median time that a message has needed, not counting injected delays. */
 export function typicalLatency(film) {
   const times = film.chapter.tables.messages.filter((message) => message.arrives >= 0)
-    .map((message) => film.timeOf(message.arrives) - film.timeOf(message.leaves)).filter((time) => time > 0);
+    .map((message) => film.timeOf(message.arrives) - film.timeOf(message.leaves) - delayOf(film, message)).filter((
+      time,
+    ) => time > 0);
   return times.sort((one, other) => one - other)[times.length >> 1] ?? 1;
 }
 
@@ -43,16 +51,17 @@ export function flightsOf(film) {
 
 function betweenMembers(film, message, reported) {
   const start = film.timeOf(message.leaves);
+  const delay = delayOf(film, message);
   const flight = {
     from: film.names[message.member],
     to: film.names[message.receiver],
     ready: film.timeOf(message.from),
     start,
-    end: message.arrives >= 0 ? film.timeOf(message.arrives) : start + film.latency,
+    end: message.arrives >= 0 ? film.timeOf(message.arrives) : start + film.latency + delay,
     type: message.type,
     title: message.label,
     message,
-    isLost: message.arrives < 0 && (Boolean(film.sandbox) || message.fate === "lost"),
+    isLost: message.arrives < 0 && (Boolean(film.sandbox) && start + delay <= film.end || message.fate === "lost"),
     term: message.term,
     ...look(film, message),
   };
@@ -73,7 +82,7 @@ function betweenMembers(film, message, reported) {
   flight.isRoutine = flight.kind === "dot";
   // A message for a paused member arrives much later, but it has not flown for so long. And a real heartbeat is so fast
   // that it would fall between two frames.
-  flight.end = Math.min(flight.end, start + (film.sandbox ? 1 : 4) * film.latency);
+  flight.end = Math.min(flight.end, start + (film.sandbox ? 1 : 4) * film.latency + delay);
   if (flight.isRoutine) flight.end = Math.max(flight.end, start + 50);
   return flight;
 }
@@ -125,7 +134,7 @@ function ofClient({ latency }, { text, member, time, outputs }) {
     title: word,
   });
   // The client has made up this error itself, because nothing came.
-  const replies = outputs.filter((output) => !output.text.includes("deadline exceeded"));
+  const replies = outputs.filter((output) => !/deadline exceeded|^client gave up|^no reply/.test(output.text));
   return [
     flight("", member, time, "call", text.replace(/^etcdctl /, "").split(" ")[0]),
     ...replies.map((output) =>

@@ -1,13 +1,14 @@
 // Overview.js: the view with which a replay opens: the ring, one sentence, and three buttons.
 //
-// It shows the viewer's step, like the details. While it plays, it also has a time between two steps. A live page plays
-// the last half second of the data that has just arrived.
+// It shows the viewer's step, like the details. While it plays, it also has a time between two steps. The timeline below it
+// stays visible in the details too.
 //
 // READ NEXT  Film.js
 
 import { countBefore } from "Chapter.js";
 import { Film } from "Film.js";
 import { Ring, tell } from "Ring.js";
+import { intervalsOf, Timeline } from "Timeline.js";
 
 const control = (id) => document.getElementById(id);
 
@@ -24,7 +25,6 @@ export function connectOverview(viewer) {
     "ring-play": () => overview.play(!overview.isPlaying),
   };
   for (const [id, action] of Object.entries(actions)) control(id).addEventListener("click", action);
-  control("ring-time").addEventListener("input", ({ target }) => viewer.go(Number(target.value)));
   viewer.onMove.push(() => overview.stop());
   viewer.onDraw.push(() => overview.draw());
   overview.draw();
@@ -37,6 +37,7 @@ class Overview {
 
   constructor(viewer) {
     [this.viewer, this.ring] = [viewer, new Ring(control("ring"))];
+    this.timeline = new Timeline((time) => viewer.go(viewer.stage.lastStepAt(Math.round(1000 * time))), "any");
   }
 
   get film() {
@@ -65,26 +66,19 @@ class Overview {
     const { viewer } = this;
     viewer.go(isPlaying && viewer.step >= viewer.stage.last ? 0 : viewer.step);
     this.isPlaying = isPlaying;
-    if (isPlaying) this.animate(this.film.timeOf(viewer.step), (seconds) => this.film.advance(this.time, seconds));
+    if (isPlaying) this.animate(this.film.timeOf(viewer.step));
     this.draw();
   }
 
-  animate(start, nextTime) {
+  animate(start) {
     cancelAnimationFrame(this.frame);
     let before;
     const frame = (now) => {
-      this.time = nextTime(Math.min(0.1, (now - (before ?? now)) / 1000));
+      this.time = this.film.advance(this.time, Math.min(0.1, (now - (before ?? now)) / 1000));
       before = now;
       const { film, viewer } = this;
-      if (!viewer.isFollowing) {
-        viewer.step = Math.min(
-          viewer.stage.last,
-          this.time > film.end ? film.chapter.last + 1 : film.stepAt(this.time),
-        );
-      }
-      if (this.time > film.end && viewer.step === viewer.stage.last) {
-        return viewer.isFollowing || viewer.go(viewer.step);
-      }
+      viewer.step = Math.min(viewer.stage.last, this.time > film.end ? film.chapter.last + 1 : film.stepAt(this.time));
+      if (this.time > film.end && viewer.step === viewer.stage.last) return viewer.go(viewer.step);
       this.frame = requestAnimationFrame(frame);
       this.drawMoment();
     };
@@ -98,13 +92,21 @@ class Overview {
       hidden: !viewer.hasOverview,
       textContent: viewer.showsOverview ? "Details" : "Overview",
     });
-    if (!viewer.showsOverview) return this.stop();
-    if (viewer.isFollowing && this.followed !== this.film) {
-      this.followed = this.film;
-      const isCalm = matchMedia("(prefers-reduced-motion: reduce)").matches;
-      if (!isCalm) this.animate(this.film.end - 500, (seconds) => this.time + 1000 * seconds);
-    }
-    this.drawMoment();
+    if (viewer.showsOverview) return this.drawMoment();
+    this.stop();
+    this.drawTimeline();
+  }
+
+  /** While the viewer is predicting, the timeline stops at the present so that it gives nothing away. */
+  drawTimeline() {
+    const { stage, step, predicts } = this.viewer;
+    const time = this.time ?? (stage.stepAt(step)?.time ?? 0) / 1000;
+    stage.intervals ??= intervalsOf(stage.future);
+    const intervals = predicts
+      ? stage.intervals.filter(({ kind, start }) => kind === "role" && start < time)
+      : stage.intervals;
+    const end = predicts ? time : stage.future.end / 1000;
+    this.timeline.draw({ intervals, start: 0, end, hasTimes: Boolean(stage.future.hasTimes) }, time);
   }
 
   drawMoment() {
@@ -119,6 +121,6 @@ class Overview {
       viewer.stage.last < 0 ? "No event has been recorded yet." : "The recording begins here.",
     );
     control("ring-play").textContent = this.isPlaying ? "Pause" : "Play";
-    Object.assign(control("ring-time"), { min: 0, max: viewer.stage.last, value: viewer.step });
+    this.drawTimeline();
   }
 }

@@ -282,7 +282,7 @@ export function summary({ text, isError }) {
   return lines.length === 2 && lines[0] !== "DELETE" ? lines.join("=") : lines.join(" ");
 }
 
-/** Shows what happens and why. Both come from the same source as the lines of the timeline. */
+/** Shows what happens and why. Both come from the same source as the lines of the event list. */
 export function tell(node, step, otherwise) {
   const [words, why] = step ? [`${step.words}.`, step.reason && `${step.opening} ${step.reason}.`] : [otherwise, ""];
   if (node.state === words + why) return;

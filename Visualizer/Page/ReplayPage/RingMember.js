@@ -234,12 +234,13 @@ function updateCells(cells, all, { isLeft }, { cardWidth, cellWidth: width }) {
 function remarks(member, hides, isTight) {
   const isElecting = member.role === "follower" && member.vote &&
     (member.entries.length > 0 ? member.entries.at(-1).term !== member.term : !member.snapshot);
+  const fault = [member.disk, member.delay && `+${member.delay} ms`].filter(Boolean).join(", ");
   const extra = member.isUnrecorded
     ? "not recorded"
-    : member.disk ?? (isElecting && !hides.includes("logs") && `voted ${member.vote}`);
+    : fault || (isElecting && !hides.includes("logs") && `voted ${member.vote}`);
   const term = !hides.includes("terms") && member.term >= 0 && !(isTight && extra) &&
     shape("tspan", { class: "term", dx: 8 }, `term ${member.term}`);
-  return [term, extra && shape("tspan", { class: member.disk ? "alarm" : "aside", dx: 8 }, extra)];
+  return [term, extra && shape("tspan", { class: fault ? "alarm" : "aside", dx: 8 }, extra)];
 }
 
 function spoken({ name, role, term, entries, keys, disk, condition }) {

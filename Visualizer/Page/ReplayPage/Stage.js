@@ -1,7 +1,7 @@
 // Stage.js: one history on the page, with its five views.
 //
 // Most events are bookkeeping. A STOP is a step that the settings let through: by default, an event that has a line of
-// its own in the timeline. The buttons move from stop to stop, but a link can lead to any step.
+// its own in the event list. The buttons move from stop to stop, but a link can lead to any step.
 //
 // READ NEXT  SentenceView.js
 
@@ -108,7 +108,7 @@ export class Stage {
     return Math.max(0.05, Math.min(5, ((stop.time - this.now.time) * pixelsPerTime(this)) / 40));
   }
 
-  /** The time of a step, as the timeline counts it. */
+  /** The time of a step, as the event list counts it. */
   when({ time }) {
     if (!this.future.hasTimes) return `step ${time}`;
     return `${time % 1000 === 0 ? time / 1000 : (time / 1000).toFixed(time < 100_000 ? 3 : 1)} ms`;
@@ -140,7 +140,7 @@ export class Stage {
     if (this.last < 0) return fill(this.part("sentence"), "No event has been recorded yet.");
     [this.chapter, this.now] = [this.chapterAt(step), this.stepAt(step)];
     // A step that the viewer has not chosen is usually a heartbeat, so the sentence is then about the last stop.
-    const isChosen = !this.viewer.isFollowing && (this.viewer.stage === this || step === this.viewer.step);
+    const isChosen = this.viewer.stage === this || step === this.viewer.step;
     this.told = (!isChosen && this.nextStop(step + 1, -1)) || this.now;
     fill(this.part("sentence"), sentenceView(this));
     fill(this.part("logs"), logsView(this));

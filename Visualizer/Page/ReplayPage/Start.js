@@ -6,7 +6,6 @@
 
 import { connectAddress } from "Address.js";
 import { connectControls } from "Controls.js";
-import { connectLive } from "Live.js";
 import { connectOverview } from "Overview.js";
 import { connectSearch } from "Search.js";
 import { Viewer } from "Viewer.js";
@@ -19,7 +18,6 @@ connectControls(viewer);
 connectSearch(viewer);
 connectAddress(viewer);
 connectOverview(viewer);
-if (viewer.contents.isLive) connectLive(viewer);
 new ResizeObserver(() => viewer.draw()).observe(document.getElementById("stages"));
 
 // For the browser's console, and for tests.

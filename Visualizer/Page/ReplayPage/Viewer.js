@@ -32,8 +32,6 @@ export class Viewer {
   progress = 0;
   isPlaying = false;
   speed = 1;
-  /** Whether a live page shows the present. */
-  isFollowing = false;
   /** Whether each prediction was right, by the step of its question. */
   answers = new Map();
   verdict = null;

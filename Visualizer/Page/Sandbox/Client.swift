@@ -2,7 +2,7 @@
 //
 // The client can reach every member that runs, also one that is cut off from the others.
 //
-// READ NEXT  EtcdctlCalls.swift
+// READ NEXT  AutomaticRequests.swift
 
 import Bytes
 import EtcdAPI
@@ -17,21 +17,18 @@ import Watch
 
 extension Sandbox {
     func request(_ command: TypedCommand) throws(Mistake) {
-        let id = endpoints(of: command)?.first ?? usualEndpoint
+        let named = members(in: command.endpoints ?? [])
+        let id = named.first { cluster.member($0).isUp } ?? named.first ?? usualEndpoint
         if command.name == "watch" { return try watch(command, at: id) }
         if ["member", "snapshot"].contains(command.name) { surveyor.isOn = true }
         let call =
             switch command.name {
-            case "member": try Call.member(command, among: cluster.member(id).membership?.peers ?? [])
+            case "member": try memberCall(command, at: id)
             case "snapshot": try save(to: command.words[1])
             default: try Call(command, lastLease: lastLease)
             }
         // The simulator cannot forward this call.
         send(call, to: call.method == .leaseTimeToLive ? try member(inRole: "leader") : id)
-    }
-
-    func endpoints(of command: TypedCommand) -> [MemberID]? {
-        command.flags["--endpoints"].map { members(in: $0.split(separator: ",").map { String($0) }) }
     }
 
     private var usualEndpoint: MemberID {
@@ -73,9 +70,7 @@ extension Sandbox {
         case .response(let bytes):
             notePromise(for: line)
             defer { survey() }
-            if call.method == .leaseGrant, let granted = try? LeaseGrantResponse(decoding: bytes) {
-                lastLease = granted.id
-            }
+            lastLease = call.grantedLease(in: bytes) ?? lastLease
             do { print(try call.printout(bytes), for: line) } catch {
                 print("Error: \(error)", isError: true, for: line)
             }
@@ -94,6 +89,7 @@ extension Sandbox {
     private func watch(_ command: TypedCommand, at id: MemberID) throws(Mistake) {
         if command.words == ["stop"] {
             for watch in watches { cluster.endWatch(watch.stream, at: watch.member) }
+            print("All watches have ended.")
             return watches.removeAll()
         }
         guard watches.count < 4 else { throw Mistake("there are four watches already; `watch stop` ends them") }
@@ -116,7 +112,25 @@ extension Sandbox {
             let why = response.compactRevision > .zero ? APIError.compacted.text : response.cancelReason
             print("watch was canceled (\(why))", isError: true, for: line)
         }
-        let events = response.events.flatMap { [$0.type == .put ? "PUT" : "DELETE"] + ($0.kv?.lines ?? []) }
-        if !events.isEmpty { print(events.joined(separator: "\n"), for: line) }
+        if !response.events.isEmpty { print(response.printout, for: line) }
+    }
+}
+
+extension Call {
+    /// A simulated member has no gRPC server to route its requests.
+    fileprivate var method: Member.Method {
+        let methods: [String: Member.Method] = [
+            PutRequest.path: .put, RangeRequest.path: .range, DeleteRangeRequest.path: .deleteRange,
+            TxnRequest.path: .txn,
+            CompactionRequest.path: .compact, DefragmentRequest.path: .defragment, StatusRequest.path: .status,
+            LeaseGrantRequest.path: .leaseGrant, LeaseRevokeRequest.path: .leaseRevoke,
+            LeaseLeasesRequest.path: .leaseLeases,
+            LeaseTimeToLiveRequest.path: .leaseTimeToLive, Self.keepAlivePath: .leaseKeepAlive,
+            Self.snapshotPath: .snapshot,
+            MemberListRequest.path: .memberList, MemberAddRequest.path: .memberAdd,
+            MemberRemoveRequest.path: .memberRemove,
+            MemberPromoteRequest.path: .memberPromote,
+        ]
+        return methods[path]!
     }
 }

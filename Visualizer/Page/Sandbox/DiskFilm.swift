@@ -18,6 +18,7 @@ import Disk
 import Identifiers
 import JSON
 import RandomGenerator
+import Replay
 import Simulation
 import StorageMap
 

@@ -31,7 +31,9 @@ extension Sandbox {
         var json = JSONWriter(escaping: .asGo)
         json.beginObject()
         json.key("replay")
-        let request = PictureRequest(history, title: "The cluster in this tab")
+        var request = PictureRequest(history, title: "The cluster in this tab")
+        request.history.typedRequests = typedRequests
+        request.history.detailed = Int64(cluster.now - Self.memory) * 1_000_000...Int64.max
         json.raw(json: Replay(request).json)
         json.list("columns", request.names.members) { json, id in
             json.field("id", "\(id)")
@@ -56,13 +58,6 @@ extension Sandbox {
             json.field("entry", "\(label.position.term)/\(label.position.index)")
             json.field("text", label.text)
         }
-        json.list("progress", progress) { json, row in
-            json.field("time", Int(clamping: (row.record.time?.wall ?? 0) / 1_000_000))
-            json.field("leader", cluster.name(of: row.record.member))
-            json.field("follower", cluster.name(of: row.change.peer))
-            json.field("match", Int(clamping: row.change.match.rawValue))
-            json.field("next", Int(clamping: row.change.next.rawValue))
-        }
         json.list("losses", referee.loss.map { [$0] } ?? []) { json, loss in
             json.field("time", loss.time)
             json.field("text", loss.words)
@@ -70,11 +65,6 @@ extension Sandbox {
         json.endObject()
         let buffer = json.finish()
         return buffer.view.lossyText
-    }
-
-    /// Each change of what a leader knows about the log of a follower.
-    private var progress: [(record: TraceRecord, change: ProgressChanged)] {
-        trace.records.compactMap { record in ProgressChanged.payload(of: record.event).map { (record, $0) } }
     }
 
     /// An entry about a lease that no client has asked for is the leader's revocation of an expired one.
@@ -134,28 +124,5 @@ extension Sandbox {
             }
         }
         trace.keep(isKept.reversed())
-    }
-}
-
-extension JSONWriter {
-    mutating func field(_ name: StaticString, _ value: Int) {
-        key(name)
-        number(value)
-    }
-
-    mutating func field(_ name: StaticString, _ value: String) {
-        key(name)
-        string(value)
-    }
-
-    mutating func list<Item>(_ name: StaticString, _ items: [Item], _ write: (inout Self, Item) -> Void) {
-        key(name)
-        beginArray()
-        for item in items {
-            beginObject()
-            write(&self, item)
-            endObject()
-        }
-        endArray()
     }
 }

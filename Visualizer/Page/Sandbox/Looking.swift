@@ -38,7 +38,7 @@ extension Sandbox {
         print(try text(of: kind, request))
     }
 
-    private var typedRequests: [TypedRequest] {
+    var typedRequests: [TypedRequest] {
         lines.filter { $0.member != nil && !$0.isAutomatic }.compactMap { line in
             let output = line.outputs.first
             let reply: ClientReply? = output.map {

@@ -16,17 +16,20 @@ extension Sandbox {
         case "help": print(grammar.help(words.first))
         case "status": print((present.map(status) + (load.map { [$0.report.line] } ?? [])).joined(separator: "\n"))
         case "start" where words.count > 1: try forceNewCluster(on: ids[0])
-        case "start": for id in ids.isEmpty ? present : ids { start(id) }
+        case "start": start(all: ids.isEmpty ? present : ids)
         case "stop": for id in ids.isEmpty ? present : ids { cluster.stop(id) }
+        case "kill" where !cluster.member(ids[0]).isUp, "pause" where !cluster.member(ids[0]).isUp:
+            throw Mistake("\(words[0]) is not running")
         case "kill": cluster.crash(ids[0])
         case "restart":
             cluster.stop(ids[0])
             cluster.reportConnections()
-            start(ids[0])
+            start(all: ids)
         case "pause": cluster.pause(ids[0])
         case "resume": cluster.resume(ids[0])
         case "timeout": cluster.operate(ids[0], .campaign)
         case "slow-disk": if let time = Int(words[1]) { cluster.setSyncTime(of: ids[0], time...time) }
+        case "delay": cluster.setDelay(of: ids[0], Int(words[1])!)
         case "hang-disk": cluster.setSyncTime(of: ids[0], SimulatedMember.hangs)
         case "mend-disk": mendDisk(of: ids[0])
         case "disk": diskFilm.member = ids.first
@@ -48,7 +51,6 @@ extension Sandbox {
         case "draw": try draw(words)
         case "logs": try showEvents(of: ids)
         case "replay": print("The button Details shows the replay.")
-        case "commands": print("These members have no command lines, because they run inside this page.")
         case "exit": print("To end this cluster, close the tab. Its address repeats the run.")
         default: try request(command)
         }
@@ -62,7 +64,18 @@ extension Sandbox {
             + "term \(raft.term), log up to \(raft.log.last.index), committed \(raft.log.committed)"
     }
 
-    /// Cut links and a slow disk outlast a process, so the new one records them again.
+    private func start(all ids: [MemberID]) {
+        let stopped = ids.filter { !cluster.member($0).isUp }
+        if stopped.isEmpty {
+            return print(ids.count == 1 ? "\(cluster.name(of: ids[0])) is running." : "All members are running.")
+        }
+        for id in stopped { start(id) }
+        if lines[lines.count - 1].outputs.isEmpty {
+            print("Started \(stopped.map(cluster.name).joined(separator: ", ")).")
+        }
+    }
+
+    /// Network and disk faults outlast a process, so the new one records them again.
     func start(_ id: MemberID) {
         guard !cluster.member(id).isUp else { return }
         let (member, name) = (cluster.member(id), cluster.name(of: id))
@@ -74,6 +87,7 @@ extension Sandbox {
         if let repair = member.repair { print("\(name): \(repair)") }
         cluster.noteTimeout(of: id)
         cluster.noteLinks()
+        cluster.setDelay(of: id, cluster.network.extraDelays[id] ?? 0)
         if hasFaultyDisk(id) { cluster.setSyncTime(of: id, cluster.member(id).syncTime) }
     }
 
@@ -87,6 +101,7 @@ extension Sandbox {
         cluster.network.heal()
         for id in present {
             cluster.resume(id)
+            cluster.setDelay(of: id, 0)
             mendDisk(of: id)
         }
     }

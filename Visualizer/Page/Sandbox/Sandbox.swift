@@ -18,6 +18,7 @@ import Member
 import Prompts
 import Raft
 import Simulation
+import TraceModel
 import Watch
 
 package final class Sandbox {
@@ -97,19 +98,18 @@ package final class Sandbox {
     package func perform(_ text: String) {
         lines.append(Line(text: text, time: cluster.now))
         do throws(Mistake) {
-            let line = TypedLine(text)
             guard text.utf8.count <= 200 else { throw Mistake("a line has at most 200 bytes here") }
-            if line.hasOpenQuote { throw Mistake("a quote is not closed") }
             // `start` does by itself what the server's advice asks for with this flag.
-            let words = line.words.drop { $0 == "etcdctl" || $0 == "etcdutl" }
+            let words = try TypedLine(text).completeWords().drop { $0 == "etcdctl" || $0 == "etcdutl" }
                 .filter { $0 != "--initial-cluster-state=existing" }
             if let name = words.first, let advice = Self.missingCommands[name] {
                 throw Mistake("this page has no `\(name)`; \(advice)")
             }
-            let command = try grammar.parse(Self.withFlagsLast(words))
+            let command = try grammar.parse(words)
             lines[lines.count - 1].titles = command.titles
             try operate(command)
-        } catch { print(error.description, isError: true) }
+            if let words = command.confirmation { print(words) }
+        } catch { print("Error: \(error.description)", isError: true) }
         cluster.noteLinks()
         cluster.reportConnections()
         cluster.run(for: 0)
@@ -119,20 +119,15 @@ package final class Sandbox {
         diskFilm.inspect(cluster)
     }
 
-    /// As with etcdctl, flags may come before the command, and `-w` is short for `--write-out`.
-    private static func withFlagsLast(_ typed: [String]) -> [String] {
-        let words = typed.map { $0 == "-w" || $0.hasPrefix("-w=") ? "--write-out" + String($0.dropFirst(2)) : $0 }
-        var count = 0
-        while count < words.count, words[count].hasPrefix("--") {
-            count += ["--endpoints", "--write-out"].contains(words[count]) ? 2 : 1
-        }
-        return Array(words.dropFirst(count)) + Array(words.prefix(count))
+    /// What Tab could turn the last word into.
+    package func completions(of line: String) -> [String] {
+        grammar.completions(of: line)
     }
 
     /// Adds to the output of a line, by default of the last one.
     func print(_ text: String, isError: Bool = false, for line: Int? = nil) {
         let line = line ?? lines.count - 1
-        let text = isError || lines[line].titles.isEmpty ? text : table(of: text, titles: lines[line].titles)
+        let text = isError ? text : table(of: text, titles: lines[line].titles)
         lines[line].outputs.append(Line.Output(time: cluster.now, text: text, isError: isError))
     }
 
@@ -144,6 +139,7 @@ package final class Sandbox {
     var grammar: Grammar {
         var grammar = Grammar(of: .sandbox, members: present.map(cluster.name))
         grammar.memberInRole = { role throws(Mistake) in self.cluster.name(of: try self.member(inRole: role)) }
+        grammar.keys = { self.history.storedKeys }
         return grammar
     }
 

@@ -10,6 +10,7 @@
 //         certificate.pem, key.pem   only with --tls
 //         trace/                     the events of all members, for `draw`
 //         requests                   your last reads and writes with their replies, also for `draw`
+//         lease                      the ID of the last lease you were granted, for `--lease=last`
 //         kubernetes/                only with --kubernetes (ControlPlane.swift)
 //         n1/command                 the command line that starts the member n1, one argument per line
 //         n1/log                     what it prints (Logs.swift); this is not the Raft log

@@ -62,7 +62,7 @@ struct Member: Sendable {
     var process: Int32? { ChildProcess.find(["--data-dir", dataDirectory]) }
 
     /// Does not wait until the member serves. With `endsWithCaller`, it is killed when this program ends.
-    func start(endsWithCaller: Bool) throws(Problem) {
+    func start(endsWithCaller: Bool, adding flags: [String] = []) throws(Problem) {
         for (port, use) in [(clientPort, "clients"), (peerPort, "other members")] where !Ports.isFree(port) {
             throw Problem(
                 """
@@ -70,7 +70,7 @@ struct Member: Sendable {
                 `ss -ltnp sport = :\(port)` shows which. End that program, or use another --tag.
                 """)
         }
-        let command = command
+        let command = command + flags
         try FileSystem().attempt { () throws(DiskError) in
             try ChildProcess.start(command, log: logFile, endsWithCaller: endsWithCaller)
         }

@@ -30,9 +30,9 @@ struct Patience {
     private var end = SystemClock.monotonicNanoseconds + 1_000_000_000
 
     mutating func check(_ session: Session) {
-        guard SystemClock.monotonicNanoseconds > end, session.pageLines == nil else { return }
+        guard SystemClock.monotonicNanoseconds > end else { return }
         end = .max
-        session.say("Still waiting: \(session.reasonForWaiting) Ctrl-C gives up.")
+        session.say("Still waiting: \(session.reasonForWaiting)" + (session.page == nil ? " Ctrl-C gives up." : ""))
     }
 }
 
@@ -69,6 +69,6 @@ extension Session {
                 + ". `start` and `heal` bring the others back."
         }
         if !replying.contains(where: \.isLeader) { return "the members are electing a leader." }
-        return "a disk or the network is slow. `status` lists the faults."
+        return "a disk or the network is slow or broken. `status` lists the faults."
     }
 }

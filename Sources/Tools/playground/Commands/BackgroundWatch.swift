@@ -5,8 +5,6 @@
 //
 // READ NEXT  Pictures.swift
 
-import Bytes
-import Diagrams
 import EtcdAPI
 import EtcdCaller
 import EventLoop
@@ -24,13 +22,18 @@ final class BackgroundWatch: Sendable {
         let isStopping = Atomic(false)
     }
 
-    init(_ request: WatchCreateRequest, on settings: ClientSettings) {
+    init(_ request: WatchCreateRequest, on settings: ClientSettings, print: @escaping @Sendable (String) -> Void) {
         let shared = Shared()
         self.shared = shared
         thread = WorkerThread(named: "watch") {
             guard let client = try? EtcdCaller(settings) else { return }
             defer { client.close() }
-            let watcher = client.watch(request) { result in Self.lines(result).forEach(Prompt.interject) }
+            let watcher = client.watch(request) { result in
+                switch result {
+                case .success(let response): if !response.events.isEmpty { print(response.printout) }
+                case .failure(let status): print("watch was canceled (\(status.message))")
+                }
+            }
             let timer = Timer(on: client.loop) {
                 if shared.isStopping.load(ordering: .acquiring) { client.loop.stop() }
             }
@@ -45,45 +48,42 @@ final class BackgroundWatch: Sendable {
         shared.isStopping.store(true, ordering: .releasing)
         thread.join()
     }
-
-    private static func lines(_ result: Result<WatchResponse, GRPCStatus>) -> [String] {
-        switch result {
-        case .failure(let status): ["watch: ended: \(status.message)"]
-        case .success(let response):
-            response.events.compactMap { event in
-                guard let pair = event.kv else { return nil }
-                let (key, value) = (
-                    Lettering.printable(pair.key, limit: 200), Lettering.printable(pair.value, limit: 200)
-                )
-                return
-                    "watch: \(key) \(event.type == .delete ? "was deleted" : "= \(value)"), revision \(pair.modRevision)"
-            }
-        }
-    }
 }
 
 extension Session {
     /// `watch color`, `watch /config/*` and `watch stop`. From the shell, it runs until Ctrl-C.
     func watch(_ command: TypedCommand) throws(Problem) {
         if command.words == ["stop"] {
-            guard !watches.isEmpty else { throw Problem("no watch is running") }
             stopWatches()
             return say("All watches have ended.")
         }
+        guard background.watches.withLock({ $0.count }) < 16 else {
+            throw Problem("there are 16 watches already; `watch stop` ends them")
+        }
         let (key, end) = command.keys
         // With a first revision, the watch misses nothing that happens before it is connected.
-        let first = (try leader().reply?.header?.revision ?? .zero).next
+        var first = command.revision
+        if first == .zero {
+            guard let header = client.statuses(of: [try endpoint(for: command)])[0].reply?.header else {
+                throw Problem("the member does not reply")
+            }
+            first = header.revision.next
+        }
         let keys = command.words.joined(separator: " to ")
         say("Watching \(keys) from revision \(first). \(isPrompt ? "`watch stop`" : "Ctrl-C") ends this.")
         let request = WatchCreateRequest(key: key, rangeEnd: end, startRevision: first)
-        watches.append(BackgroundWatch(request, on: cluster.clientSettings))
+        var settings = cluster.clientSettings
+        if let names = command.endpoints { settings.endpoints = names.compactMap { cluster[$0]?.clientURL } }
+        let watch = BackgroundWatch(request, on: settings) { [prompt = page?.prompt] text in
+            if let prompt { prompt.print(text) } else { Prompt.interject(text) }
+        }
+        background.watches.withLock { $0.append(watch) }
         if isPrompt { return }
         while !Keyboard.isInterrupted { _ = wait(upTo: 1_000_000_000) { false } }
         stopWatches()
     }
 
     func stopWatches() {
-        for watch in watches { watch.stop() }
-        watches = []
+        for watch in background.watches.withLock({ exchange(&$0, with: []) }) { watch.stop() }
     }
 }

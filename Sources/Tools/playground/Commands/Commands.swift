@@ -8,38 +8,50 @@ import CommandTree
 import Prompts
 
 extension Session {
+    func run(line: String) throws(Problem) {
+        try run(checking { () throws(Mistake) in try TypedLine(line).completeWords() })
+    }
+
     /// Runs a command line that has been split into words.
     func run(_ words: [String]) throws(Problem) {
         guard !words.isEmpty else { return }
-        let command: TypedCommand
-        do { command = try grammar.parse(words) } catch { throw Problem(error.description) }
-        try remembering(words) { () throws(Problem) in try run(command) }
+        let command = try checking { () throws(Mistake) in try grammar.parse(words) }
+        try run(command, typedAs: words)
+        say(command.confirmation ?? "")
     }
 
-    private func run(_ command: TypedCommand) throws(Problem) {
+    private func run(_ command: TypedCommand, typedAs line: [String]) throws(Problem) {
         switch command.name {
         case "help": say(grammar.help(command.words.first))
-        case "get": try get(command.keys, at: command.revision)
-        case "del": try delete(command.keys)
+        case "member": try changeMembers(command)
+        case "endpoint": try askEndpoints(command)
+        case "etcdctl": try remembering(line) { () throws(Problem) in try etcdctl(command.words) }
         case "watch": try watch(command)
         case "exit": throw Problem("`exit` leaves a prompt; `stop` ends the members")
-        default: try methods[command.name]!(command.words)
+        default:
+            if let method = methods[command.name] {
+                try method(command.words)
+            } else {
+                try request(command, typedAs: line)
+            }
         }
     }
 
     private var methods: [String: ([String]) throws(Problem) -> Void] {
         [
             "status": status, "draw": draw, "replay": replay, "logs": logs, "commands": commands,
-            "put": put, "data": data, "load": load(_:), "etcdctl": etcdctl, "etcdutl": etcdutl, "kubectl": kubectl,
+            "data": data, "load": load(_:), "etcdutl": etcdutl, "kubectl": kubectl,
             "kill": kill, "pause": pause, "cut": cut, "isolate": isolate, "partition": partition,
-            "slow-disk": slowDisk, "hang-disk": hangDisk, "heal": heal,
+            "slow-disk": slowDisk, "hang-disk": hangDisk, "heal": heal, "delay": delay,
+            "resume": resume, "mend": mend, "mend-disk": mendDisk, "wipe": wipe,
             "start": start, "stop": stop, "restart": restart, "transfer": transfer, "add": add, "remove": remove,
         ]
     }
 
     var grammar: Grammar {
-        var grammar = Grammar(of: .playground, members: cluster.members.map(\.name))
+        var grammar = Grammar(of: page == nil ? .playground : .page, members: cluster.members.map(\.name))
         grammar.closest = closest
+        grammar.keys = keys
         grammar.memberInRole = { role throws(Mistake) in
             do throws(Problem) { return try self.member(role).name } catch { throw Mistake(error.description) }
         }

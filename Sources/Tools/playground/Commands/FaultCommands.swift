@@ -1,8 +1,8 @@
 // FaultCommands.swift: breaking the network and the disks.
 //
 // Breaking a real network or disk needs root, so the members simulate the faults themselves. A server that was started
-// with `--enable-fault-injection` accepts HTTP requests for faults at /debug/faults. It then loses messages, waits
-// before each sync, or does nothing. `heal` ends all faults.
+// with `--enable-fault-injection` accepts HTTP requests for faults at /debug/faults. It then loses or delays messages, waits
+// before each fsync, or does nothing. A fault lives in the member's process, so it also ends with that process.
 //
 // A CUT is requested at both members. One of them could block both directions alone, but each member records only its
 // own faults in its trace. A picture would then show the cut at one member only.
@@ -19,62 +19,78 @@ import TLS
 
 extension Session {
     func cut(_ words: [String]) throws(Problem) {
-        let (one, other) = (try member(words[0]), try member(words[1]))
         // Otherwise the command would cut the link at one end, and then fail at the other.
-        for end in [one, other] where end.process == nil {
-            throw Problem("\(end.name) is not running")
-        }
-        try beginFault(#"{"fault":"cut","peers":["\#(other.name)"]}"#, at: one)
-        try beginFault(#"{"fault":"cut","peers":["\#(one.name)"]}"#, at: other)
-        say("\(one.name) and \(other.name) receive no messages from each other. `heal` ends this.")
+        for name in words { _ = try runningMember(name) }
+        try changeLinks(at: words) { Set([$0, $1]) == Set(words) ? true : nil }
+    }
+
+    func mend(_ words: [String]) throws(Problem) {
+        try changeLinks(at: words) { Set([$0, $1]) == Set(words) ? false : nil }
     }
 
     func isolate(_ words: [String]) throws(Problem) {
-        let member = try member(words[0])
-        try beginFault(#"{"fault":"cut"}"#, at: member)
-        for other in cluster.members where other.name != member.name && other.process != nil {
-            try beginFault(#"{"fault":"cut","peers":["\#(member.name)"]}"#, at: other)
+        let name = try runningMember(words[0]).name
+        try changeLinks(at: [name] + cluster.members.map(\.name).filter { $0 != name }) {
+            $0 == name || $1 == name ? true : nil
         }
-        say("\(member.name) receives no messages from the others, nor they from it. `heal` ends this.")
     }
 
+    /// Links within a group work afterwards, even if they were cut before.
     func partition(_ words: [String]) throws(Problem) {
-        for group in words.split(separator: "|") {
-            let others = words.filter { $0 != "|" && !group.contains($0) }
-            let peers = others.map { #""\#($0)""# }.joined(separator: ",")
-            for member in cluster.members where group.contains(member.name) && member.process != nil {
-                try beginFault(#"{"fault":"cut","peers":[\#(peers)]}"#, at: member)
-            }
+        let groups = words.split(separator: "|")
+        let isApart = { (one: String, other: String) in !groups.contains { $0.contains(one) && $0.contains(other) } }
+        // We mend first, or the old and new cuts together could cause an outage that nobody asked for.
+        try changeLinks(at: Array(groups.joined())) { isApart($0, $1) ? nil : false }
+        try changeLinks(at: Array(groups.joined()), isApart)
+    }
+
+    /// `isCut` says what the link between two members should become, or nil to leave it as it is.
+    private func changeLinks(at names: [String], _ isCut: @escaping (String, String) -> Bool?) throws(Problem) {
+        // A member that has never started has no name that the others would know.
+        let all = cluster.members.filter { FileSystem().contains($0.logFile) }.map(\.name)
+        try changeFaults(of: names.compactMap { cluster[$0] }) { member throws(Problem) in
+            let peers = { (fault: JSONValue) in fault["peers"]?.elements?.compactMap(\.string) ?? [] }
+            let cuts = try activeFaults(["cut"], of: member)
+            let wanted = all.filter { $0 != member.name && isCut(member.name, $0) ?? cuts.flatMap(peers).contains($0) }
+
+            // One fault can cover several links, and can only end as a whole. We begin its replacement first, so no message
+            // slips through a link that stays cut.
+            let isKept = { (fault: JSONValue) in !peers(fault).contains { isCut(member.name, $0) == false } }
+            let missing = wanted.filter { !cuts.filter(isKept).flatMap(peers).contains($0) }
+            if !missing.isEmpty { try request("POST", #"{"fault":"cut","peers":\#(missing)}"#, of: member) }
+            try end(cuts.filter { !isKept($0) }, at: member)
         }
-        say("Messages arrive only within these groups: \(words.joined(separator: " ")). `heal` ends this.")
     }
 
-    func slowDisk(_ words: [String]) throws(Problem) {
-        let member = try member(words[0])
-        try beginFault(#"{"fault":"slow-disk","milliseconds":\#(words[1])}"#, at: member)
-        say("Each disk sync of \(member.name) takes \(words[1]) ms longer. `heal` ends this.")
+    func delay(_ words: [String]) throws(Problem) {
+        try replace(["delay"], with: words[1] == "0" ? nil : "delay", words)
     }
+    func slowDisk(_ words: [String]) throws(Problem) { try replace(Self.diskFaults, with: "slow-disk", words) }
+    func hangDisk(_ words: [String]) throws(Problem) { try replace(Self.diskFaults, with: "hang-disk", words) }
+    func mendDisk(_ words: [String]) throws(Problem) { try replace(Self.diskFaults, with: nil, words) }
+    func pause(_ words: [String]) throws(Problem) { try replace([], with: "pause", words) }
+    func resume(_ words: [String]) throws(Problem) { try replace(["pause"], with: nil, words) }
+    private static let diskFaults = ["slow-disk", "hang-disk"]
 
-    func hangDisk(_ words: [String]) throws(Problem) {
-        let member = try member(words[0])
-        try beginFault(#"{"fault":"hang-disk"}"#, at: member)
-        say("No disk sync of \(member.name) ends. `heal` ends this.")
-    }
-
-    func pause(_ words: [String]) throws(Problem) {
-        let member = try member(words[0])
-        try beginFault(#"{"fault":"pause"}"#, at: member)
-        say("\(member.name) does nothing, as if its machine were frozen. `heal` ends this.")
+    /// The server adds faults up, but a second `delay` should replace the first. `words` are the member and any milliseconds.
+    private func replace(_ kinds: [String], with new: String?, _ words: [String]) throws(Problem) {
+        let member = try runningMember(words[0])
+        try end(activeFaults(kinds, of: member), at: member)
+        let amount = words.dropFirst().map { #","milliseconds":\#($0)"# }.joined()
+        if let new { try request("POST", #"{"fault":"\#(new)"\#(amount)}"#, of: member) }
     }
 
     func heal(_ words: [String]) throws(Problem) {
-        // A member that has restarted during a cut replies only when the others have ended that cut.
+        try changeFaults(of: cluster.members) { member throws(Problem) in try request("DELETE", of: member) }
+    }
+
+    /// A member that restarted during a cut only replies once the others have ended that cut, so each gets a second chance.
+    private func changeFaults(of members: [Member], _ change: (Member) throws(Problem) -> Void) throws(Problem) {
         var silent: [Member] = []
-        for member in cluster.members where member.process != nil {
-            do { _ = try request("DELETE", of: member) } catch { silent.append(member) }
+        for member in members where member.process != nil {
+            do { try change(member) } catch { silent.append(member) }
         }
-        for member in silent { _ = try request("DELETE", of: member) }
-        say("All faults have ended.")
+        for member in silent { try change(member) }
     }
 
     /// The faults that are active, in words.
@@ -85,11 +101,18 @@ extension Session {
         }
     }
 
-    private func beginFault(_ body: String, at member: Member) throws(Problem) {
-        _ = try request("POST", body, of: member)
+    private func activeFaults(_ kinds: [String], of member: Member) throws(Problem) -> [JSONValue] {
+        (try request("GET", of: member)["faults"]?.elements ?? []).filter { kinds.contains($0["fault"]?.string ?? "") }
     }
 
-    private func request(_ method: String, _ body: String? = nil, of member: Member) throws(Problem) -> JSONValue {
+    private func end(_ faults: [JSONValue], at member: Member) throws(Problem) {
+        for fault in faults { try request("DELETE", path: "/\(fault["id"]?.integer(Int.self) ?? 0)", of: member) }
+    }
+
+    @discardableResult
+    private func request(_ method: String, _ body: String? = nil, path: String = "", of member: Member) throws(Problem)
+        -> JSONValue
+    {
         guard let endpoint = Endpoint("127.0.0.1:\(member.clientPort)") else { throw Problem("invalid port") }
         var tls: TLSContext?
         if cluster.hasTLS { tls = try? TLSContext(.client, files: cluster.clientSettings.tls) }
@@ -97,7 +120,7 @@ extension Session {
         defer { page.close() }
         let reply: HTTPReply = try result { done in
             let body = body.map { ByteSlice(utf8: $0) }
-            page.fetch(method, "/debug/faults", body: body, timeout: 1_000_000_000, done: done)
+            page.fetch(method, "/debug/faults" + path, body: body, timeout: 1_000_000_000, done: done)
         }
         guard case .reply(let status, _, let text) = reply else { throw Problem("\(member.name) does not reply") }
         guard status == 200, let json = try? JSONValue(parsing: text.view) else {

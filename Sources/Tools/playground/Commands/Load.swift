@@ -102,26 +102,27 @@ extension Session {
     /// `load` and `load stop`, or `load 10` for ten seconds.
     func load(_ words: [String]) throws(Problem) {
         if words.first == "stop" {
-            guard let load else { throw Problem("no load is running") }
-            self.load = nil
+            guard let load = background.load.withLock({ $0.take() }) else { throw Problem("no load is running") }
             return say(load.stop().summary)
         }
-        guard load == nil else { throw Problem("a load is running already; `load stop` ends it") }
-        let load = Load(on: cluster.clientSettings)
+        let load = try background.load.withLock { [cluster] running throws(Problem) in
+            guard running == nil else { throw Problem("a load is running already; `load stop` ends it") }
+            running = Load(on: cluster.clientSettings)
+            return running!
+        }
         _ = wait(upTo: 2_000_000_000) { load.report.writes > 0 }
         if words.isEmpty, isPrompt {
-            self.load = load
             return say("100 writes and 100 reads per second. `load stop` ends them and shows the result.")
         }
         report(load, upTo: words.first.flatMap { Int($0) } ?? .max)
-        say(load.stop().summary)
+        if self.load === load { try self.load(["stop"]) }
     }
 
-    /// Prints a line per second, until the time is over or Ctrl-C is pressed.
+    /// Prints a line per second, until the time is over, Ctrl-C is pressed or another prompt stops the load.
     private func report(_ load: Load, upTo seconds: Int) {
         var before = load.report
         for second in 1...seconds {
-            if wait(upTo: 1_000_000_000, until: { Keyboard.isInterrupted }) || Keyboard.isInterrupted { return }
+            if wait(upTo: 1_000_000_000, until: { self.load !== load }) || Keyboard.isInterrupted { return }
             let now = load.report
             say(
                 "second \(second): \(now.writes - before.writes) writes, \(now.reads - before.reads) reads, "

@@ -60,6 +60,7 @@ extension Session {
     /// `logs`, `logs n2`, or `logs follow` until Ctrl-C.
     func logs(_ words: [String]) throws(Problem) {
         let isFollowing = words.last == "follow"
+        if isFollowing, page != nil { throw Problem("`logs follow` only works in the playground's terminal") }
         let members = words.first.flatMap { cluster[$0] }.map { [$0] } ?? cluster.members
         for member in members { say("\(member.name): \(member.logFile)") }
         var ends: [Int?] = members.map { _ in nil }
@@ -82,14 +83,13 @@ extension Session {
     func commands(_ words: [String]) throws(Problem) {
         say("# `stop` ends the members. Then each of these commands starts one, in a terminal of its own:")
         for member in cluster.members {
-            say("")
             var line = ""
             for word in member.command {
                 if word.hasPrefix("--"), !line.isEmpty {
                     say(line + " \\")
                     line = "   "
                 }
-                line += (line.isEmpty ? "" : " ") + word
+                line += (line.isEmpty ? "\n" : " ") + word
             }
             say(line)
         }

@@ -14,10 +14,11 @@ import EtcdCaller
 import Files
 import Identifiers
 import Prompts
+import Protobuf
 
 extension Session {
     func status(_ words: [String]) throws(Problem) {
-        for line in MemberStatus.table(client.health(of: cluster.members), isColored: Self.isColored) { say(line) }
+        say(MemberStatus.table(client.health(of: cluster.members), isColored: isColored).joined(separator: "\n"))
         if let load { say(load.report.line) }
         for (member, effect) in faults() { say("\(member.name): \(effect)") }
     }
@@ -28,12 +29,13 @@ extension Session {
     func start(_ words: [String]) throws(Problem) {
         let members = words.isEmpty ? cluster.members : [try member(words[0])]
         let stopped = members.filter { $0.process == nil }
+        if stopped.isEmpty, words.count > 1 { throw Problem("\(words[0]) is running; stop it first") }
         if stopped.isEmpty { return say(words.isEmpty ? "All members are running." : "\(words[0]) is running.") }
         let begin = SystemClock.monotonicNanoseconds
-        for member in stopped { try member.start(endsWithCaller: ownsMembers) }
+        for member in stopped { try member.start(endsWithCaller: ownsMembers, adding: Array(words.dropFirst())) }
         let names = stopped.map(\.name).joined(separator: ", ")
-        // The page shows when they have a leader. Waiting here would block the button that brings back the majority.
-        if pageLines != nil { return say("Started \(names).") }
+        // The page shows when they have a leader, and has no Ctrl-C to end the wait.
+        if page != nil { return say("Started \(names).") }
         try waitUntilServing(stopped)
         let time = Waterfall.spelled(Int64(SystemClock.monotonicNanoseconds - begin))
         say("\(names) \(stopped.count == 1 ? "serves" : "serve") clients after \(time).")
@@ -60,21 +62,19 @@ extension Session {
     // MARK: Ending
 
     func kill(_ words: [String]) throws(Problem) {
-        let member = try member(words[0])
-        guard member.process != nil else { throw Problem("\(member.name) is not running") }
+        let member = try runningMember(words[0])
         CrashReport.add(to: cluster, about: member.name) { member.kill() }
-        say("\(member.name) was killed.")
+    }
+
+    func wipe(_ words: [String]) throws(Problem) {
+        let member = try member(words[0])
+        if member.process != nil { try kill(words) }
+        if FileSystem().contains(member.dataDirectory) { try FileSystem().removeAll(member.dataDirectory) }
     }
 
     /// `stop n2`, or `stop` for the whole cluster.
     func stop(_ words: [String]) throws(Problem) {
-        guard words.isEmpty else {
-            let member = try member(words[0])
-            member.stop()
-            return say("\(member.name) has ended.")
-        }
-        cluster.stop()
-        say("All members have ended. `start` continues with the same data.")
+        if let name = words.first { try member(name).stop() } else { cluster.stop() }
     }
 
     func restart(_ words: [String]) throws(Problem) {
@@ -99,7 +99,6 @@ extension Session {
         try waitUntilServing([member])
         guard let id = try entry(of: member)?.id else { throw Problem("\(member.name) was removed meanwhile") }
         try retrying(.learnerNotReady) { () throws(Problem) in try callLeader(MemberPromoteRequest(id: id)) }
-        try useNewEndpoints()
         say("\(member.name) is up to date and votes from now on.")
     }
 
@@ -108,17 +107,50 @@ extension Session {
         if let entry = try entry(of: member) {
             try retrying(.unhealthy) { () throws(Problem) in try callLeader(MemberRemoveRequest(id: entry.id)) }
         }
+        try discard(member)
+        say("\(member.name) was removed from the cluster, and its data was deleted.")
+    }
+
+    /// `member add`, `promote`, `remove` and `list`: the steps of `add` and `remove`, one at a time.
+    func changeMembers(_ command: TypedCommand) throws(Problem) {
+        var ids: [String: MemberID] = [:]
+        for member in cluster.members where ["promote", "remove"].contains(command.words[0]) {
+            ids[member.name] = try entry(of: member)?.id
+        }
+        let (name, all) = (command.words.last ?? "", cluster.members)
+        let new = Member(Int(name.dropFirst()) ?? 0, of: cluster)
+        let call = try checking { () throws(Mistake) in
+            try Call.member(command, ids: ids) { _ throws(Mistake) in
+                guard new.name == name, (1..<50).contains(new.number) else {
+                    throw Mistake("the members here are called n1 to n49")
+                }
+                return new.peerURL
+            }
+        }
+        try perform(call, for: command)
+        if command.words[0] == "add" {
+            try new.create(among: all.filter { $0.name != name } + [new], state: "existing")
+        }
+        if command.words[0] == "remove",
+            let gone = all.first(where: { $0.name == name || ids[$0.name]?.description == name })
+        {
+            try discard(gone)
+            say("The playground has deleted \(gone.name)'s data directory.")
+        }
+    }
+
+    /// Cleans up after a member that has been removed from the cluster.
+    private func discard(_ member: Member) throws(Problem) {
         // It ends by itself when it learns that it was removed.
         if !wait(upTo: 1_000_000_000, until: { member.process == nil }) { member.stop() }
         try member.remove()
-        try useNewEndpoints()
-        say("\(member.name) was removed from the cluster, and its data was deleted.")
     }
 
     /// The member in the cluster's own list. After Ctrl-C, the list and the directories can differ, so `add` and
     /// `remove` continue where the last attempt has ended.
     private func entry(of member: Member) throws(Problem) -> ClusterMember? {
-        try call(MemberListRequest(linearizable: true)).members.first { $0.peerURLs.contains(member.peerURL) }
+        let list = try callLeader(MemberListRequest(linearizable: true))
+        return (try? MemberListResponse(decoding: list))?.members.first { $0.peerURLs.contains(member.peerURL) }
     }
 
     func transfer(_ words: [String]) throws(Problem) {
@@ -148,10 +180,6 @@ extension Session {
             return true
         }
         if !isDone, let last { throw last }
-    }
-
-    private func useNewEndpoints() throws(Problem) {
-        do { try client.setEndpoints(cluster.members.map(\.clientURL)) } catch { throw Problem(error.description) }
     }
 }
 

@@ -27,11 +27,7 @@ extension Session {
         // The controllers need a moment to answer a command.
         _ = wait(upTo: 500_000_000) { false }
         let story = try story(choice)
-        guard let file else {
-            let text = story.text(width: StandardStream.output.columns ?? 100)
-            StandardStream.output.write(Self.isColored ? text.colored : text.plain)
-            return
-        }
+        guard let file else { return try show(story.picture, story.text(width: StandardStream.output.columns ?? 100)) }
         guard file.hasSuffix(".html") else {
             return try save(story.picture, text: story.text(width: 100).plain, as: file)
         }

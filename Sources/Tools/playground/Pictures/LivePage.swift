@@ -1,8 +1,11 @@
-// LivePage.swift: the replay of a playground, as a file (`replay`) and as a page that follows the cluster (`--page`).
+// LivePage.swift: the web server behind `playground --page`. Live.js is the other end.
 //
-//     browser   GET  /?token=T           the page
-//               GET  /data?token=T       the newest events, twice per second         TraceFollower.swift
-//               POST /command?token=T    a button: `kill n1`, `heal`, ...            Buttons.swift
+//     GET  /?token=T                the page
+//     GET  /data?token=T            the timeline and the newest events, twice a second      RunReader.swift
+//     GET  /data?token=T&at=MS      the same for a moment in the past; `&details=1` makes it a full replay
+//     GET  /output?token=T          what the commands have printed
+//     POST /command?token=T         a line from the prompt, such as `kill n1`               PagePrompt.swift
+//     POST /diagram, /complete      `draw` as SVG, and the choices for Tab
 //
 // The page can kill processes, so it is protected from three sides:
 //
@@ -13,108 +16,168 @@
 //                         Both are rejected, even with the token. No site can show the page in a frame or learn its
 //                         address.
 //
+// We check the name in `Host` but not its port, because `ssh -L` and editors may forward from a different one.
+//
 // The server has a thread of its own, because the main thread waits for the keyboard.
 //
 // SHOWN BY  test_playground_page.py
-// READ NEXT  Buttons.swift
+// READ NEXT  PagePrompt.swift
 
 import Bytes
-import Diagrams
 import Disk
 import EventLoop
 import Files
 import HTTP
 import HTTP2Session
-import Prompts
+import JSON
 import Replay
 import Synchronization
 import TLS
 import TraceModel
 
 final class LivePage: HTTPService {
-    /// Few enough that a browser draws them twice per second. An idle cluster records so many in about 20 seconds.
-    private static let events = 3000
+    /// How many bytes of each trace one response covers in full. The present must be cheap enough to poll in a debug build.
+    private static let excerptBytes = (present: 50_000, past: 200_000)
     private let token = Randomness.bytes(16).array.map { String(256 + Int($0), radix: 16).dropFirst() }.joined()
-    private var port: UInt16 = 0
-    private let name: String
-    private let buttons: Buttons
-    private var follower: TraceFollower
-    /// The requests whose commands have not ended, oldest first.
-    private var pressed: [HTTPExchange] = []
-    private var replies: Mailbox<Buttons.Reply>?
+    private let cluster: Cluster
+    private let prompt: PagePrompt
+    private var reader: RunReader<FileSystem>
+    /// What the last response's timeline was made from.
+    private var outline: CausalHistory?
+    /// The requests whose commands are still running, by ID.
+    private var pending: [Int: HTTPExchange] = [:]
+    private var replies: Mailbox<PageCommand>?
 
-    /// Serves the page until the program ends, and returns its address.
-    static func start(for cluster: Cluster, _ buttons: Buttons) throws(Problem) -> String {
+    /// Serves the page until the program ends, and returns its address. Port 0 means any free one.
+    static func start(for cluster: Cluster, on port: UInt16, _ prompt: PagePrompt) throws(Problem) -> String {
         let address = Mutex<Result<String, Problem>?>(nil)
         let isReady = BinarySemaphore()
         _ = WorkerThread(named: "page") {
-            LivePage(cluster, buttons).run { result in
+            let report = { (result: Result<String, Problem>) in
                 address.withLock { $0 = result }
                 isReady.signal()
+            }
+            do { try LivePage(cluster, prompt).run(on: port) { report(.success($0)) } } catch {
+                report(.failure(Problem("\(error)")))
             }
         }
         isReady.wait()
         return try address.withLock { $0! }.get()
     }
 
-    private init(_ cluster: Cluster, _ buttons: Buttons) {
-        name = cluster.name
-        self.buttons = buttons
-        follower = TraceFollower(cluster, keeping: Self.events)
+    private init(_ cluster: Cluster, _ prompt: PagePrompt) throws(DiskError) {
+        (self.cluster, self.prompt) = (cluster, prompt)
+        reader = try RunReader(cluster.traceFiles(), on: FileSystem(), budget: 0, isBounded: true)
     }
 
-    private func run(reporting report: (Result<String, Problem>) -> Void) {
+    private func run(on port: UInt16, reporting report: (String) -> Void) throws(Problem) {
         let loop = EventLoop()
         let server = HTTPServer(on: loop, service: self)
-        guard let loopback = try? Endpoint("127.0.0.1:0")?.resolve().first, let own = try? server.listen(at: loopback)
-        else { return report(.failure(Problem("the page cannot listen on 127.0.0.1"))) }
-        port = own.port
-        replies = Mailbox(on: loop) { [unowned self] replies in
-            for reply in replies { respond(pressed.removeFirst(), reply.hasFailed ? 409 : 200, reply.text) }
+        guard let loopback = try? Endpoint("127.0.0.1:\(port)")?.resolve().first,
+            let own = try? server.listen(at: loopback)
+        else {
+            throw Problem("the page can't listen on 127.0.0.1:\(port). Choose a free port above 1023 with --page-port")
         }
-        // Read also while no browser asks. Otherwise, its first request would wait for all that has collected.
-        follower.update()
-        let timer = Timer(on: loop) { [unowned self] in follower.update() }
+        replies = Mailbox(on: loop) { [unowned self] commands in
+            for command in commands {
+                respond(
+                    pending.removeValue(forKey: command.id)!, command.hasFailed ? 409 : 200,
+                    command.output.joined(separator: "\n"))
+            }
+        }
+        // Keep reading while no browser asks, or members might delete files that we haven't seen.
+        let timer = Timer(on: loop) { [unowned self] in try? reader.update(cluster.traceFiles()) }
         timer.start(after: 0, repeating: 1_000_000_000)
-        report(.success("http://127.0.0.1:\(port)/?token=\(token)"))
+        report("http://127.0.0.1:\(own.port)/?token=\(token)")
         withExtendedLifetime((server, timer)) { loop.run() }
     }
 
     func serve(_ exchange: HTTPExchange) {
         guard isAllowed(exchange) else { return respond(exchange, 403, "Use the address that `playground` printed.") }
-        switch (exchange.method.lossyText, exchange.path.lossyText) {
-        case ("GET", "/"): respond(exchange, 200, replay().html, as: "text/html")
-        case ("GET", "/data"): respond(exchange, 200, replay().json, as: "application/json")
-        case ("POST", "/command"):
-            exchange.receiver = WholeBody(upTo: 200) { [unowned self] in press($0.lossyText, for: exchange) }
+        switch (exchange.method.lossyText, exchange.path.lossyText, PageCommand.Kind(rawValue: exchange.path.lossyText))
+        {
+        case ("GET", "/", _): respond(exchange, 200, ReplayPage.live, as: "text/html")
+        case ("GET", "/output", _): respond(exchange, 200, output, as: "application/json")
+        case ("GET", "/data", _):
+            do {
+                respond(exchange, 200, try data(for: exchange), as: "application/json")
+            } catch {
+                respond(exchange, 500, "Can't read the traces: \(error)")
+            }
+        case ("POST", _, let kind?):
+            exchange.receiver = WholeBody(upTo: 200) { [unowned self] in submit($0.lossyText, as: kind, for: exchange) }
         default: respond(exchange, 404, "There is no such page.")
         }
     }
 
     private func isAllowed(_ exchange: HTTPExchange) -> Bool {
         let host = exchange.authority.lossyText
-        guard host == "127.0.0.1:\(port)" || host == "localhost:\(port)" else { return false }
+        let isLoopback = ["127.0.0.1", "localhost", "[::1]"].contains {
+            host == $0 || host.hasPrefix($0 + ":") && UInt16(host.dropFirst($0.count + 1)) != nil
+        }
+        guard isLoopback else { return false }
         // Some browsers send the origin `null` for our own page, because it sends no referrer.
         let isOwn = exchange.head["sec-fetch-site"]?.lossyText == "same-origin"
         if let origin = exchange.head["origin"]?.lossyText, origin != "http://\(host)", !isOwn { return false }
         // Compare all bytes, so that the time of the response does not reveal how many were right.
-        let (given, wanted) = (exchange.query.array, Array("token=\(token)".utf8))
+        let (given, wanted) = (parameter("token", of: exchange).utf8, token.utf8)
         return given.count == wanted.count && zip(given, wanted).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0
     }
 
-    private func replay() -> Replay {
-        follower.update()
-        return Replay(follower.request(titled: "The playground \(name), live"), isLive: true)
+    private func parameter(_ name: String, of exchange: HTTPExchange) -> Substring {
+        exchange.query.lossyText.split(separator: "&").first { $0.hasPrefix(name + "=") }?.dropFirst(name.count + 1)
+            ?? ""
     }
 
-    private func press(_ line: String, for exchange: HTTPExchange) {
-        let words = TypedLine(line).words
-        guard let command = words.first, Buttons.commands.contains(command) else {
-            return respond(exchange, 400, "The page accepts only \(Buttons.commands.joined(separator: ", ")).")
+    /// Everything the page needs to show one moment, or the present. Its times are milliseconds since the first event.
+    private func data(for exchange: HTTPExchange) throws(DiskError) -> String {
+        let time = Int64(parameter("at", of: exchange).prefix(12))
+        let isRingOnly = parameter("details", of: exchange).isEmpty
+        let now = SystemClock.wallNanoseconds
+        (reader.running, reader.observed) = (cluster.running, now)
+        try reader.update(cluster.traceFiles())
+        let outline = try reader.overview()
+        self.outline = outline
+        let origin = outline.count == 0 ? now : outline.span.lowerBound
+        let history = try reader.excerpt(
+            from: time.map { origin + $0 * 1_000_000 },
+            bytes: outline.members.count * (time == nil ? Self.excerptBytes.present : Self.excerptBytes.past))
+        let milliseconds = { (moment: Int64) in Int(max(origin, min(moment, now)) - origin) / 1_000_000 }
+
+        return object { json in
+            json.key("replay")
+            json.raw(json: cluster.replay(of: history, outline: outline, isRingOnly: isRingOnly).json)
+            json.field("now", milliseconds(now))
+            json.field("first", milliseconds(history.detailed.lowerBound))
+            json.field("last", milliseconds(history.detailed.upperBound))
+            json.field("deletedUntil", milliseconds(reader.deletedUntil ?? origin))
         }
-        guard pressed.count < 8, let replies else { return respond(exchange, 503, "Earlier commands still run.") }
-        pressed.append(exchange)
-        buttons.press(words, replyingTo: replies)
+    }
+
+    private var output: String {
+        object { json in
+            json.list("rows", prompt.transcript.withLock { $0 }) { json, row in
+                json.field("text", row.text)
+                json.field("isTyped", row.style == .typed ? 1 : 0)
+                json.field("isError", row.style == .error ? 1 : 0)
+            }
+        }
+    }
+
+    private func object(_ fields: (inout JSONWriter) -> Void) -> String {
+        var json = JSONWriter(escaping: .asGo)
+        json.object(fields)
+        let text = json.finish()
+        return text.view.lossyText
+    }
+
+    private func submit(_ line: String, as kind: PageCommand.Kind, for exchange: HTTPExchange) {
+        guard let id = (0..<PagePrompt.threadCount).first(where: { pending[$0] == nil }), let replies else {
+            return respond(exchange, 503, "Too many commands are still running. Try again in a few seconds.")
+        }
+        pending[id] = exchange
+        prompt.submit(
+            PageCommand(id: id, kind: kind, line: line, outline: outline, prompt: prompt), replyingTo: replies)
     }
 
     private func respond(_ exchange: HTTPExchange, _ status: Int, _ text: String, as type: String = "text/plain") {
@@ -124,22 +187,5 @@ final class LivePage: HTTPService {
         ]
         let body = ByteSlice(utf8: text)
         exchange.respond(status, fields, body: body.view)
-    }
-}
-
-extension Session {
-    /// `replay`, or `replay FILE.html`.
-    func replay(_ words: [String]) throws(Problem) {
-        let path = words.first ?? "replay.html"
-        guard path.hasSuffix(".html") else { throw Problem("the name of the file must end in .html") }
-        // The members write their events a few milliseconds later.
-        _ = wait(upTo: 100_000_000) { false }
-        var follower = TraceFollower(cluster, keeping: 100_000)
-        follower.update()
-        let request = follower.request(titled: "The playground \(cluster.name)")
-        guard request.history.count > 0 else { throw Problem("\(cluster.traceDirectory) contains no event") }
-        let page = ByteSlice(utf8: Replay(request).html + kubernetesView())
-        try FileSystem().publish(page.view, as: path)
-        say("The replay is \(path). Open it in a browser.")
     }
 }

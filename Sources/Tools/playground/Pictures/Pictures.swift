@@ -11,20 +11,31 @@ import Disk
 import Files
 import Graphviz
 import Prompts
+import Replay
 import TraceModel
+
+extension Cluster {
+    func traceFiles() throws(DiskError) -> [String] { try HistoryLoader.files(at: traceDirectory, on: FileSystem()) }
+
+    /// The keys of `load` are hidden, because they would crowd out all the others.
+    func replay(of history: CausalHistory, outline: CausalHistory, isRingOnly: Bool) -> Replay {
+        var (request, outline) = (PictureRequest(history, title: "The playground \(name)"), outline)
+        (request.filter.hiddenKeys, outline.typedRequests) = ([LoadRequest.prefix], typedRequests)
+        return Replay(request, outline: outline, isRingOnly: isRingOnly)
+    }
+}
 
 extension Session {
     func draw(_ arguments: [String]) throws(Problem) {
+        if page != nil, arguments.contains(where: { OutputFormat(ofFile: $0) != nil }) {
+            throw Problem("the page can't write files. Leave out the file name, and use the diagram's Download button")
+        }
         if arguments.first == "kubernetes" { return try drawKubernetes(arguments.dropFirst()) }
-        var command: DrawCommand
-        do { command = try DrawCommand(arguments) } catch { throw Problem(error.description) }
+        var command = try checking { () throws(Mistake) in try DrawCommand(arguments) }
         do {
             let request = try request(for: &command)
             let picture = try command.kind.draw(request, width: StandardStream.output.columns ?? 80)
-            guard let file = command.file else {
-                StandardStream.output.write(Self.isColored ? picture.text.colored : picture.text.plain)
-                return
-            }
+            guard let file = command.file else { return try show(picture.canvas, picture.text) }
             let isMermaid = OutputFormat(ofFile: file) == .mermaid
             try save(picture.canvas, text: isMermaid ? picture.mermaidSource() : picture.text.plain, as: file)
         } catch let error as PictureError {
@@ -35,7 +46,12 @@ extension Session {
 
     private func request(for command: inout DrawCommand) throws -> PictureRequest {
         let (reader, overview) = try readTraces()
-        var request = try command.request(in: overview)
+        // On the page, a number means what it does on the page's timeline, which still has the episodes of deleted files.
+        var request = try command.request(in: command.number == nil ? overview : page?.outline ?? overview)
+        if page != nil, let start = request.episode?.start, start < reader.deletedUntil ?? .min {
+            throw Problem("that episode can't be drawn any more, because the members have deleted their oldest traces")
+        }
+        request.history = overview
         let needsMessages = command.kind == .timeline ? command.level == .details : command.kind != .mvcc
         guard reader.isLong, needsMessages else { return request }
         let focus = request.focus(of: command.kind)
@@ -46,12 +62,11 @@ extension Session {
 
     /// The members write their events a few milliseconds later, so the last command may be missing in their traces at
     /// first, and a message may be in the receiver's trace before it is in the sender's.
-    private func readTraces() throws(DiskError) -> (RunReader<FileSystem>, CausalHistory) {
+    func readTraces() throws(DiskError) -> (RunReader<FileSystem>, CausalHistory) {
         let end = SystemClock.monotonicNanoseconds + 400_000_000
         while true {
             _ = wait(upTo: 60_000_000) { false }
-            var reader = try RunReader(
-                HistoryLoader.files(at: cluster.traceDirectory, on: FileSystem()), on: FileSystem())
+            var reader = try RunReader(cluster.traceFiles(), on: FileSystem())
             reader.running = cluster.running
             var history = try reader.overview()
             history.typedRequests = cluster.typedRequests
@@ -59,6 +74,32 @@ extension Session {
             // While clients write all the time, some events are always missing.
             if isComplete || reader.isLong || SystemClock.monotonicNanoseconds > end { return (reader, history) }
         }
+    }
+
+    func show(_ canvas: Canvas, _ text: TextPage) throws(Problem) {
+        guard page?.kind == .diagram else { return say((isColored ? text.colored : text.plain).trimmed) }
+        let svg = try Self.rendered(canvas, as: .svg)
+        page?.output = [svg.view.lossyText]
+    }
+
+    /// `replay`, or `replay FILE.html`. Long traces keep their outline, and their newest 100,000 events or so.
+    func replay(_ words: [String]) throws(Problem) {
+        let path = words.first ?? "replay.html"
+        guard path.hasSuffix(".html") else { throw Problem("the name of the file must end in .html") }
+        // The members write their events a few milliseconds later.
+        _ = wait(upTo: 100_000_000) { false }
+        let (outline, history) = try FileSystem().attempt { () throws(DiskError) in
+            let budget = 25_000_000
+            var reader = try RunReader(cluster.traceFiles(), on: FileSystem(), budget: budget, isBounded: true)
+            reader.running = cluster.running
+            let outline = try reader.overview()
+            return (outline, reader.isLong ? try reader.excerpt(from: nil, bytes: budget) : outline)
+        }
+        guard history.count > 0 else { throw Problem("\(cluster.traceDirectory) contains no event") }
+        let page = ByteSlice(
+            utf8: cluster.replay(of: history, outline: outline, isRingOnly: false).html + kubernetesView())
+        try FileSystem().publish(page.view, as: path)
+        say("The replay is \(path). Open it in a browser.")
     }
 
     /// `text` is what a text format gets.

@@ -8,13 +8,18 @@
 import Diagrams
 import Disk
 import Files
+import Synchronization
 import TraceModel
 
 extension Cluster {
+    /// The live page runs several commands at once, and reads the file all the time.
+    fileprivate static let requestsLock = Mutex(())
     fileprivate var requestsFile: String { joinPath(directory, "requests") }
 
     var typedRequests: [TypedRequest] {
-        (FileSystem().lines(of: requestsFile) ?? []).compactMap { TypedRequest(line: $0) }
+        Self.requestsLock.withLock { _ in FileSystem().lines(of: requestsFile) ?? [] }.compactMap {
+            TypedRequest(line: $0)
+        }
     }
 }
 
@@ -28,9 +33,11 @@ extension Session {
         defer {
             let fields = ["\(start)", "\(SystemClock.wallNanoseconds)", reply] + words.prefix(20)
             let new = fields.map { Lettering.printable($0.prefix(500)) }.joined(separator: "\t")
-            let old = FileSystem().lines(of: cluster.requestsFile) ?? []
-            // A full disk must not turn a confirmed write into an error.
-            try? FileSystem().write(old.suffix(99) + [new], to: cluster.requestsFile)
+            Cluster.requestsLock.withLock { _ in
+                let old = FileSystem().lines(of: cluster.requestsFile) ?? []
+                // A full disk must not turn a confirmed write into an error.
+                try? FileSystem().write(old.suffix(99) + [new], to: cluster.requestsFile)
+            }
         }
         do { try run() } catch {
             // etcdctl has printed its error itself, and its exit code explains nothing.

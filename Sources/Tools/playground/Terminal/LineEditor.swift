@@ -12,7 +12,7 @@
 //
 // Keys without a character send several bytes: an arrow key sends ESC, `[` and a letter.
 //
-// READ NEXT  TraceFollower.swift
+// READ NEXT  LivePage.swift
 
 import Diagrams
 
@@ -121,7 +121,7 @@ struct LineEditor {
         let choices = completions(String(before))
         guard var common = choices.first else { return .editing }
         for choice in choices { while !choice.hasPrefix(common) { common.removeLast() } }
-        if choices.count == 1 { common += " " }
+        if choices.count == 1, !common.hasSuffix("=") { common += " " }
         let rest = Array(common).dropFirst(word.count)
         if rest.isEmpty { return .choices(choices) }
         text.insert(contentsOf: rest, at: cursor)

@@ -4,7 +4,7 @@
 // below:
 //
 //     playground> put color blue    }
-//     ok, revision 3                }  these lines scroll
+//     OK                            }  these lines scroll
 //     playground> kill leader       }
 //     ------------------------
 //     MEMBER  ROLE     TERM      these are painted again when something has changed

@@ -41,7 +41,7 @@ struct Prompt {
         while let line = isTerminal ? readLine() : readScript() {
             let words = TypedLine(line).words
             if words == ["exit"] || words == ["quit"] { break }
-            do throws(Problem) { try session.run(words) } catch {
+            do throws(Problem) { try session.run(line: line) } catch {
                 session.say("Error: \(error)")
                 hasFailed = true
             }
@@ -72,7 +72,8 @@ struct Prompt {
                 output.write(display)
                 switch outcome {
                 case .editing: break
-                case .choices(let words): output.write("\n\(words.joined(separator: "  "))\n")
+                case .choices(let words):
+                    output.write("\n\(words.prefix(50).joined(separator: "  "))\(words.count > 50 ? "  ..." : "")\n")
                 case .interrupted: output.write("\n`exit` ends the cluster.\n")
                 case .line(let line):
                     output.write("\r\u{1B}[K\(prompt)\(line)\n")

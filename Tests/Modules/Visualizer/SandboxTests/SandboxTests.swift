@@ -47,6 +47,42 @@ struct SandboxTests {
             ])
     }
 
+    @Test("a flag only becomes data after `--`")
+    func flagsAreNotData() throws {
+        let wrong = [
+            "put a 1 -x", "put a 1 —lease=1", "put a 1 -w json", "put a 1 --prev-kv=1", "put a 1 --lease",
+            "txn then put a 1 --x",
+        ]
+        let film = try ShownFilm(wrong + ["put b -1", "put c -- --prev-kv", "--endpoints n2 put d 1", "get *"])
+        #expect(!film.failures[1...wrong.count].contains(false))
+        #expect(film.outputs.last == "b\n-1\nc\n--prev-kv\nd\n1")
+    }
+
+    @Test("Tab completes stored keys, flags and their values")
+    func completion() throws {
+        let sandbox = Sandbox(try Setup(["3", "1", "etcd"]))
+        for (number, line) in ["timeout n1", "put color 1", "put cold 1", "put 'co x' 1", "del cold"].enumerated() {
+            sandbox.perform(line)
+            sandbox.run(until: 1000 * (number + 1))
+        }
+        let expected = [
+            "get co": ["color"], "put --endpoints n1 c": ["color"], "put a c": [], "get a --r": ["--rev="],
+            "get a --endpoints=l": ["--endpoints=leader"], "get a --consistency ": ["l", "s"],
+            "draw 3 --l": ["--lecture"],
+        ]
+        for (line, choices) in expected { #expect(sandbox.completions(of: line) == choices, "\(line)") }
+    }
+
+    @Test(
+        "a commit waits for a distant follower only if the quorum needs it",
+        arguments: [
+            (["delay n3 200"], true), (["delay n3 200", "delay n2 200"], false),
+            (["delay n3 200", "delay n2 200", "delay n3 0"], true), (["delay n3 200", "delay n2 200", "heal"], true),
+        ])
+    func delay(faults: [String], isFast: Bool) throws {
+        #expect(try ShownFilm(faults + ["put x 1"], rest: 600).outputs.last == (isFast ? "OK" : ""))
+    }
+
     @Test("`logs` shows the last events of a member that does nothing", arguments: ["kill", "stop", "pause"])
     func quietMember(command: String) throws {
         let film = try ShownFilm(["\(command) n1", "logs n1"], gap: 3000)
@@ -145,7 +181,7 @@ struct SandboxTests {
         draw timeline, draw write, draw read, draw mvcc, draw key x, put x N, put y N --endpoints=A, get x, del x*, \
         get x --endpoints=A, get x --rev=N, compact N, watch x --endpoints=A, watch x --rev=N, watch stop, load 2, \
         txn mod("x") > "N" then put y 1 else del x, lease grant 2, put z 1 --lease=last, lease revoke last, \
-        lease keep-alive last --endpoints=A, lease timetolive last, lease list, data config
+        lease keep-alive last --endpoints=A, lease timetolive last, lease list, data config, delay A 200, delay A 0
         """.split(separator: ", ").map(String.init)
 
     private static var seeds: Range<UInt64> {

@@ -92,6 +92,47 @@ struct RunReaderTests {
         #expect(short.requests.load.map(\.end) == full.requests.load.map(\.end) && full.requests.load.count == 240)
     }
 
+    @Test("following files as they grow gives the same outline, even if a read ends in the middle of a line")
+    func growingFiles() throws {
+        let (directory, _) = try Self.files()
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let (disk, expected) = (FileSystem(), try reader(directory).overview())
+        let paths = try HistoryLoader.files(at: directory, on: disk).sorted()
+        var follower = try RunReader([], on: disk, budget: 0)
+        for (number, path) in paths.enumerated() {
+            let text = try disk.contents(of: path, limit: .max)
+            for size in [0, 30, text.count / 3, text.count / 2, text.count] {
+                try disk.open(path, .replacing).write(text.view.prefix(size), at: 0)
+                try follower.update(Array(paths[...number]))
+            }
+        }
+        #expect(try follower.overview().sequences == expected.sequences)
+    }
+
+    @Test("a bounded outline forgets most of a burst, but no role, and its excerpt has the end of each log")
+    func boundedOutline() throws {
+        let traced = TracedCluster(seed: 9)
+        traced.cluster.crash(traced.elect())
+        traced.cluster.run(for: 3000)
+        traced.write(600, at: traced.elect())
+        traced.cluster.run(for: 10_000)
+        let (directory, whole) = try Self.files(of: traced)
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        var reader = try RunReader(
+            HistoryLoader.files(at: directory, on: FileSystem()), on: FileSystem(), budget: 0, isBounded: true)
+        let outline = try reader.overview()
+        #expect(outline.count < 1600)
+        #expect(RunSummary(outline).phases.map(\.value) == RunSummary(whole).phases.map(\.value))
+        #expect(RunSummary(outline).episodes.map(\.start) == RunSummary(whole).episodes.map(\.start))
+
+        func ends(_ history: CausalHistory) -> [MemberID: [LogIndex]] {
+            var chronicle = Chronicle(history)
+            while chronicle.next() != nil {}
+            return chronicle.replicas.mapValues { [$0.last, $0.durable, $0.commit] }
+        }
+        #expect(ends(try reader.excerpt(from: nil, bytes: 30_000)) == ends(whole))
+    }
+
     @Test("an outline notices a deleted file", .needsOptimizer, arguments: ["-000001-000001", "-000001-000002"])
     func deletedFile(name: String) throws {
         let (directory, _) = try Self.files()

@@ -41,11 +41,11 @@ class Desk:
         return process
 
     def run(self, command, status=0, script=None):
-        """Runs `playground` with these arguments, and returns what it prints."""
+        """Runs `playground` with these arguments, and returns what it prints. A `status` of None accepts any exit code."""
         result = subprocess.run([PLAYGROUND, *command.split()], env=self.environment, capture_output=True, text=True, timeout=3 * PATIENCE,
                                 input=script or "", check=False)
         output = result.stdout + result.stderr
-        assert result.returncode == status, f"`playground {command}` ended with {result.returncode}:\n{output}"
+        assert status in (None, result.returncode), f"`playground {command}` ended with {result.returncode}:\n{output}"
         return output
 
     def svg(self, picture):

@@ -172,6 +172,10 @@ extension Timeline {
         let labels = [PlainWords.beginning(of: label, limit: 60), PlainWords.beginning(of: command, limit: 16), ""]
         requests.append(
             Interval(interval.start, interval.end, Bar(labels: labels, look: look, color: color, number: number)))
+        let texts = [command, result, Self.duration(interval.length)]
+        let style = request.hasFailed ? "failed" : request.outcome == .success ? "ok" : "open"
+        calls.append(
+            TimelineStrip.Item(.call, interval, member: endpoint ?? "", texts, style: style, number: number ?? 0))
 
         let ink: TextInk = request.hasFailed ? .failure : .plain
         let numbers = number.map { [$0] } ?? []

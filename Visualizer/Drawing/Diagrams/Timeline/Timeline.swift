@@ -1,9 +1,9 @@
 // Timeline.swift: a whole run on one screen or slide.
 //
-// A `Timeline` says what to draw without saying where. That lets two sources share two layouts:
+// A `Timeline` says what to draw without saying where. That lets two sources share three layouts:
 //
 //     traces --RunTimeline.swift--.               .--TimelineText.swift--> rows, with time running down
-//                                 +--> Timeline --+
+//                                 +--> Timeline --+--TimelineStrip.swift-> the scrubber of the web pages
 //     logs ----LogTimeline.swift--'               '--TimelineSlide.swift-> lanes, with time running right
 //
 // Everything about the members comes from their phases (MemberIntervals.swift), including notes such as "n1 crashes": we get
@@ -61,6 +61,7 @@ package struct Timeline {
     let isFromLogs: Bool
     var notes: [Note] = []
     var requests: [Interval<Bar>] = []
+    var calls: [TimelineStrip.Item] = []
     var load: [Interval<LoadRequest>] = []
     var lanes: [Lane] = []
     var captions: [(number: Int, kind: String, text: String)] = []
@@ -261,6 +262,28 @@ package struct Timeline {
         default: found.append(("'s disk recovers", .plain, .flag))
         }
         return found
+    }
+
+    /// A member's role, with any faults added to its labels.
+    func bar(of member: MemberID, in phase: Phase) -> Bar? {
+        var bar = phase.members[member]?.bar
+        if let fault = fault(of: member, in: phase), let labels = bar?.labels {
+            bar?.labels = labels.prefix(2).map { "\($0), \(fault)" } + [fault] + labels
+        }
+        return bar
+    }
+
+    /// What's wrong with a running member's network or disk, for its lane.
+    func fault(of member: MemberID, in phase: Phase) -> String? {
+        guard let state = phase.members[member], state.isUp else { return nil }
+        let peers = names.sortedList(phase.lostLinks(of: member))
+        let network =
+            phase.isIsolated(member)
+            ? "isolated" : phase.isInMinority(member) ? "in a minority" : peers.isEmpty ? nil : "no link to \(peers)"
+        let delay = state.delay > 0 ? "delay \(state.delay) ms" : nil
+        let all = [network, delay, state.disk.map { $0 == .hangingDisk ? "disk hangs" : "slow disk" }].compactMap(
+            \.self)
+        return all.isEmpty ? nil : all.joined(separator: ", ")
     }
 
     /// The network in a few words: `n1 isolated`, `partition n1 n2 | n3 n4 n5` or `link n1-n2 cut`.

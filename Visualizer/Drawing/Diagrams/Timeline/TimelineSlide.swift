@@ -4,7 +4,7 @@
 // watches and keys, the axis, and a caption per episode. We start with generous sizes and shrink them until everything fits.
 // After that we drop the oldest captions, since the flags still carry their numbers.
 //
-// READ NEXT  EventList.swift
+// READ NEXT  TimelineStrip.swift
 
 import Identifiers
 import Trace
@@ -175,16 +175,6 @@ struct TimelineSlide {
     }
 
     private mutating func drawMember(_ member: MemberID) {
-        func fault(_ phase: Phase) -> String? {
-            guard let state = phase.members[member], state.isUp else { return nil }
-            let peers = timeline.names.sortedList(phase.lostLinks(of: member))
-            let network =
-                phase.isIsolated(member)
-                ? "isolated"
-                : phase.isInMinority(member) ? "in a minority" : peers.isEmpty ? nil : "no link to \(peers)"
-            let both = [network, state.disk.map { $0 == .hangingDisk ? "disk hangs" : "slow disk" }].compactMap(\.self)
-            return both.isEmpty ? nil : both.joined(separator: ", ")
-        }
         // The members cut or restore their links one after the other, and the states in between would only be slivers.
         var phases = timeline.phases
         let slivers = phases.joined { $0.members.mapValues(\.unreachable) }.dropFirst().filter {
@@ -196,17 +186,11 @@ struct TimelineSlide {
                 phases[index].value.members[peer]?.unreachable = state.unreachable
             }
         }
-        let bars = phases.joined { phase in
-            var bar = phase.members[member]?.bar
-            if let fault = fault(phase), let labels = bar?.labels {
-                bar?.labels = labels.prefix(2).map { "\($0), \(fault)" } + [fault] + labels
-            }
-            return bar
-        }
+        let bars = phases.joined { timeline.bar(of: member, in: $0) }
         let height = size * (timeline.members.count > 3 ? 1.6 : 2)
         let middle = y + height / 2
         draw(Timeline.Lane(label: timeline.names[member], bars: bars), height: height, isMember: true)
-        for faulty in phases.joined(by: fault) {
+        for faulty in phases.joined(by: { timeline.fault(of: member, in: $0) }) {
             box(extent(of: faulty), middle, height: height + 1, BoxLook(line: Palette.fault, lineWidth: 1.2))
         }
     }

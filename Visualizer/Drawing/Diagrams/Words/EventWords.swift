@@ -107,7 +107,11 @@ struct EventWords: Sendable {
             case .diskNormal: "has a working disk again"
             case .diskHangs: "gets a hanging disk: no sync ends"
             case .diskFails: "gets a disk that fails at the next sync"
+            case .messagesDisturbed where fault.what.hasSuffix(" \(fault.delay) ms longer"):
+                "is delayed by \(fault.delay) ms each way"
             case .messagesDisturbed: "gets a bad network: \(fault.what)"
+            case .messagesNormal where fault.what.hasSuffix(" ms longer"):
+                "is no longer delayed by \(fault.what.split(separator: " ").dropLast(2).last ?? "") ms"
             case .messagesNormal: "no longer has this fault: \(fault.what)"
             }
         return Sentence(

@@ -9,11 +9,11 @@
 //
 // READ NEXT  KeyNames.swift
 
-import Bytes
+package import Bytes
 
-enum KubernetesWords {
+package enum KubernetesWords {
     /// Nil for the values of other programs.
-    static func value(_ beginning: ByteSlice) -> String? {
+    package static func value(_ beginning: ByteSlice) -> String? {
         let bytes = beginning.array
         func text(_ part: ArraySlice<UInt8>) -> String { Lettering.printable(ByteSlice(Array(part)), limit: .max) }
         if bytes.starts(with: "k8s:enc:".utf8) {

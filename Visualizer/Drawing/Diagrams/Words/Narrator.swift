@@ -96,6 +96,27 @@ package struct Narrator: Sendable {
         return entry.sizeBytes == 0 ? "empty" : "\(entry.sizeBytes) B"
     }
 
+    /// What the ring writes in an entry's box, such as `x=1`. Empty if no event says what the entry contains.
+    package func label(at index: LogIndex, in log: Replica, _ logs: LogStates) -> String {
+        let content = logs.content(at: index, in: log)
+        var hidingLoad = Filter()
+        hidingLoad.hiddenKeys = [LoadRequest.prefix]
+        if content.isHidden(by: hidingLoad) { return "load" }
+        switch content {
+        case .changes(let changes, let isTransaction):
+            guard let change = changes.first, !isTransaction else { return isTransaction ? "txn" : "write" }
+            let key = RequestWords.key(change.key, limit: 24)
+            return change.change == .put ? "\(key)=\(RequestWords.value(change, limit: 24))" : "del \(key)"
+        case .request(let request, _): return RequestWords.short(request)
+        case .lease: return "lease"
+        case .expiry: return "revoke"
+        case .compaction: return "compact"
+        // Most of these are a member publishing its client URLs, or the leader setting the cluster version.
+        case .other: return "admin"
+        case .election, .members, .notRecorded: return ""
+        }
+    }
+
     package func label(_ message: TraceMessage, from sender: Replica?) -> String {
         MessageWords.label(message) { sender?.term(at: $0) }
     }

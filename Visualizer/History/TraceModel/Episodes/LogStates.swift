@@ -70,7 +70,12 @@ package struct LogStates: Sendable {
         for event in 0..<history.count {
             if let application = history.payload(EntryApplied.self, at: event) {
                 let entry = Entry(index: application.index, term: application.term)
-                applications[entry] = event
+                // An excerpt can have one member's `entry-applied` without the writes before it.
+                if !history.isExcerpt || applications[entry] == nil
+                    || history.kinds[event - 1] == RevisionWritten.kind.number
+                {
+                    applications[entry] = event
+                }
                 applied[entry.index] = entry.term
                 arrivals[entry] = arrivals[entry] ?? forwarded.removeValue(forKey: application.id)
             } else if let change = history.payload(RoleChanged.self, at: event), change.role == .leader {

@@ -125,3 +125,13 @@ package struct Keyspace: Hashable, Sendable {
         return newest?.written.change == .put ? newest : nil
     }
 }
+
+extension CausalHistory {
+    /// The keys whose last recorded change is a put, sorted. Those of the `load` command are left out.
+    package var storedKeys: [String] {
+        let writes = (0..<count).compactMap { payload(RevisionWritten.self, at: $0) }.sorted { $0.main < $1.main }
+        var exists: [String: Bool] = [:]
+        for write in writes { exists[write.key.slice.lossyText] = write.change == .put }
+        return exists.filter { $0.value && !$0.key.hasPrefix(LoadRequest.prefix) }.keys.sorted()
+    }
+}

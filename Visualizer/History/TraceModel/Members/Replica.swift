@@ -60,6 +60,8 @@ package struct Replica: Hashable, Sendable {
     package private(set) var newestChange = LogIndex.zero
     /// While this member leads: how far it has replicated the log to each follower.
     package private(set) var progress: [MemberID: ProgressChanged] = [:]
+    /// The milliseconds that an injected fault adds to each of its messages.
+    package private(set) var delay = 0
 
     package init(_ member: MemberID) { self.member = member }
 
@@ -104,6 +106,8 @@ package struct Replica: Hashable, Sendable {
         case .faultInjected(let fault) where fault.fault.isCrash: activity = .down
         case .faultInjected(let fault) where fault.fault == .pause: activity = .paused
         case .faultInjected(let fault) where fault.fault == .resume: activity = .running
+        case .faultInjected(let fault) where [.messagesDisturbed, .messagesNormal].contains(fault.fault):
+            delay = fault.delay
         default: break
         }
     }
@@ -111,7 +115,7 @@ package struct Replica: Hashable, Sendable {
     mutating func skipMissingEntries() { if commit > last { truncate(from: commit.after) } }
 
     private mutating func start(_ started: RaftStarted) {
-        (activity, isWhole, hasTimedOut) = (.running, true, false)
+        (activity, isWhole, hasTimedOut, delay) = (.running, true, false, 0)
         role = .follower
         leader = .none
         term = started.term

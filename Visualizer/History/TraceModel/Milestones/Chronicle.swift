@@ -59,6 +59,21 @@ package struct Chronicle: Sendable {
             }[...]
     }
 
+    /// Leaves out how requests were handled, and the stray messages of an outline. What remains is enough to draw the members.
+    package init(ofMembers history: CausalHistory) {
+        self.init(history)
+        let messages = EventKinds(RaftMessageSent.kind, RaftMessageTransmitted.kind, RaftMessageReceived.kind)
+        let handling = EventKinds(
+            RequestReceived.kind, RequestProposed.kind, RequestCompleted.kind, RangeEvaluated.kind,
+            ComparisonEvaluated.kind,
+            TxnDecided.kind, EntryApplied.kind, WriteIssued.kind, ApplyIssued.kind, ResponsesSent.kind)
+        remaining =
+            remaining.filter {
+                history.isAny(of: messages, $0.event)
+                    ? history.detailed.contains(history.moment(of: $0.event)) : !history.isAny(of: handling, $0.event)
+            }[...]
+    }
+
     package var remainingEvents: [Int] { remaining.map(\.event) }
 
     package mutating func next() -> Occurrence? {

@@ -75,7 +75,7 @@ package struct CausalHistory: Sendable {
     /// Whether that part may end before the traces do, so that a later outcome is not known.
     package internal(set) var mayContinue = false
     /// The moments for which every event was read.
-    package internal(set) var detailed = Int64.min...Int64.max
+    package var detailed = Int64.min...Int64.max
     /// The requests of a load whose events weren't read (Outline.swift).
     var skippedLoad: [Interval<LoadRequest>] = []
 

@@ -70,8 +70,8 @@ extension CausalHistory {
     package var span: ClosedRange<Int64> { (moments.min() ?? 0)...(moments.max() ?? 0) }
 
     /// Computes the moments, and moves what happened during pauses.
-    mutating func arrange() {
-        moments = hasTimes ? correctedTimes() : steps()
+    mutating func arrange(sharesClock: Bool) {
+        moments = hasTimes ? correctedTimes(sharesClock: sharesClock) : steps()
         let newest = moments.max() ?? 0
         for (during, resume) in pauses() where !during.isEmpty {
             let moved = order.filter { during.contains(Int($0)) }
@@ -107,14 +107,17 @@ extension CausalHistory {
         return found
     }
 
-    private func correctedTimes() -> [Int64] {
+    private func correctedTimes(sharesClock: Bool) -> [Int64] {
         let times = times.compactMap(\.self)
         var moments = times.map(\.wall)
         for slot in order {
             let event = Int(slot)
             let cause = Int(arrows[event])
             let lane = lanes[self.lane(of: event)]
-            if event > lane.events.lowerBound {
+            if sharesClock {
+                // The corrections below add up, and depend on which messages were read. Two excerpts of a run would drift apart.
+                if event > lane.events.lowerBound { moments[event] = max(moments[event], moments[event - 1]) }
+            } else if event > lane.events.lowerBound {
                 let elapsed = Int64(bitPattern: times[event].monotonic &- times[event - 1].monotonic)
                 moments[event] = moments[event - 1] &+ max(0, elapsed)
             } else if cause >= 0, lanes[self.lane(of: cause)].member == lane.member {

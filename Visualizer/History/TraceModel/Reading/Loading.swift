@@ -35,6 +35,8 @@ package struct HistoryLoader: ~Copyable {
     package var isExcerpt = false
     /// The names of members that are known to run. Their silence is no sign of a crash.
     package var running: Set<String> = []
+    /// For members on this machine, which share our clock: the time at which exactly those in `running` were running.
+    package var observed: Int64?
 
     // Each boot of a member has a row, numbered in order of appearance. `arrange` sorts the rows, and they become
     // lanes.
@@ -166,7 +168,9 @@ package struct HistoryLoader: ~Copyable {
         }
         let now = history.moments.max() ?? 0
         ends.removeAll { end in
-            !end.isRestarted
+            // A member may have started just after we looked, so we give it a second.
+            if let observed, history.moments[end.last] < observed - 1_000_000_000 { return false }
+            return !end.isRestarted
                 && !(!isComplete && history.hasTimes
                     && Self.isTooLong(now &- history.moments[end.last], after: end.last, in: history))
         }
@@ -247,7 +251,7 @@ package struct HistoryLoader: ~Copyable {
             partners: ends.partners, arrows: clocks.before, lamport: clocks.numbers,
             times: times, releases: releases, unsent: ends.contents)
         history.losses = history.findLosses()
-        history.arrange()
+        history.arrange(sharesClock: observed != nil)
         (history.faults, history.watchers) = (history.findFaults(), history.findWatchers())
         history.removals = history.findRemovals()
         (history.roles, history.gaps) = (history.findRoles(), history.findGaps())

@@ -48,7 +48,7 @@ struct LongTrace: Sendable {
     }
 
     /// Where the line ends that contains the byte before a position.
-    private func lineEnd(at position: Int, on disk: some Disk) -> Int {
+    func lineEnd(at position: Int, on disk: some Disk) -> Int {
         guard let file = files.first(where: { $0.bytes.contains(position - 1) }),
             let handle = try? disk.open(file.path, .reading)
         else { return position }
@@ -95,15 +95,15 @@ struct LongTrace: Sendable {
         return lineEnd(at: first, on: disk)..<lineEnd(at: max(first, last), on: disk)
     }
 
+    /// Roughly when the line at a position was written.
+    func time(at position: Int, on disk: some Disk) -> Int64? {
+        records(at: position, on: disk, atMost: 2).last?.time?.wall
+    }
+
     /// The last event of each kind before an offset.
     func last(of kinds: [String], before end: Int, on disk: some Disk) -> [TraceRecord] {
-        var lines: [Int: ByteSlice] = [:]
-        for file in files.reversed() where file.bytes.lowerBound < end && lines.count < kinds.count {
-            var older: [Int: ByteSlice] = [:]
-            scan(file.bytes.clamped(to: 0..<end), for: kinds, on: disk) { older[$0] = ByteSlice(copying: $1) }
-            lines.merge(older) { newer, _ in newer }
-        }
-        return lines.values.compactMap { try? TraceRecord(line: $0.view) }
+        var tails = Tails(kinds: kinds, count: 1)
+        return tails.records(of: self, before: end, on: disk)
     }
 
     func records(of kinds: [String], in bytes: Range<Int>, on disk: some Disk) -> [TraceRecord] {
@@ -114,8 +114,11 @@ struct LongTrace: Sendable {
         return records
     }
 
-    /// Calls `found` with each line of these kinds in a part of the trace, and the index of its kind.
-    func scan(_ bytes: Range<Int>, for kinds: [String], on disk: some Disk, _ found: (Int, ByteView) -> Void) {
+    /// Calls `found` with each line of these kinds in a part of the trace, and the index of its kind. Returns how many bytes
+    /// of complete lines there were.
+    @discardableResult
+    func scan(_ bytes: Range<Int>, for kinds: [String], on disk: some Disk, _ found: (Int, ByteView) -> Void) -> Int {
+        var scanned = 0
         let patterns = kinds.map { ByteSlice(utf8: $0) }
         var text = ByteBuffer()
         for file in files where file.bytes.overlaps(bytes) {
@@ -128,17 +131,39 @@ struct LongTrace: Sendable {
                 let count = (try? handle.read(min(size, rest.count), at: offset, into: &text)) ?? 0
                 let lines = Self.wholeLines(text.view, isStart: true)
                 TraceLines.scan(lines, for: patterns, found)
+                scanned += lines.count
                 if count < size { break }
                 if lines.isEmpty { size *= 2 }
                 rest = rest.dropFirst(lines.count)
             }
         }
+        return scanned
     }
 
     /// The first probe whose time satisfies a condition which all later ones satisfy too.
     private func find(on disk: some Disk, _ isPast: (Int64) -> Bool) -> Int {
-        (0..<probeCount).partitioningIndex { probe in
-            records(at: probe * Self.probeBytes, on: disk, atMost: 2).last?.time.map { isPast($0.wall) } ?? true
+        (0..<probeCount).partitioningIndex { time(at: $0 * Self.probeBytes, on: disk).map(isPast) ?? true }
+    }
+}
+
+/// Finds the last few events of some kinds before an offset. A rare kind can be 200 MB back, so we remember what each file had.
+struct Tails: Sendable {
+    let kinds: [String]
+    let count: Int
+    var files: [String: (size: Int, lines: [[ByteSlice]])] = [:]
+
+    mutating func records(of trace: LongTrace, before end: Int, on disk: some Disk) -> [TraceRecord] {
+        var lines: [[ByteSlice]] = kinds.map { _ in [] }
+        for file in trace.files.reversed()
+        where file.bytes.lowerBound < end && lines.contains(where: { $0.count < count }) {
+            let part = file.bytes.clamped(to: 0..<end)
+            if files[file.path]?.size != part.count {
+                var found: [[ByteSlice]] = kinds.map { _ in [] }
+                trace.scan(part, for: kinds, on: disk) { found[$0].append(ByteSlice(copying: $1)) }
+                files[file.path] = (part.count, found.map { $0.suffix(count) })
+            }
+            lines = zip(files[file.path]!.lines, lines).map { ($0 + $1).suffix(count) }
         }
+        return lines.joined().compactMap { try? TraceRecord(line: $0.view) }
     }
 }

@@ -7,14 +7,20 @@
 // Because an outline skips events on purpose, a jump in sequence numbers no longer reveals a lost file. So we check that each
 // file continues the previous one, and insert a `gap` event where it doesn't.
 //
+// The live page updates its outlines twice a second for hours, whatever the clients do. So an outline continues where it left off,
+// and a bounded one keeps only samples of a load and the latest few hundred requests. It never forgets a role or a fault.
+//
 // READ NEXT  LongTrace.swift
 
 import Bytes
 import Disk
 import Trace
 
-struct Outline {
-    private(set) var records: [TraceRecord] = []
+struct Outline: Sendable {
+    private let isBounded: Bool
+    private var kept: [TraceRecord] = []
+    private var last: TraceRecord?
+    var records: [TraceRecord] { kept + (last.map { [$0] } ?? []) }
     private(set) var load: [Interval<LoadRequest>] = []
     private(set) var problems = Problems()
 
@@ -36,7 +42,7 @@ struct Outline {
             "txn-", "compaction-", "lease-", "watcher-", "watch-events", "alarm-", "gap",
         ].map { ($0, .keep) }
 
-    /// The requests we're following. For those of a load, the value is an index into `load`.
+    /// The requests we're following. For those of a load, the value is an index into `load`, or -1 if it wasn't sampled.
     private var open: [EventSequence: Int?] = [:]
     /// How many more messages to keep. A few after each role change are enough to line up the members' clocks, and a few at
     /// the top of each file show the member's role if the previous file is gone.
@@ -44,31 +50,66 @@ struct Outline {
     /// Which keys the entry that is being applied has changed.
     private var changes = (ofLoad: false, other: false)
 
-    init(_ trace: LongTrace, on disk: some Disk) {
-        var last: TraceRecord?
+    /// The file we read last, and how far.
+    private var cursor = (path: "", offset: 0)
+    /// How many requests have arrived without a pause, and when the last one did.
+    private var burst = (count: 0, time: Int64.zero)
+
+    init(isBounded: Bool) { self.isBounded = isBounded }
+
+    /// Reads whatever was added since the last call.
+    mutating func read(_ trace: LongTrace, on disk: some Disk) {
         let treatments = Self.rules.map(\.treatment)
-        for file in trace.files {
+        for file in trace.files.drop(while: { [cursor] in $0.path < cursor.path }) {
+            let offset = file.path == cursor.path ? cursor.offset : 0
+            guard offset < file.bytes.count else { continue }
             let edges = trace.edges(of: file.bytes, on: disk)
-            if let first = edges.first { checkContinuity(from: last, to: first) }
-            if edges.first?.epoch != last?.epoch {
+            if offset == 0, let first = edges.first { checkContinuity(from: last, to: first) }
+            if offset == 0, let first = edges.first, first.epoch != last?.epoch {
                 // Without the last revision before a restart, the load's revisions would look like lost history.
-                records += trace.last(of: ["revision-written"], before: file.bytes.lowerBound, on: disk)
+                // The live page also needs to label the last few entries of the recovered log.
+                var tails = Tails(
+                    kinds: ["revision-written"] + (isBounded ? ["entry-applied"] : []), count: isBounded ? 8 : 1)
+                kept += tails.records(of: trace, before: file.bytes.lowerBound, on: disk)
                 open = [:]
             }
-            trace.scan(file.bytes, for: Self.rules.map(\.kind), on: disk) { take($1, treatments[$0], file.path) }
-            last = edges.last ?? records.last
+            let count = trace.scan(file.bytes.dropFirst(offset), for: Self.rules.map(\.kind), on: disk) {
+                take($1, treatments[$0], file.path)
+            }
+            cursor = (file.path, offset + count)
+            if count > 0 { last = edges.last ?? kept.last }
+            if isBounded { forgetOldest() }
         }
-        if let last { records.append(last) }
     }
+
+    /// The oldest events go first. That can hide a key, but it never leaves an outdated value behind.
+    private mutating func forgetOldest() {
+        var room = [60, 900, 600]
+        kept = kept.reversed().filter { record in
+            let group: Int
+            switch record.event {
+            case .raftMessageSent, .raftMessageTransmitted, .raftMessageReceived: group = 0
+            case .requestReceived, .requestProposed, .requestCompleted, .requestRejected, .requestCancelled: group = 1
+            case let event where Self.storeKinds.contains(where: event.kind.name.description.hasPrefix): group = 2
+            default: return true
+            }
+            room[group] -= 1
+            return room[group] >= 0
+        }.reversed()
+    }
+
+    private static let storeKinds = [
+        "entry-applied", "revision-", "range-", "comparison-", "txn-", "compaction-", "lease-", "watch",
+    ]
 
     private mutating func checkContinuity(from last: TraceRecord?, to first: TraceRecord) {
         let expected = last.flatMap { $0.epoch == first.epoch ? $0.sequence.rawValue &+ 1 : nil } ?? 2
         let found = (IdleRemoved.payload(of: first.event)?.first ?? first.sequence).rawValue
         // The last event before a restart or a gap tells us how long the member was known to be alive.
-        if let last, last.epoch != first.epoch || found > expected { records.append(last) }
+        if let last, last.epoch != first.epoch || found > expected { kept.append(last) }
         guard found > expected else { return }
         let lost = Gap(first: EventSequence(rawValue: expected), last: EventSequence(rawValue: found - 1))
-        records.append(
+        kept.append(
             TraceRecord(
                 member: first.member, epoch: first.epoch, sequence: lost.last, time: first.time, event: .gap(lost)))
     }
@@ -90,11 +131,28 @@ struct Outline {
         }
         do {
             let record = try TraceRecord(line: line)
-            if treatment != .request || follow(record) { records.append(record) }
+            if treatment != .request || follow(record) { kept.append(record) }
         } catch { problems.note("\(path): \(error)") }
     }
 
     private static let loadPrefix = ByteSlice(utf8: LoadRequest.prefix)
+
+    /// Returns the request's value for `open`. A burst counts as load by the same rule as in RunRequests.swift.
+    private mutating func addIfLoad(_ request: RequestReceived, at time: Int64) -> Int? {
+        let (key, isWrite) = (request.key.slice, request.method != .range)
+        if !key.view.starts(with: Self.loadPrefix.view) {
+            guard isBounded, [.range, .put, .deleteRange, .txn].contains(request.method) else { return nil }
+            burst = (time &- burst.time < RunRequests.burst.pause ? burst.count + 1 : 1, time)
+            if burst.count <= RunRequests.burst.count + 1 { return nil }
+        }
+        if isBounded,
+            load.suffix(2).contains(where: { time &- $0.start < 250_000_000 && ($0.value.isWrite || !isWrite) })
+        {
+            return -1
+        }
+        load.append(Interval(time, time, LoadRequest(isWrite: isWrite)))
+        return load.count - 1
+    }
 
     /// Tracks one step of a request, and returns whether to keep the event.
     private mutating func follow(_ record: TraceRecord) -> Bool {
@@ -102,16 +160,14 @@ struct Outline {
         func end(_ request: EventSequence, _ reply: ClientReply) -> Bool {
             guard let known = open.removeValue(forKey: request) else { return false }
             guard let index = known else { return true }
-            (load[index].end, load[index].value.reply) = (max(time, load[index].start), reply)
+            if index >= 0 { (load[index].end, load[index].value.reply) = (max(time, load[index].start), reply) }
             return false
         }
         switch record.event {
         case .requestReceived(let request):
-            let key = request.key.slice
-            let isLoad = key.view.starts(with: Self.loadPrefix.view)
-            open.updateValue(isLoad ? load.count : nil, forKey: record.sequence)
-            if isLoad { load.append(Interval(time, time, LoadRequest(isWrite: request.method != .range))) }
-            return !isLoad
+            let index = addIfLoad(request, at: time)
+            open.updateValue(index, forKey: record.sequence)
+            return index == nil
         case .requestProposed(let proposal): return (open[proposal.request] ?? nil) == nil
         case .requestCompleted(let reply): return end(reply.request, reply.code == 0 ? .success : .failure(nil))
         case .requestRejected(let reply): return end(reply.request, .failure(nil))

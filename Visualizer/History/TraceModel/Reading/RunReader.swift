@@ -10,6 +10,9 @@
 // The outline is enough to draw the timeline and number the episodes. An episode's diagram gets the outline too, so it knows
 // about a fault that began minutes earlier or a write that took effect minutes later.
 //
+// The live page works the same way. It keeps one reader, calls `update` as the files grow, and asks for an `excerpt` of the moment
+// it's showing.
+//
 // We find the detailed part by wall-clock time, which assumes the members share a machine, as they do in a playground.
 //
 // READ NEXT  Outline.swift
@@ -21,30 +24,56 @@ import Trace
 
 package struct RunReader<D: Disk> {
     private let disk: D
-    private let traces: [LongTrace]
+    private var traces: [LongTrace] = []
     private let budget: Int
+    private let isBounded: Bool
+    /// The member of each trace.
+    private var members: [Substring] = []
     /// Empty if the traces are short enough to read completely.
     private var outlines: [Outline] = []
     /// The names of the members that are known to be running.
     package var running: Set<String> = []
+    /// See `HistoryLoader.observed`.
+    package var observed: Int64?
+    /// Enough to draw the end of each log, the election timers and the leader's view of its followers.
+    private var tails = Tails(
+        kinds: [
+            "entries-appended", "write-durable", "commit-advanced", "entries-applied", "entry-applied",
+            "revision-written", "progress-changed", "timeout-drawn",
+        ], count: 8)
 
     /// Whether only an outline was read.
     package var isLong: Bool { !outlines.isEmpty }
 
     /// `paths` are files as members write them, named `<member>-<epoch>-<number>.ndjson`. At most about `budget` bytes of
-    /// them are decoded in full.
-    package init(_ paths: [String], on disk: D, budget: Int = 6_000_000) throws(DiskError) {
+    /// them are decoded in full. Outline.swift explains `isBounded`.
+    package init(_ paths: [String], on disk: D, budget: Int = 6_000_000, isBounded: Bool = false) throws(DiskError) {
+        (self.disk, self.budget, self.isBounded) = (disk, budget, isBounded)
+        try update(paths)
+    }
+
+    /// Catches up with files that have grown, appeared or been deleted.
+    package mutating func update(_ paths: [String]) throws(DiskError) {
         let name = { (path: String) in path.split(separator: "/").last ?? "" }
-        let members = Dictionary(grouping: paths.sorted { name($0) < name($1) }) { name($0).prefix { $0 != "-" } }
-        var traces: [LongTrace] = []
-        for member in members.keys.sorted() { traces.append(try LongTrace(members[member]!, on: disk)) }
-        (self.disk, self.traces, self.budget) = (disk, traces, budget)
-        if traces.reduce(0, { $0 + $1.size }) > budget { outlines = traces.map { Outline($0, on: disk) } }
+        let files = Dictionary(grouping: paths.sorted { name($0) < name($1) }) { name($0).prefix { $0 != "-" } }
+        members += Set(files.keys).subtracting(members).sorted()
+        traces = try members.map { member throws(DiskError) in try LongTrace(files[member] ?? [], on: disk) }
+        for deleted in Set(tails.files.keys).subtracting(paths) { tails.files[deleted] = nil }
+        guard isLong || traces.reduce(0, { $0 + $1.size }) > budget else { return }
+        outlines += traces.dropFirst(outlines.count).map { _ in Outline(isBounded: isBounded) }
+        for index in traces.indices { outlines[index].read(traces[index], on: disk) }
+    }
+
+    /// If a member has deleted its oldest files, the time from which all members still have theirs.
+    package var deletedUntil: Int64? {
+        traces.filter { $0.files.first?.path.hasSuffix("-000001-000001.ndjson") == false }.compactMap {
+            $0.time(at: 0, on: disk)
+        }.max()
     }
 
     private func loader() -> HistoryLoader {
         var loader = HistoryLoader()
-        (loader.running, loader.isExcerpt) = (running, isLong)
+        (loader.running, loader.observed, loader.isExcerpt) = (running, observed, isLong)
         for outline in outlines {
             for record in outline.records { loader.add(record) }
             for problem in outline.problems.list { loader.note(problem) }
@@ -91,6 +120,28 @@ package struct RunReader<D: Disk> {
         // The outline has the outcome of every election and request, except for those of a load. It doesn't have the logs.
         let isDecided = episode.map { $0.kind != .replication } ?? false
         history.mayContinue = !isDecided && history.detailed.upperBound < history.moments.max() ?? 0
+        return history
+    }
+
+    /// The outline, plus about `bytes` of complete traces from a moment on. Without a moment, those are the newest events.
+    package mutating func excerpt(from moment: Int64?, bytes: Int) throws(DiskError) -> CausalHistory {
+        var loader = loader()
+        var (first, last) = (moment ?? .min, Int64.max)
+        for trace in traces {
+            let share = bytes / traces.count
+            let start =
+                moment.map { trace.bytes(during: $0...$0, on: disk).lowerBound }
+                ?? trace.lineEnd(at: max(0, trace.size - share), on: disk)
+            let end = trace.lineEnd(at: min(trace.size, start + share), on: disk)
+            try loader.load(start..<max(start, end), of: trace, on: disk)
+            for record in tails.records(of: trace, before: start, on: disk) { loader.add(record) }
+
+            // A busy member uses up its share sooner, and the excerpt is only complete where all the shares overlap.
+            if moment == nil, start > 0, let time = trace.time(at: start, on: disk) { first = max(first, time) }
+            if end < trace.size, let time = trace.time(at: end, on: disk) { last = min(last, time) }
+        }
+        var history = loader.finish()
+        history.detailed = first...max(first, last)
         return history
     }
 

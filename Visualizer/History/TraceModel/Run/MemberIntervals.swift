@@ -65,6 +65,8 @@ package struct MemberState: Hashable, Sendable {
     package var isInferred = false
     package var unreachable: [MemberID] = []
     package var disk: Fault.Target?
+    /// Injected network latency, in milliseconds each way.
+    package var delay = 0
 
     package init(_ presence: Presence) { self.presence = presence }
 
@@ -184,7 +186,7 @@ extension CausalHistory {
         }
         (state.role, state.term, state.leader) = (replica.role, replica.term, replica.leader)
         state.disk = (own.first { $0.target == .hangingDisk } ?? own.last(where: \.target.isDisk))?.target
-        state.isInferred = isInferred(member)
+        (state.isInferred, state.delay) = (isInferred(member), replica.delay)
         return state
     }
 
@@ -268,6 +270,13 @@ extension CausalHistory {
                 nextStart(afterLane: number))
         }
         return gaps
+    }
+
+    /// The stretches whose messages are missing on purpose: we didn't read them, or an idle member removed its heartbeats.
+    package var omissions: [ClosedRange<Int64>] {
+        let thinned = (0..<count).dropFirst().filter { kinds[$0] == IdleRemoved.kind.number }
+        let ends = [(span.lowerBound, detailed.lowerBound), (detailed.upperBound, span.upperBound)]
+        return (ends + thinned.map { (moments[$0 - 1], moments[$0]) }).filter { $0 < $1 }.map { $0...$1 }
     }
 
     /// The crash or stop that ended a process. A few events can still follow a stop, while the connections close.

@@ -48,6 +48,9 @@ package struct RunRequest {
 }
 
 package struct RunRequests {
+    /// More requests than this without such a pause, in nanoseconds, are a load.
+    static let burst = (count: 30, pause: Int64(500_000_000))
+
     /// The requests that are drawn one by one, oldest first.
     package private(set) var single: [Interval<RunRequest>] = []
     package private(set) var load: [Interval<LoadRequest>]
@@ -73,7 +76,7 @@ package struct RunRequests {
             {
                 // The lane of the lock or lease says it better, unless something went wrong.
                 if request.value.outcome != .success { single.append(request) }
-            } else if let last = bursts.last?.last, request.start - last.start < 500_000_000 {
+            } else if let last = bursts.last?.last, request.start - last.start < Self.burst.pause {
                 bursts[bursts.count - 1].append(request)
             } else {
                 bursts.append([request])
@@ -81,7 +84,7 @@ package struct RunRequests {
         }
         for burst in bursts {
             for var request in burst {
-                request.value.isEpisode = burst.count <= 30
+                request.value.isEpisode = burst.count <= Self.burst.count
                 if request.value.isEpisode || request.value.typed != nil {
                     single.append(request)
                 } else {

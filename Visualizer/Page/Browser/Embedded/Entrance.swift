@@ -3,6 +3,7 @@
 //     start 3 7 paper majority     a new sandbox: members, seed, style, and perhaps a rule that is off
 //     run 1500                     lets the time pass until 1500 ms
 //     do put x 1                   a line of the prompt
+//     complete get co              what Tab could complete, one choice per line
 //     film                         what has happened, as JSON
 //     trace election 7             the trace of a demo with a seed, and
 //     replay election 7            the data of its replay: tests compare both with those of the native program
@@ -35,6 +36,9 @@ private func reply(to request: String) -> String {
         do { sandbox = Sandbox(try Setup(Array(words.dropFirst()))) } catch { return error.description }
     case "run": sandbox!.run(until: Int(words[1])!)
     case "do": sandbox!.perform(String(decoding: request.utf8.dropFirst(3), as: UTF8.self))
+    case "complete":
+        return sandbox!.completions(of: String(decoding: request.utf8.dropFirst(9), as: UTF8.self)).joined(
+            separator: "\n")
     case "film": return sandbox!.film
     default: return demo(KnownScenario.named(words[1])!, seed: UInt64(words[2])!, asReplay: words[0] == "replay")
     }

@@ -42,7 +42,7 @@ struct Backup {
 extension Sandbox {
     func save(to file: String) throws(Mistake) -> Call {
         guard backups.count < 3 || backups[file] != nil else { throw Mistake("this page has space for three files") }
-        return Call(method: .snapshot, request: ByteSlice(), label: "") { [unowned self] bytes in
+        return Call(path: Call.snapshotPath, request: ByteSlice()) { [unowned self] bytes in
             backups[file] = Backup(bytes)
             return backups[file] == nil ? "The database of this member is damaged." : "Snapshot saved at \(file)"
         }

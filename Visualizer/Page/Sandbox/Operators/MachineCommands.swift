@@ -1,17 +1,14 @@
-// MachineCommands.swift: `etcdctl member`, and the machines that its changes lead to.
+// MachineCommands.swift: `member` and `endpoint`, and the simulated machines behind them.
 //
 // Each machine has a name and an address, such as n4 and 10.0.0.4. `member add` only tells the cluster about it. The
 // machine then waits with an empty disk until the command `start` runs a member there.
 //
-// READ NEXT  EndpointCommands.swift
+// READ NEXT  BackupCommands.swift
 
-import Bytes
-import EtcdAPI
 import Identifiers
 import Member
 import Membership
 import Prompts
-import Protobuf
 import Raft
 import Simulation
 
@@ -31,58 +28,35 @@ enum Machine {
     }
 }
 
-extension Call {
-    /// `peers` are the members that the endpoint knows. Unlike etcdctl, this prompt takes a name for an ID.
-    static func member(_ command: TypedCommand, among peers: [ClusterPeer]) throws(Mistake) -> Call {
-        if command.words[0] == "list" {
-            return Call(.memberList, MemberListRequest(linearizable: true), "") { (reply: MemberListResponse) in
-                reply.members.map { $0.row }
-            }
-        }
-        guard let word = command.words.dropFirst().first else { throw Mistake("name a member, such as n3") }
-        if command.words[0] == "add" { return try addition(of: word, command) }
-        let named = peers.first { Machine.name(at: $0.peerURLs) == word }?.id
-        guard let id = named ?? UInt64(word, radix: 16).map({ MemberID(rawValue: $0) }) else {
-            throw Mistake("the cluster has no member `\(word)`; `member list` shows the names and IDs")
-        }
-        guard command.words[0] == "remove" else {
-            return Call(.memberPromote, MemberPromoteRequest(id: id), "") { (reply: MemberPromoteResponse) in
-                [sentence(id, "promoted in", reply.header)]
-            }
-        }
-        return Call(.memberRemove, MemberRemoveRequest(id: id), "") { (reply: MemberRemoveResponse) in
-            [sentence(id, "removed from", reply.header)]
-        }
-    }
-
-    private static func addition(of name: String, _ command: TypedCommand) throws(Mistake) -> Call {
-        let url = command.flags["--peer-urls"] ?? Machine.url(of: name)
-        try Machine.check(name, [url])
-        let request = MemberAddRequest(peerURLs: [url], isLearner: command.flags["--learner"] != nil)
-        return Call(.memberAdd, request, "") { (reply: MemberAddResponse) in
-            let id = reply.member?.id ?? .none
-            let list = reply.members.map { "\($0.id == id ? name : $0.name)=\($0.peerURLs.joined())" }
-            return [
-                sentence(id, "added to", reply.header), "", "ETCD_NAME=\"\(name)\"",
-                "ETCD_INITIAL_CLUSTER=\"\(list.joined(separator: ","))\"",
-                "ETCD_INITIAL_ADVERTISE_PEER_URLS=\"\(url)\"", "ETCD_INITIAL_CLUSTER_STATE=\"existing\"",
-            ]
-        }
-    }
-
-    private static func sentence(_ id: MemberID, _ verb: String, _ header: ResponseHeader?) -> String {
-        func column(_ text: String) -> String { String(repeating: " ", count: 16 - text.count) + text }
-        return "Member \(column("\(id)")) \(verb) cluster \(column("\(header?.clusterID ?? .none)"))"
-    }
-}
-
-extension ClusterMember {
-    fileprivate var row: String {
-        "\(id), \(name.isEmpty ? "unstarted" : "started"), \(name), \(peerURLs.joined()), \(clientURLs.joined()), \(isLearner)"
-    }
-}
-
 extension Sandbox {
+    func memberCall(_ command: TypedCommand, at id: MemberID) throws(Mistake) -> Call {
+        var ids: [String: MemberID] = [:]
+        for peer in cluster.member(id).membership?.peers ?? [] { ids[Machine.name(at: peer.peerURLs) ?? ""] = peer.id }
+        return try Call.member(command, ids: ids) { name throws(Mistake) in
+            try Machine.check(name, [Machine.url(of: name)])
+            return Machine.url(of: name)
+        }
+    }
+
+    /// `endpoint status` and `endpoint health`. Prints once every member has replied or timed out.
+    func askEndpoints(_ command: TypedCommand) {
+        let line = lines.count - 1
+        let asked = command.endpoints.map { members(in: $0) } ?? present
+        var report = EndpointReport(command)
+        for id in asked {
+            let name = cluster.name(of: id)
+            lines.append(Line(text: "endpoint \(command.words[0])", time: cluster.now, isAutomatic: true))
+            send(report.call, to: id) { [unowned self] output in
+                let text = String(output.text.dropFirst(output.isError ? "Error: ".count : 0))
+                report.add(
+                    text, isError: output.isError, from: name, after: Int64(cluster.now - lines[line].time) * 1_000_000)
+                guard report.rows.count + report.errors.count == asked.count else { return }
+                if !report.rows.isEmpty { print(report.rows.joined(separator: "\n"), for: line) }
+                if !report.errors.isEmpty { print(report.errors.joined(separator: "\n"), isError: true, for: line) }
+            }
+        }
+    }
+
     /// Prepares a machine for each member that a leader expects, and forgets removed members that have no data.
     func provideMachines() {
         for leader in present where cluster.member(leader).role == .leader {

@@ -12,6 +12,7 @@ import Identifiers
 import JSON
 import Membership
 import Raft
+import Replay
 import Simulation
 
 struct Survey: Equatable {

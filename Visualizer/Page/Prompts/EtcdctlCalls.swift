@@ -1,94 +1,120 @@
-// EtcdctlCalls.swift: the commands of etcdctl as requests, and their responses as its output.
+// EtcdctlCalls.swift: turns commands into gRPC requests, and prints their responses as etcdctl would.
+//
+// The playground sends a `Call` over a real connection and the sandbox hands it to a simulated member. Nothing else differs, so a
+// command can't mean one thing in the browser and another in the terminal.
 //
 // etcdctl reads a transaction from several lines. Here it is one, with `;` between comparisons or operations:
 //
 //     txn value("x") = "1"; mod("y") < "9" then put y 2; del x else get x
 //
 // SHOWN BY   test_cluster_in_browser.py, which gives the same commands to etcdctl
-// READ NEXT  AutomaticRequests.swift
+// READ NEXT  OperatorCalls.swift
 
-import Bytes
-import EtcdAPI
-import Identifiers
-import Member
-import Prompts
-import Protobuf
+package import Bytes
+import Diagrams
+package import EtcdAPI
+package import Identifiers
+package import Protobuf
 
-struct Call {
-    let method: Member.Method
-    let request: ByteSlice
-    /// For the box of its entry.
-    let label: String
+package struct Call {
+    /// These two methods are streams, but we only ever send one message and read one reply.
+    package static let keepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive"
+    package static let snapshotPath = "/etcdserverpb.Maintenance/Snapshot"
+
+    /// The gRPC method.
+    package let path: String
+    package let request: ByteSlice
+    /// A few letters for its log entry. Empty if it doesn't create one.
+    package let label: String
     /// What etcdctl prints for a response.
-    let printout: (ByteSlice) throws(WireError) -> String
+    package let printout: (ByteSlice) throws(WireError) -> String
+
+    package init(
+        path: String, request: ByteSlice, label: String = "",
+        printout: @escaping (ByteSlice) throws(WireError) -> String
+    ) {
+        self.path = path
+        self.request = request
+        self.label = label
+        self.printout = printout
+    }
+
+    /// The new lease, if this call asked for one.
+    package func grantedLease(in response: ByteSlice) -> LeaseID? {
+        path == LeaseGrantRequest.path ? (try? LeaseGrantResponse(decoding: response))?.id : nil
+    }
 }
 
 extension Call {
-    init<Response: WireMessage>(
-        _ method: Member.Method, _ request: some WireMessage, _ label: String, _ lines: @escaping (Response) -> [String]
+    package init<Request: UnaryRequest>(
+        _ request: Request, _ label: String, _ lines: @escaping (Request.Response) -> [String]
     ) {
-        self.method = method
-        self.request = request.encoded()
-        self.label = label
-        printout = { bytes throws(WireError) in lines(try Response(decoding: bytes)).joined(separator: "\n") }
+        self.init(path: Request.path, request: request.encoded(), label: label) { bytes throws(WireError) in
+            lines(try Request.Response(decoding: bytes)).joined(separator: "\n")
+        }
     }
 
-    init(_ command: TypedCommand, lastLease: LeaseID) throws(Mistake) {
+    package init(_ command: TypedCommand, lastLease: LeaseID) throws(Mistake) {
         switch command.name {
         case "put":
             let put = try command.put(lastLease)
-            self.init(.put, put, "\(put.key.lossyText)=\(put.value.lossyText)") { (reply: PutResponse) in reply.lines }
+            self.init(put, "\(put.key.lossyText)=\(put.value.lossyText)") { (reply: PutResponse) in reply.lines }
         case "fill":
             let value = String(repeating: "z", count: Int(command.words[1])!)
             let put = PutRequest(key: ByteSlice(utf8: command.words[0]), value: ByteSlice(utf8: value))
-            self.init(.put, put, command.words[0]) { (reply: PutResponse) in reply.lines }
+            self.init(put, command.words[0]) { (reply: PutResponse) in reply.lines }
         case "defrag":
-            self.init(.defragment, DefragmentRequest(), "") { (_: DefragmentResponse) in ["Finished defragmenting"] }
-        case "get": self.init(.range, command.get, "") { (reply: RangeResponse) in reply.lines }
+            self.init(DefragmentRequest(), "") { (_: DefragmentResponse) in ["Finished defragmenting"] }
+        case "get": self.init(command.get, "") { (reply: RangeResponse) in reply.lines }
         case "del":
             let delete = command.delete
             let label = "del \(delete.key.lossyText)"
-            self.init(.deleteRange, delete, label) { (reply: DeleteRangeResponse) in reply.lines }
-        case "txn": self.init(.txn, try command.transaction(lastLease), "txn") { (reply: TxnResponse) in reply.lines }
+            self.init(delete, label) { (reply: DeleteRangeResponse) in reply.lines }
+        case "txn": self.init(try command.transaction(lastLease), "txn") { (reply: TxnResponse) in reply.lines }
         case "compact":
             let revision = Revision(rawValue: try Grammar.number(command.words[0], in: 0...Int64.max))
-            self.init(.compact, CompactionRequest(revision: revision), "compact") { (_: CompactionResponse) in
+            self.init(CompactionRequest(revision: revision), "compact") { (_: CompactionResponse) in
                 ["compacted revision \(revision)"]
             }
         case "lease": self = try Self.lease(command, lastLease)
-        default: preconditionFailure("the table has a command that the sandbox cannot execute")
+        default: preconditionFailure("the table has a command that this prompt cannot execute")
         }
     }
 
     private static func lease(_ command: TypedCommand, _ last: LeaseID) throws(Mistake) -> Call {
         let (word, wantsKeys) = (command.words.dropFirst().joined(), command.flags["--keys"] != nil)
+        guard word.isEmpty == (command.words[0] == "list") else {
+            throw Mistake("write it as: lease grant 5, lease list, or lease keep-alive|timetolive|revoke ID")
+        }
         switch command.words[0] {
         case "grant":
             let ttl = try Grammar.number(word, in: 1...100_000)
-            return Call(.leaseGrant, LeaseGrantRequest(ttl: ttl), "lease") { (reply: LeaseGrantResponse) in
+            return Call(LeaseGrantRequest(ttl: ttl), "lease") { (reply: LeaseGrantResponse) in
                 ["lease \(reply.id.padded) granted with TTL(\(reply.ttl)s)"]
             }
         case "list":
-            return Call(.leaseLeases, LeaseLeasesRequest(), "") { (reply: LeaseLeasesResponse) in
+            return Call(LeaseLeasesRequest(), "") { (reply: LeaseLeasesResponse) in
                 ["found \(reply.leases.count) leases"] + reply.leases.map { $0.id.padded }
             }
         case "keep-alive":
             let id = try LeaseID(word, last: last)
-            return Call(.leaseKeepAlive, LeaseKeepAliveRequest(id: id), "") { (reply: LeaseKeepAliveResponse) in
-                ["lease \(id.padded) " + (reply.ttl > 0 ? "keepalived with TTL(\(reply.ttl))" : "expired or revoked.")]
+            return Call(path: keepAlivePath, request: LeaseKeepAliveRequest(id: id).encoded()) {
+                bytes throws(WireError) in
+                let ttl = try LeaseKeepAliveResponse(decoding: bytes).ttl
+                return "lease \(id.padded) " + (ttl > 0 ? "keepalived with TTL(\(ttl))" : "expired or revoked.")
             }
         case "timetolive":
             let request = LeaseTimeToLiveRequest(id: try LeaseID(word, last: last), keys: wantsKeys)
-            return Call(.leaseTimeToLive, request, "") { (reply: LeaseTimeToLiveResponse) in
+            return Call(request, "") { (reply: LeaseTimeToLiveResponse) in
                 guard reply.ttl >= 0 else { return ["lease \(reply.id.padded) already expired"] }
-                let keys = wantsKeys ? ", attached keys([\(reply.keys.map(\.lossyText).joined(separator: " "))])" : ""
+                let keys = wantsKeys ? ", attached keys([\(reply.keys.map(\.shown).joined(separator: " "))])" : ""
                 return [
                     "lease \(reply.id.padded) granted with TTL(\(reply.grantedTTL)s), remaining(\(reply.ttl)s)\(keys)"
                 ]
             }
         default:
             let id = try LeaseID(word, last: last)
-            return Call(.leaseRevoke, LeaseRevokeRequest(id: id), "revoke") { (_: LeaseRevokeResponse) in
+            return Call(LeaseRevokeRequest(id: id), "revoke") { (_: LeaseRevokeResponse) in
                 ["lease \(id.padded) revoked"]
             }
         }
@@ -149,7 +175,7 @@ extension TypedCommand {
     private static func comparison(_ words: [String]) throws(Mistake) -> Compare {
         let results: [String: Compare.CompareResult] = ["=": .equal, "!=": .notEqual, "<": .less, ">": .greater]
         guard words.count == 3, words[0].hasSuffix(")"), let open = words[0].firstIndex(of: "("),
-            let result = results[words[1]]
+            let result = results[words[1]], !words.contains(where: Grammar.isFlag)
         else { throw Mistake("a comparison looks like this: value(\"x\") = \"1\"") }
         var compare = Compare(result: result, key: ByteSlice(utf8: String(words[0][open...].dropFirst().dropLast())))
         // The trace has this number as an `Int`, which has 32 bits in the browser.
@@ -181,8 +207,27 @@ extension LeaseID {
 
 // MARK: - Output
 
+extension ByteSlice {
+    /// Text as it is. Unlike etcdctl, we escape binary data so that it can't garble the terminal.
+    fileprivate var shown: String {
+        let text = lossyText
+        let isPlain = text.unicodeScalars.allSatisfy {
+            $0 == "\n" || $0 == "\t" || $0.value >= 32 && !(127..<160).contains($0.value) && $0.value != 0xFFFD
+        }
+        return isPlain ? text : Lettering.printable(self, limit: .max)
+    }
+}
+
 extension KeyValue {
-    var lines: [String] { [key.lossyText, value.lossyText] }
+    fileprivate var lines: [String] {
+        [key.shown, KubernetesWords.value(value).map { "(Kubernetes: \($0))" } ?? value.shown]
+    }
+}
+
+extension WatchResponse {
+    package var printout: String {
+        events.flatMap { [$0.type == .put ? "PUT" : "DELETE"] + ($0.kv?.lines ?? []) }.joined(separator: "\n")
+    }
 }
 
 extension PutResponse {
