@@ -29,7 +29,7 @@ public import Bytes
 
 package enum TraceError: Error, Hashable, Sendable {
     /// A compact record is damaged.
-    case damaged(ByteError)
+    case corrupt(ByteError)
     /// A compact record contains the number of an unknown kind of event.
     case unknownNumber(UInt64)
     /// A line of JSON contains the name of an unknown event.
@@ -41,7 +41,7 @@ package enum TraceError: Error, Hashable, Sendable {
 extension TraceError: CustomStringConvertible {
     package var description: String {
         switch self {
-        case .damaged(let error): "a compact trace record is damaged: \(error)"
+        case .corrupt(let error): "a compact trace record is damaged: \(error)"
         case .unknownNumber(let number): "a compact trace record has the unknown kind \(number)"
         case .unknownEvent(let name):
             "the event \"\(name)\" is unknown; the trace was probably written by a newer version of this program"
@@ -255,8 +255,8 @@ package struct CompactReader {
 
     /// Call this after the last field. Throws if there was an error or if bytes remain.
     func finish() throws(TraceError) {
-        if let error { throw .damaged(error) }
-        if remaining > 0 { throw .damaged(ByteError(.truncated, at: position)) }
+        if let error { throw .corrupt(error) }
+        if remaining > 0 { throw .corrupt(ByteError(.truncated, at: position)) }
     }
 }
 
@@ -310,7 +310,7 @@ extension TraceRecord {
         let beginning = reader.beginning()
         let causes = (0..<reader.causes(beginning.shape)).map { _ in reader.cause(of: beginning.sequence) }
         let message = reader.message(beginning.shape)
-        if let error = reader.error { throw .damaged(error) }
+        if let error = reader.error { throw .corrupt(error) }
         guard let row = Event.table.row(beginning.number) else { throw .unknownNumber(UInt64(beginning.number)) }
         let event = row.decode(&reader)
         try reader.finish()

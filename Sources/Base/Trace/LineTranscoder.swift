@@ -75,7 +75,7 @@ package struct LineTranscoder: ~Copyable {
         reader = CompactReader(record)
         let event = reader.beginning()
         guard let row = Event.table.row(event.number) else {
-            throw reader.error.map(TraceError.damaged) ?? .unknownNumber(UInt64(event.number))
+            throw reader.error.map(TraceError.corrupt) ?? .unknownNumber(UInt64(event.number))
         }
         buffer.reserve(record.count + 400)
         begin(time)

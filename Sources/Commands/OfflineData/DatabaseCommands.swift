@@ -109,13 +109,13 @@ extension SavedDatabase {
     private static func describe(_ entry: Cursor) -> String {
         guard let stored = StoredKey(entry.key) else { return "\(GoText.quoted(entry.key)): not a revision" }
         let value = ByteSlice(copying: entry.value)
-        guard let pair = try? KeyValue(decoding: value) else { return "\(stored.revision): not a key with a value" }
-        let key = GoText.quoted(pair.key.view)
+        guard let keyValue = try? KeyValue(decoding: value) else { return "\(stored.revision): not a key with a value" }
+        let key = GoText.quoted(keyValue.key.view)
         if stored.isTombstone { return "\(stored.revision)  delete \(key)" }
         if value.isEmpty { return "\(stored.revision)  the revision was raised by a restore" }
-        let lease = pair.lease == .none ? "" : ", lease \(pair.lease)"
+        let lease = keyValue.lease == .none ? "" : ", lease \(keyValue.lease)"
         return
-            "\(stored.revision)  put \(key), version \(pair.version), \(GoText.size(Int64(pair.value.count)))\(lease)"
+            "\(stored.revision)  put \(key), version \(keyValue.version), \(GoText.size(Int64(keyValue.value.count)))\(lease)"
     }
 
     fileprivate func writePages(to output: inout Printout) throws {

@@ -243,7 +243,7 @@ extension FileSystem {
 
 extension Command {
     /// `migrate` of etcdctl 3.4 imported the v2 store. This is the answer to an operator who expects that.
-    package static let importAdvice = Membership.oldStoreAdvice
+    package static let importAdvice = Membership.v2StoreAdvice
 
     package static var migrate: Command {
         Command(

@@ -25,11 +25,11 @@ extension SavedDatabase {
         var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
         var last: LastVersion?
         while history.isValid, case let revision = history.stored.revision.main, revision <= limit ?? revision {
-            if try history.pair().key == key.view {
+            if try history.keyValue().key == key.view {
                 if history.stored.isTombstone {
                     last?.deleted = revision
                 } else {
-                    last = LastVersion(value: ByteSlice(copying: try history.pair().value), written: revision)
+                    last = LastVersion(value: ByteSlice(copying: try history.keyValue().value), written: revision)
                 }
             }
             try history.next()

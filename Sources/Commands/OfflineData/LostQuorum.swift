@@ -112,7 +112,7 @@ private struct RemainingMember {
 private struct LostQuorum {
     /// The newest one first.
     private(set) var members: [RemainingMember] = []
-    private var damaged: [(directory: String, reason: String)] = []
+    private var corrupt: [(directory: String, reason: String)] = []
     /// The damaged databases whose logs still contain every entry.
     private var replaceable: [String] = []
     /// The last entry that the database of a damaged directory contains.
@@ -137,14 +137,14 @@ private struct LostQuorum {
             throw CommandFailure("this server cannot start from \(directory): \(stop)")
         } catch {
             let stop = error as? StopReason
-            let isDatabaseDamaged = database == nil || stop?.fault == .databaseDamaged
+            let isDatabaseDamaged = database == nil || stop?.fault == .databaseCorrupt
             let isLogComplete = (try? RemainingMember(directory, log: log, CheckedDatabase())) != nil
             if isDatabaseDamaged, isLogComplete { replaceable.append(path) }
             let details =
                 "its database cannot be read. For details: \(commandLine(["etcdutl", "db", "check", directory]))"
             // The rest of the error is advice for an operator who has a working cluster.
             let reason = (error as? StorageError)?.reason ?? stop?.reason ?? "\(error)"
-            damaged.append((directory, database == nil ? details : reason))
+            corrupt.append((directory, database == nil ? details : reason))
             lastInDamaged = max(lastInDamaged, database?.applied.index ?? .zero)
         }
         members.sort { ($0.last.term, $0.last.index) > ($1.last.term, $1.last.index) }
@@ -161,7 +161,7 @@ private struct LostQuorum {
                 ["directory", "member", "last entry", "committed", "revision"],
                 members.map { [$0.directory, $0.name, "\($0.last)", "\($0.committed)", "\($0.revision)"] })
         }
-        for (directory, reason) in damaged {
+        for (directory, reason) in corrupt {
             output.line("\(directory) is damaged. Keep it, but do not start a member with it: \(reason)")
         }
         for member in members where member.hasTornWrite {
@@ -178,11 +178,11 @@ private struct LostQuorum {
         guard let newest = members.first else { return writeSalvage(to: &output) }
         let voters = newest.cluster.voters
         let present = Set(members.map(\.cluster.ownID)).intersection(voters).count
-        let state = damaged.isEmpty ? "here" : "intact"
+        let state = corrupt.isEmpty ? "here" : "intact"
         output.line(
             "\(present) of \(voters.count) voting members are \(state), and \(voters.count / 2 + 1) are needed.")
         guard present <= voters.count / 2 else {
-            let them = damaged.isEmpty ? "them as usual" : "only the intact ones"
+            let them = corrupt.isEmpty ? "them as usual" : "only the intact ones"
             let rest = present < voters.count ? ", and then replace the others one by one" : ""
             let majority = members.contains(where: \.hasTornWrite) ? "Apart from that, a majority" : "A majority"
             return output.line("\(majority) has every confirmed write. Start \(them)\(rest).")
@@ -200,10 +200,10 @@ private struct LostQuorum {
     }
 
     private func writeForcedStart(of newest: RemainingMember, to output: inout Printout) {
-        let kind = damaged.isEmpty ? "log" : "intact log"
+        let kind = corrupt.isEmpty ? "log" : "intact log"
         output.line("If the others cannot come back, continue with \(newest.directory), which has the newest \(kind).")
         output.line("Writes after entry \(newest.last.index) are lost, if there were any.")
-        if !damaged.isEmpty {
+        if !corrupt.isEmpty {
             output.line("A damaged log may have later ones, which `etcdutl salvage` can get out of it.")
         }
         output.line()

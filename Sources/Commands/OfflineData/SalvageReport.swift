@@ -29,7 +29,7 @@ struct SalvageReport {
     }
 
     var findingsText: String {
-        let damage = files.remarks + findings.damage
+        let corruption = files.remarks + findings.corruption
         let ending =
             findings.end == .interrupted
             ? " A log ends in an incomplete write, which is a loss unless the power has failed." : ""
@@ -44,7 +44,7 @@ struct SalvageReport {
             accounts,
             list(findings.withRestoredLease, "with a lease that was gone, and has been granted again"),
             list(findings.corrected, "wrong in a database, and corrected from another source"), unverified,
-            damage.isEmpty ? [] : ["Found in the sources:"] + shortened(damage) { $0.exact.printable }, limits,
+            corruption.isEmpty ? [] : ["Found in the sources:"] + shortened(corruption) { $0.exact.printable }, limits,
         ]
         return paragraphs.filter { !$0.isEmpty }.map { $0.joined(separator: "\n") + "\n\n" }.joined()
     }
@@ -260,7 +260,7 @@ struct SalvageReport {
         list(findings.doubts[doubt] ?? [], doubt.meaning) { key in
             switch doubt {
             case .refuted: replacement(of: key)
-            case .damaged: Self.removal(of: key).map { "  (to remove it: \($0))" }
+            case .corrupt: Self.removal(of: key).map { "  (to remove it: \($0))" }
             default: nil
             }
         }
@@ -318,7 +318,7 @@ extension KeyDoubt {
         switch self {
         case .refuted: "proven wrong, and replaced by the newest intact version if there is one"
         case .lost: "known to have lost a change"
-        case .damaged: "probably damaged, and no source has a better value"
+        case .corrupt: "probably damaged, and no source has a better value"
         case .outdated: "possibly outdated, or may have been deleted"
         case .guessed: "named by an entry that may have had another effect, such as the other branch of a transaction"
         case .uncommitted: "changed by entries that are not known to be committed"

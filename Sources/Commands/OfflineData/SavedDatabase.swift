@@ -121,7 +121,7 @@ package struct SavedDatabase {
     }
 
     /// The newest revision of the keys.
-    func revision() throws -> Revision { try WholeHash(of: version, .file).revision }
+    func revision() throws -> Revision { try DatabaseHash(of: version, .file).revision }
 
     /// What `snapshot status` prints. The original checks only the tree, so it also accepts files that
     /// `snapshot restore` rejects.

@@ -44,7 +44,7 @@ extension SavedDatabase {
         defer { withExtendedLifetime(backend) {} }
         var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
         while history.isValid {
-            let key = ByteSlice(copying: try history.pair().key)
+            let key = ByteSlice(copying: try history.keyValue().key)
             if !key.isEmpty { keys[key] = history.stored.isTombstone ? nil : history.stored.revision }
             try history.next()
         }
@@ -53,10 +53,10 @@ extension SavedDatabase {
 
     private func value(at revision: KeyRevision) throws -> ByteSlice {
         let (bucket, key) = (ByteSlice(utf8: "key"), StoredKey(revision).bytes)
-        let pair = try key.withView { key in
+        let keyValue = try key.withView { key in
             try version.root.bucket(bucket.view)?.get(key).map { ByteSlice(copying: $0) }
         }
-        return try pair.map { try KeyValue(decoding: $0).value } ?? ByteSlice()
+        return try keyValue.map { try KeyValue(decoding: $0).value } ?? ByteSlice()
     }
 
     /// One line for each key that differs, in key order.

@@ -128,10 +128,10 @@ struct Namespace {
 
     private func shortKey(_ key: ByteSlice) -> ByteSlice { key.dropFirst(min(key.count, prefix.count)) }
 
-    private func short(_ pair: KeyValue) -> KeyValue {
-        var pair = pair
-        pair.key = shortKey(pair.key)
-        return pair
+    private func short(_ keyValue: KeyValue) -> KeyValue {
+        var keyValue = keyValue
+        keyValue.key = shortKey(keyValue.key)
+        return keyValue
     }
 
     private func shorten(_ txn: inout TxnResponse) {

@@ -2,7 +2,7 @@
 //
 // Both APIs change the same list of members. The old one cannot add a learner.
 //
-// READ NEXT  OldStore.swift
+// READ NEXT  V2StoreFiles.swift
 
 internal import Bytes
 internal import CommandTree

@@ -192,7 +192,7 @@ final class V2Call: HTTPReceiver {
         let hasForm = (method == "PUT" || method == "POST") && type == "application/x-www-form-urlencoded"
         let (method, forms) = (method, [hasForm ? body.slice() : ByteSlice(), ByteSlice(copying: exchange.query)])
         body = ByteBuffer()
-        let isLong = forms[0].count + forms[1].count > OwnReply.longBytes / 4
+        let isLong = forms[0].count + forms[1].count > InternalReply.longBytes / 4
         server.convert(isLong: isLong, for: exchange.connection) {
             Result { () throws(KeyError) in try KeyRequest(method: method, path: NodePath(path), forms: forms) }
         } then: { [self] result in

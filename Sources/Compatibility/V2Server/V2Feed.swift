@@ -30,7 +30,7 @@ final class V2Feed {
     private unowned let server: EtcdServer
     private let watchers: V2Watchers
     private var stream = WatchStreamID(rawValue: 0)
-    private var messages = Queue<OwnReply>()
+    private var messages = Queue<InternalReply>()
     /// The rest of the current message.
     private var events: ArraySlice<NodeEvent> = []
     private var isWorking = false
@@ -76,7 +76,7 @@ final class V2Feed {
         }
     }
 
-    func receive(_ message: @autoclosure () -> OwnReply, on stream: WatchStreamID) {
+    func receive(_ message: @autoclosure () -> InternalReply, on stream: WatchStreamID) {
         guard stream == self.stream else { return }
         messages.append(message())
         guard !isWorking else { return }
@@ -100,7 +100,7 @@ final class V2Feed {
         server.member.watchDrained(stream)
     }
 
-    private func read(_ message: OwnReply) {
+    private func read(_ message: InternalReply) {
         server.convert(isLong: message.isLong, for: self) {
             let response = message.decoded(as: WatchResponse.self)
             let progress = response.watchID == -1 ? response.header?.revision : nil
@@ -129,7 +129,7 @@ final class V2Feed {
                 watchers.restart(from: event.index.next)
                 return readMore()
             }
-            let isLong = reply.isLong || event.node.value?.count ?? 0 > OwnReply.longBytes
+            let isLong = reply.isLong || event.node.value?.count ?? 0 > InternalReply.longBytes
             server.convert(isLong: isLong, for: self) {
                 NodeHistory.Entry(event, at: SystemClock.wallNanoseconds)
             } then: { [self] entry in

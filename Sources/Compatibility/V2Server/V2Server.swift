@@ -23,15 +23,15 @@ internal import V2API
 internal import Watch
 
 extension Compatibility {
-    package static var withOldAPI: Compatibility {
+    package static var withV2API: Compatibility {
         Compatibility { server in
-            if server.settings.forbidsV2Data { server.stopIfItHasOldKeys() }
+            if server.settings.forbidsV2Data { server.stopIfItHasV2Keys() }
             return server.settings.hasV2 ? V2Server(server) : DisabledV2()
         }
     }
 }
 
-final class V2Server: OldAPI {
+final class V2Server: V2Service {
     let watchers: V2Watchers
     let feed: V2Feed
     let space: V2Space?
@@ -59,7 +59,7 @@ final class V2Server: OldAPI {
         return true
     }
 
-    func receive(_ message: @autoclosure () -> OwnReply, on stream: WatchStreamID) {
+    func receive(_ message: @autoclosure () -> InternalReply, on stream: WatchStreamID) {
         feed.receive(message(), on: stream)
     }
 
@@ -71,13 +71,13 @@ final class V2Server: OldAPI {
         }
     }
 
-    var metrics: OldAPIMetrics { OldAPIMetrics(counts, watchers: watchers.count) }
+    var metrics: V2Metrics { V2Metrics(counts, watchers: watchers.count) }
     func endWatches() { watchers.endAll() }
 }
 
 /// Tells clients which flag is missing.
-private final class DisabledV2: OldAPI {
-    let metrics = OldAPIMetrics(StoreCounts(), watchers: 0)
+private final class DisabledV2: V2Service {
+    let metrics = V2Metrics(StoreCounts(), watchers: 0)
 
     func serve(_ exchange: HTTPExchange, of server: EtcdServer, fields: [(String, String)]) -> Bool {
         let response = KeyError.notEnabled
@@ -85,12 +85,12 @@ private final class DisabledV2: OldAPI {
         return true
     }
 
-    func receive(_ message: @autoclosure () -> OwnReply, on stream: WatchStreamID) {}
+    func receive(_ message: @autoclosure () -> InternalReply, on stream: WatchStreamID) {}
     func count(_ event: PeerEvent) {}
     func endWatches() {}
 }
 
-extension OldAPIMetrics {
+extension V2Metrics {
     fileprivate init(_ counts: StoreCounts, watchers: Int) {
         self.init()
         self.watchers = watchers
@@ -110,7 +110,7 @@ extension EtcdServer {
         }
     }
 
-    fileprivate func stopIfItHasOldKeys() {
+    fileprivate func stopIfItHasV2Keys() {
         let request = RangeRequest(
             key: V2Keys.all.lowerBound, rangeEnd: V2Keys.all.upperBound, limit: 1, serializable: true, keysOnly: true)
         ask(.range, request, as: .server, for: self) { [self] result in

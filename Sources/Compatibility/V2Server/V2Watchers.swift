@@ -133,7 +133,7 @@ final class V2Watchers {
     /// Sends the next event or a part of it, if there is one. Returns its size.
     private func serve(_ waiter: Waiter) -> Int {
         let (exchange, request) = (waiter.exchange, waiter.request)
-        guard !exchange.isEnded, exchange.outgoingBytes < OwnReply.longBytes else { return 0 }
+        guard !exchange.isEnded, exchange.outgoingBytes < InternalReply.longBytes else { return 0 }
         guard waiter.next >= history.start else {
             end(waiter)
             return 0
@@ -143,7 +143,7 @@ final class V2Watchers {
             return 0
         }
         let rest = entry.line.view.dropFirst(waiter.sentBytes)
-        let part = rest.prefix(min(rest.count, OwnReply.longBytes))
+        let part = rest.prefix(min(rest.count, InternalReply.longBytes))
         let isComplete = part.count == rest.count
         (waiter.next, waiter.sentBytes) =
             isComplete ? (entry.index.next, 0) : (entry.index, waiter.sentBytes + part.count)

@@ -90,7 +90,7 @@ final class V2Write {
                 // After a conflict, this member has applied an entry that was proposed after the request arrived.
                 if isLocal, !hasConflicted { return lookUp(isLocal: false) }
                 revoke(lease?.id)
-                respond(isLong: reply.isLong || request.previousValue.count > OwnReply.longBytes) {
+                respond(isLong: reply.isLong || request.previousValue.count > InternalReply.longBytes) {
                     error.response(at: lookup.index)
                 }
             }
@@ -108,7 +108,7 @@ final class V2Write {
             // Each lease belongs to one version of one node.
             revoke(event.previous?.lease)
             let bytes = (event.node.value?.count ?? 0) + (event.previous?.value?.count ?? 0)
-            respond(isLong: bytes > OwnReply.longBytes) { [request] in
+            respond(isLong: bytes > InternalReply.longBytes) { [request] in
                 event.response(omittingNodes: request.omitsNodes, at: SystemClock.wallNanoseconds)
             }
         }
@@ -140,7 +140,8 @@ final class V2Write {
 
     // MARK: Calls and responses
 
-    private func ask(_ method: Member.Method, _ message: some WireMessage, then done: @escaping (OwnReply) -> Void) {
+    private func ask(_ method: Member.Method, _ message: some WireMessage, then done: @escaping (InternalReply) -> Void)
+    {
         server.ask(method, message, as: call.credentials, for: call.exchange.connection) { [self] result in
             switch result {
             case .success(let reply): done(reply)

@@ -110,7 +110,7 @@ public struct RaftNode {
         var stored = Raft.PersistentState()
         for bytes in records {
             guard let record = try? Message(decoding: ByteSlice(bytes)), record.type == .storageAppend else {
-                throw Self.damaged
+                throw Self.corrupt
             }
             try Self.replay(record, onto: &stored, &snapshot)
             numbers = ProposalNumbers(after: record.index.rawValue)
@@ -119,7 +119,7 @@ public struct RaftNode {
         let hasSnapshot = stored.snapshot.index > .zero
         stored.confState =
             hasSnapshot ? stored.snapshot.confState : ConfState(voters: founders.map(MemberID.init(rawValue:)))
-        guard stored.hardState.commit <= stored.snapshot.index + stored.entries.count else { throw Self.damaged }
+        guard stored.hardState.commit <= stored.snapshot.index + stored.entries.count else { throw Self.corrupt }
         raft = Raft(id: MemberID(rawValue: id), options: options, restoring: stored)
         hardState = stored.hardState
         if hasSnapshot { steps = [.action(.restore(snapshot: snapshot.data.array))] }
@@ -344,7 +344,7 @@ public struct RaftNode {
         unsaved = record
     }
 
-    private static var damaged: Refusal { Refusal(description: "the records are damaged, incomplete or out of order") }
+    private static var corrupt: Refusal { Refusal(description: "the records are damaged, incomplete or out of order") }
 
     /// Adds a saved record to the state from which the node starts.
     private static func replay(_ record: Message, onto stored: inout Raft.PersistentState, _ snapshot: inout Snapshot)
@@ -358,7 +358,7 @@ public struct RaftNode {
         }
         guard let first = record.entries.first else { return }
         let kept = first.index - stored.snapshot.index.next
-        guard (0...stored.entries.count).contains(kept) else { throw damaged }
+        guard (0...stored.entries.count).contains(kept) else { throw corrupt }
         stored.entries.replaceSubrange(kept..., with: record.entries)
     }
 }

@@ -6,7 +6,7 @@
 //     persist, send     go to the shell unchanged
 //     promise           the message is held back until the log write that it depends on is durable, then it is sent
 //     apply             moves `lastToApply`; the serving half fetches the entries when it is ready (Applying.swift)
-//     all others        become `News`: a new leader, a ReadIndex, a snapshot to send or to restore
+//     all others        become `RaftEvent`: a new leader, a ReadIndex, a snapshot to send or to restore
 //
 // THE BORDER. The serving half knows Raft only through a copy of its `RaftStatus`, the news, and the functions at the
 // end of this file, and it gives inputs to Raft with `step`. Nothing here calls the serving half.
@@ -50,7 +50,7 @@ struct RaftStatus {
 
 struct ConsensusHalf {
     /// What the serving half must react to.
-    enum News {
+    enum RaftEvent {
         /// The role, the leader or the term has changed.
         case leadership(isNewLeader: Bool)
         case readIndex(LogIndex, context: ByteSlice)
@@ -61,7 +61,7 @@ struct ConsensusHalf {
     }
 
     /// A message that must not be sent before a log write is durable.
-    private struct Promise {
+    private struct DeferredMessage {
         var message: Message
         var after: Raft.Ticket
         var event: EventSequence
@@ -77,9 +77,9 @@ struct ConsensusHalf {
 
     /// Empty between two inputs.
     private var raftOutput = Raft.Output()
-    private var news = Queue<News>()
+    private var raftEvents = Queue<RaftEvent>()
     /// Ordered by ticket.
-    private var promises: [Promise] = []
+    private var messagesAfterAppend: [DeferredMessage] = []
     private var durableTicket = Raft.Ticket.zero
     /// The last known leader. It is kept while the member knows no current one.
     private var lastLeader = MemberID.none
@@ -135,9 +135,11 @@ struct ConsensusHalf {
 
     mutating func logDurable(_ ticket: Raft.Ticket, into output: inout Output) {
         durableTicket = max(durableTicket, ticket)
-        let count = promises.prefix { $0.after <= durableTicket }.count
-        for promise in promises[..<count] { output.effects.append(.send(promise.message, event: promise.event)) }
-        if count > 0 { promises.removeFirst(count) }
+        let count = messagesAfterAppend.prefix { $0.after <= durableTicket }.count
+        for deferred in messagesAfterAppend[..<count] {
+            output.effects.append(.send(deferred.message, event: deferred.event))
+        }
+        if count > 0 { messagesAfterAppend.removeFirst(count) }
         step(.durable(ticket), into: &output)
     }
 
@@ -165,15 +167,15 @@ struct ConsensusHalf {
         switch effect {
         case .persist(let write): output.effects.append(.persist(write))
         case .send(let message, let event): output.effects.append(.send(message, event: event))
-        case .promise(let message, let ticket, let event):
+        case .deferred(let message, let ticket, let event):
             if ticket <= durableTicket { return output.effects.append(.send(message, event: event)) }
-            add(Promise(message: message, after: ticket, event: event))
+            add(DeferredMessage(message: message, after: ticket, event: event))
         case .apply(_, let through): status.lastToApply = through
         case .replyToRead(_, let context) where context == Self.confirmationContext:
             guard let since = confirmingSince.take() else { return }
             confirmedAt = since
             status.lastConfirmation = nextConfirmation - 1
-        case .replyToRead(let index, let context): news.append(.readIndex(index, context: context))
+        case .replyToRead(let index, let context): raftEvents.append(.readIndex(index, context: context))
         // Raft knows no leader that could respond. LinearizableReads.swift repeats the request.
         case .rejectRead: break
         case .rejectProposal(let why, _):
@@ -184,17 +186,19 @@ struct ConsensusHalf {
             default: hasRejectedProposal = true
             }
         case .leadership(let change): note(change, into: &output)
-        case .restore(let snapshot): news.append(.restore(snapshot))
-        case .sendSnapshot(let message, let event): news.append(.sendSnapshot(message, event))
+        case .restore(let snapshot): raftEvents.append(.restore(snapshot))
+        case .sendSnapshot(let message, let event): raftEvents.append(.sendSnapshot(message, event))
         case .alarm(let alarm): note(alarm, into: &output)
         }
     }
 
     /// While a disk hangs, the leader repeats its last message with every heartbeat, and gets the same reply. Only one
     /// of them is kept, so that a disk that never responds does not fill the memory.
-    private mutating func add(_ promise: Promise) {
-        if let last = promises.last, last.after == promise.after, last.message == promise.message { return }
-        promises.append(promise)
+    private mutating func add(_ deferred: DeferredMessage) {
+        if let last = messagesAfterAppend.last, last.after == deferred.after, last.message == deferred.message {
+            return
+        }
+        messagesAfterAppend.append(deferred)
     }
 
     private mutating func note(_ change: Raft.Leadership, into output: inout Output) {
@@ -202,7 +206,7 @@ struct ConsensusHalf {
         confirmingSince = nil
         if isNewLeader { lastLeader = change.leader }
         if isNewLeader, change.leader == raft.id { status.electedAt = now }
-        news.append(.leadership(isNewLeader: isNewLeader))
+        raftEvents.append(.leadership(isNewLeader: isNewLeader))
         output.effects.append(.leadership(change))
     }
 
@@ -231,9 +235,9 @@ struct ConsensusHalf {
 
     // MARK: For the serving half and the lessor
 
-    mutating func takeNews() -> News? {
-        hasChanged = !news.isEmpty
-        return news.popFirst()
+    mutating func takeNews() -> RaftEvent? {
+        hasChanged = !raftEvents.isEmpty
+        return raftEvents.popFirst()
     }
 
     func entry(at index: LogIndex) -> Entry { raft.log[index] }

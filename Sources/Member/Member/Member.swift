@@ -54,10 +54,10 @@ package struct Member: ~Copyable {
 
     var consensus: ConsensusHalf
     /// Nil while it is away in a job.
-    var servingUnlessAway: ServingHalf?
+    var servingIfAvailable: ServingHalf?
     var lessor: Lessor
     /// Nil unless a job is in progress.
-    var leaseFactsBeforeJob: LeaseFacts?
+    var appliedLeasesBeforeJob: AppliedLeases?
     var inbox = Inbox()
 
     /// The work of the last turn that has ended (Work.swift).
@@ -71,7 +71,7 @@ package struct Member: ~Copyable {
         trace = serving.shared.trace
         lessor = Lessor(serving.shared)
         self.consensus = consensus
-        servingUnlessAway = consume serving
+        servingIfAvailable = consume serving
     }
 
     // MARK: Properties
@@ -79,12 +79,12 @@ package struct Member: ~Copyable {
     /// The serving half. Use this only while it is not away.
     var serving: ServingHalf {
         _read {
-            switch servingUnlessAway {
+            switch servingIfAvailable {
             case .some(let serving): yield serving
             case .none: preconditionFailure("the serving half is used while it is away")
             }
         }
-        _modify { yield &servingUnlessAway! }
+        _modify { yield &servingIfAvailable! }
     }
 
     /// The time of the last `advance`, in milliseconds from any origin.
@@ -101,7 +101,7 @@ package struct Member: ~Copyable {
     /// Whether this member was removed from the cluster.
     package var isRemoved: Bool { consensus.isRemoved }
     /// Whether this member has stopped because of an error. All inputs are then ignored, and requests get an error.
-    package var hasFailed: Bool { consensus.hasFailed || !isAway && serving.shared.hasFailed }
+    package var hasFailed: Bool { consensus.hasFailed || !isBusyWithJob && serving.shared.hasFailed }
 
     // MARK: The turn
 
@@ -113,7 +113,7 @@ package struct Member: ~Copyable {
         precondition(time >= now, "the clock went backwards, from \(now) to \(time) ms")
         consensus.now = time
         guard !hasFailed else { return }
-        servingUnlessAway?.advance(toMilliseconds: time, into: &output)
+        servingIfAvailable?.advance(toMilliseconds: time, into: &output)
         inbox.expire(at: time, options, trace, into: &output)
     }
 
@@ -122,7 +122,7 @@ package struct Member: ~Copyable {
         lastTurnWork = 0
         guard !hasFailed else { return }
         deliverWaitingInputs(units: options.work.turn, into: &output)
-        lastTurnWork = servingUnlessAway?.finishTurn(&consensus, into: &output) ?? 0
+        lastTurnWork = servingIfAvailable?.finishTurn(&consensus, into: &output) ?? 0
         guard !hasFailed else { return }
         lastTurnWork += finishTurnOfLessor(into: &output)
         if let due = consensus.nextReadRound, now >= due { operate(.pipelineReads, into: &output) }
@@ -135,14 +135,14 @@ package struct Member: ~Copyable {
     /// When to begin the next turn if no event arrives earlier. Nil means that there is no deadline.
     package var nextWakeMilliseconds: Int64? {
         if hasFailed { return nil }
-        if !isAway, !inbox.isEmpty { return .atOnce }
-        let ofRequests = isAway ? inbox.nextDeadline(options) : serving.nextWake
+        if !isBusyWithJob, !inbox.isEmpty { return .atOnce }
+        let ofRequests = isBusyWithJob ? inbox.nextDeadline(options) : serving.nextWake
         let wake = min(ofRequests ?? .max, lessor.nextWake ?? .max, consensus.nextReadRound ?? .max)
         return wake < .max ? wake : nil
     }
 
     /// Lets the serving half react to what Raft has done.
-    mutating func reactToRaft(into output: inout Output) { servingUnlessAway?.reactToRaft(&consensus, into: &output) }
+    mutating func reactToRaft(into output: inout Output) { servingIfAvailable?.reactToRaft(&consensus, into: &output) }
 
     /// Advances Raft's clock by one tick, the unit of its election and heartbeat timeouts.
     package mutating func tick(into output: inout Output) {
@@ -177,8 +177,8 @@ package struct Member: ~Copyable {
     /// Describes the connection to the leader. While it's congested, this member holds on to its proposals instead of
     /// forwarding them (ProposalBatches.swift). A shell with a real network calls this in every turn.
     package mutating func leaderConnection(isCongested: Bool, isToEtcd: Bool = false) {
-        servingUnlessAway?.proposals.isLeaderCongested = isCongested
-        servingUnlessAway?.reads.isLeaderEtcd = isToEtcd
+        servingIfAvailable?.proposals.isLeaderCongested = isCongested
+        servingIfAvailable?.reads.isLeaderEtcd = isToEtcd
     }
 
     /// Reports that a peer was connected, or that all connections to it were lost. If the peer leads, it has probably

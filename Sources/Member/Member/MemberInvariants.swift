@@ -16,14 +16,14 @@ import Watch
 extension Member {
     /// Describes a rule that does not hold between two turns. Examines every lease and watcher.
     package var brokenRule: String? {
-        if isAway || hasFailed { return nil }
-        if serving.leaseChanges.isEmpty, let rule = lessor.expiry.brokenRule(leaseFacts, consensus) { return rule }
+        if isBusyWithJob || hasFailed { return nil }
+        if serving.leaseChanges.isEmpty, let rule = lessor.expiry.brokenRule(appliedLeases, consensus) { return rule }
         return serving.brokenRule
     }
 
     /// Describes something that a member should not have once its clients are gone and its work is done.
     package var leftover: String? {
-        if isAway { return "a job" }
+        if isBusyWithJob { return "a job" }
         if !lessor.queue.isEmpty { return "calls about leases" }
         return describe(["bytes in its inbox": inbox.byteCount]) ?? serving.leftover
     }

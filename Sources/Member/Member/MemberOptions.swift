@@ -63,7 +63,7 @@ extension Member {
         package var defragmentsAbove = 0
         /// The same once after a start.
         package var defragmentsAtStartAbove = 0
-        /// The interval between two comparisons of the newest data of all members; 0 means never (DataChecks.swift).
+        /// The interval between two comparisons of the newest data of all members; 0 means never (CorruptionChecker.swift).
         package var dataCheckMilliseconds: Int64 = 0
         /// The interval between two comparisons of the hashes that compactions have computed; 0 means never.
         package var compactionCheckMilliseconds: Int64 = 0

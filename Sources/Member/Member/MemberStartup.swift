@@ -54,8 +54,8 @@ extension Member {
         }
         var members: Membership
         do { members = try Membership(of: owner, snapshot) } catch {
-            if case .oldStore = error { throw StopReason(error.description) }
-            throw StopReason(error.description, fault: .logDamaged)
+            if case .v2Store = error { throw StopReason(error.description) }
+            throw StopReason(error.description, fault: .logCorrupt)
         }
         try reading(members.limitLearners(to: maxLearners, after: backend))
         let stored = try reading(Membership.storedVersion(in: backend))
@@ -118,7 +118,7 @@ extension Member {
     /// Must be the first call, once. Begins to apply the entries that are known to be committed. That can take
     /// many turns. Meanwhile, this member already takes part in the cluster.
     package mutating func start(into output: inout Output) {
-        servingUnlessAway?.start(&consensus, into: &output)
+        servingIfAvailable?.start(&consensus, into: &output)
         finishTurn(into: &output)
     }
 }
@@ -126,7 +126,7 @@ extension Member {
 /// Reads from the database, and reports an error as damage.
 private func reading<Value>(_ read: @autoclosure () throws(BoltError) -> Value) throws(StopReason) -> Value {
     do { return try read() } catch {
-        throw StopReason("the database cannot be read: \(error)", fault: .databaseDamaged)
+        throw StopReason("the database cannot be read: \(error)", fault: .databaseCorrupt)
     }
 }
 

@@ -17,7 +17,7 @@
 //     a batch of changed pages is due?  --->  pages
 //
 // It consists of PARTS. Each has a file and keeps its state private. The extensions of this struct only connect them:
-// Requests.swift for what clients send, Applying.swift for committed entries, FileCare.swift for the database file,
+// Requests.swift for what clients send, Applying.swift for committed entries, DatabaseMaintenance.swift for the database file,
 // LeaseRequests.swift for the lessor, and TurnOrder.swift for the rest.
 //
 // IN ETCD    server/etcdserver/v3_server.go, and applyAll in server.go.
@@ -55,7 +55,7 @@ struct ServingHalf: ~Copyable {
     var quota = Quota()
     var publishing = Publishing()
     var autoCompaction: AutoCompaction
-    var dataChecks: DataChecks
+    var dataChecks: CorruptionChecker
     var startup = Startup()
 
     /// What the lessor has yet to learn about the applied entries.
@@ -69,7 +69,7 @@ struct ServingHalf: ~Copyable {
         watchers = Watchers(hub)
         snapshots = MemberSnapshots(last: shared.applied)
         autoCompaction = AutoCompaction(shared.options.retention)
-        dataChecks = DataChecks(shared.options)
+        dataChecks = CorruptionChecker(shared.options)
         self.shared = shared
     }
 
@@ -106,15 +106,15 @@ struct ServingHalf: ~Copyable {
         while !shared.hasFailed, !consensus.hasFailed {
             shared.raft = consensus.status
             pages.release(upTo: shared.raft.durable, into: &output)
-            while let news = consensus.takeNews() { take(news, into: &output) }
+            while let raftEvents = consensus.takeNews() { take(raftEvents, into: &output) }
             guard applyCommitted(&consensus, into: &output) else { break }
         }
         // A leader that was removed first tells the others, and then steps down (Raft/ConfigurationEntries.swift).
         if wasRemoved, !shared.isLeader { consensus.reportRemoval(into: &output) }
     }
 
-    private mutating func take(_ news: ConsensusHalf.News, into output: inout Output) {
-        switch news {
+    private mutating func take(_ raftEvents: ConsensusHalf.RaftEvent, into output: inout Output) {
+        switch raftEvents {
         case .leadership(let isNewLeader):
             publishing.noteNewTerm(&proposals)
             leaderCalls.retry(at: shared.now)

@@ -88,7 +88,7 @@ extension Member {
 
     /// Checks a client of a page that only root may use. The users cannot be looked up during a job.
     package mutating func rejectionUnlessRoot(_ credentials: Credentials) -> APIError? {
-        guard isAway else { return Admission.rejectionUnlessRoot(credentials, &serving.shared) }
+        guard isBusyWithJob else { return Admission.rejectionUnlessRoot(credentials, &serving.shared) }
         return summary.checksUsers ? .tooManyRequests : nil
     }
 
@@ -203,6 +203,6 @@ extension Member {
     package mutating func hashesReported(
         _ others: [MemberID: KeyspaceHash], comparedWith own: KeyspaceHash, into output: inout Output
     ) {
-        pass(into: &output) { DataChecks.compare(others, with: own, &$0.proposals, &$0.shared, into: &$1) }
+        pass(into: &output) { CorruptionChecker.compare(others, with: own, &$0.proposals, &$0.shared, into: &$1) }
     }
 }

@@ -63,13 +63,13 @@ extension Member {
     package var needsCredentials: Bool { isBusy || serving.shared.checksUsers || serving.shared.isLearner }
 
     /// The memory that it holds for clients: reads in slices, and watchers. Nil while the serving half is away.
-    package var bytesForClients: Int? { isAway ? nil : serving.longReads.heldBytes + serving.watchers.heldBytes }
+    package var bytesForClients: Int? { isBusyWithJob ? nil : serving.longReads.heldBytes + serving.watchers.heldBytes }
 
     /// Whether watchers wait because other clients have not read their events (Watch/WatchClients.swift).
-    package var watchersLackMemory: Bool { !isAway && serving.watchers.lackMemory }
+    package var watchersLackMemory: Bool { !isBusyWithJob && serving.watchers.lackMemory }
 
     /// Whether the shutdown that `stop` began is complete, so that the process may exit.
-    package var isClosed: Bool { !isAway && serving.pages.isClosed }
+    package var isClosed: Bool { !isBusyWithJob && serving.pages.isClosed }
 
     /// The members, with all names and client URLs in the log (Publishing.swift).
     package var announcedMembers: Membership {

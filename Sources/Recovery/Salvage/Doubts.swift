@@ -18,7 +18,7 @@ package enum KeyDoubt: Comparable, CaseIterable, Sendable {
     /// A source shows a change of it that cannot be used.
     case lost
     /// Its value looks overwritten, or two sources differ, and nothing decides.
-    case damaged
+    case corrupt
     /// A free page has a change of it after the last revision that is complete.
     case stray
     /// A later change or deletion may be lost.

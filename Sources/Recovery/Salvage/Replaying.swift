@@ -127,7 +127,7 @@ private struct Replay: ~Copyable {
     private mutating func applyInDoubt(_ slot: LogSlot) throws -> APIError? {
         var entry = slot.entry
         guard let effects = EntryEffects(entry) else { return nil }
-        if slot.trust == .damaged {
+        if slot.trust == .corrupt {
             for write in effects.writes where write.keys.isOneKey { image.doubts.add(.lost, write.keys.key.view) }
             return nil
         }
@@ -281,7 +281,7 @@ private struct Replay: ~Copyable {
         for row in doubtfulSpans.isEmpty ? [] : image.newestRows() {
             if doubtfulSpans.contains(where: { $0.contains(row.key) }) { image.doubts.add(.guessed, row.key) }
         }
-        for row in doubtfulLeases.isEmpty ? [] : image.rows where doubtfulLeases.contains(row.pair.lease) {
+        for row in doubtfulLeases.isEmpty ? [] : image.rows where doubtfulLeases.contains(row.keyValue.lease) {
             image.doubts.add(.guessed, row.key)
         }
         return image

@@ -69,7 +69,7 @@ package struct Findings {
     /// The backups for which nothing shows that the log after them is that of their own cluster.
     package var unmatched: [String] = []
     /// What is wrong with the files.
-    package var damage: [String] = []
+    package var corruption: [String] = []
     /// The member to which the first log belongs, and all members of its cluster.
     package var member: ClusterPeer?
     package var members: [ClusterPeer] = []
@@ -84,7 +84,7 @@ package struct Findings {
 
 extension Findings.Key {
     fileprivate init(_ row: Row) {
-        let value = row.isPut ? row.pair.value : nil
+        let value = row.isPut ? row.keyValue.value : nil
         self.init(name: ByteSlice(copying: row.key), value: value, revision: row.revision.main)
     }
 }
@@ -118,7 +118,7 @@ package struct Salvaged {
         findings.renumberedAfter = image.doubts.renumberedAfter.map(Revision.init(rawValue:))
         findings.wrongValues = wrong.map { Findings.Key($0) }.sorted { $0.name < $1.name }
         findings.unmatched = unmatched
-        findings.damage = salvage.log.members.flatMap(\.damage) + salvage.databases.flatMap(\.damage)
+        findings.corruption = salvage.log.members.flatMap(\.corruption) + salvage.databases.flatMap(\.corruption)
         let dropped = (salvage.log.interrupted ?? []).filter { $0.index > image.position.index }
         let writes = dropped.flatMap { EntryEffects($0.entry)?.writes ?? [] }
         findings.interruptedKeys = Set(writes.map(\.keys.key)).sorted()
@@ -151,7 +151,7 @@ package struct Salvaged {
             if let doubt { findings.doubts[doubt, default: []].append(key) }
             guard row.isPut else { continue }
             if !row.isVerified { findings.unverified.append(key) }
-            if doubts.restoredLeases.contains(row.pair.lease) { findings.withRestoredLease.append(key) }
+            if doubts.restoredLeases.contains(row.keyValue.lease) { findings.withRestoredLease.append(key) }
             // A renumbered row cannot be compared with the row that has its revision in a database.
             guard doubts.keys[key.name] == nil, row.main <= doubts.renumberedAfter ?? .max else { continue }
             let copies = databases.compactMap { $0.row(at: row.revision) }
@@ -255,7 +255,7 @@ extension Salvage {
 
     /// Grants the missing leases of these rows again. A key whose lease does not exist would never expire.
     func restoreLeases(of rows: [Row], in image: inout StoreImage) {
-        for lease in Set(rows.lazy.map(\.pair.lease)) where lease != .none && !image.hasLease(lease) {
+        for lease in Set(rows.lazy.map(\.keyValue.lease)) where lease != .none && !image.hasLease(lease) {
             image.setLease(lease, ttl: ttl(of: lease))
             image.doubts.restoredLeases.insert(lease)
         }
@@ -264,10 +264,10 @@ extension Salvage {
 
 extension Row {
     fileprivate var withoutValue: ByteSlice {
-        let pair = pair
+        let keyValue = keyValue
         return KeyValue(
-            key: ByteSlice(copying: key), createRevision: pair.createRevision, modRevision: pair.modRevision,
-            version: pair.version, lease: pair.lease
+            key: ByteSlice(copying: key), createRevision: keyValue.createRevision, modRevision: keyValue.modRevision,
+            version: keyValue.version, lease: keyValue.lease
         ).encoded()
     }
 }

@@ -66,7 +66,7 @@ extension Salvage {
                     !later.contains(where: { $0.contains(put.key.view) })
                 else { continue }
                 let row = newest[put.key.view].map { backup.rows[$0] }
-                let isThere = row.map { $0.isPut && $0.pair.value == put.value.view } ?? false
+                let isThere = row.map { $0.isPut && $0.keyValue.value == put.value.view } ?? false
                 if !isThere, !mayReject, write.isInSuccess, !effects.isConditional, effects.leases.isEmpty {
                     return ("the backup lacks what entry \(slot.index) of the log has put", false)
                 }

@@ -44,22 +44,22 @@ struct Row {
 
     /// Nil unless this is what a member writes. A put repeats its revision, which exposes most misplaced bytes.
     init?(_ stored: StoredKey, _ bytes: ByteView) {
-        guard let pair = try? KeyValue.View(decoding: bytes), !pair.key.isEmpty else { return nil }
+        guard let keyValue = try? KeyValue.View(decoding: bytes), !keyValue.key.isEmpty else { return nil }
         let main = stored.revision.main
         let isPut =
-            pair.modRevision == main && pair.createRevision > .zero && pair.createRevision <= main
-            && 1..<Self.highestNumber ~= pair.version
-        let isDeletion = pair.version == 0 && pair.value.isEmpty
+            keyValue.modRevision == main && keyValue.createRevision > .zero && keyValue.createRevision <= main
+            && 1..<Self.highestNumber ~= keyValue.version
+        let isDeletion = keyValue.version == 0 && keyValue.value.isEmpty
         guard 2..<Self.highestNumber ~= main.rawValue, stored.isTombstone ? isDeletion : isPut else { return nil }
         self.stored = stored
         self.bytes = bytes
-        key = pair.key
+        key = keyValue.key
     }
 
     var revision: KeyRevision { stored.revision }
     var main: Int64 { stored.revision.main.rawValue }
     var isPut: Bool { !stored.isTombstone }
-    var pair: KeyValue.View { (try? KeyValue.View(decoding: bytes)) ?? KeyValue.View() }
+    var keyValue: KeyValue.View { (try? KeyValue.View(decoding: bytes)) ?? KeyValue.View() }
 
     func isSame(as other: Row) -> Bool { stored == other.stored && bytes == other.bytes }
 }

@@ -21,7 +21,7 @@ extension Salvage {
         let sources = [image.rows] + databases.flatMap { $0.images.map(\.rows) + $0.strays }
         for row in sources.joined() {
             // A version from before a deletion belongs to another object with the same name.
-            guard let bad = wrongByKey[row.key], row.pair.createRevision == bad.pair.createRevision,
+            guard let bad = wrongByKey[row.key], row.keyValue.createRevision == bad.keyValue.createRevision,
                 row.revision <= bad.revision, row.revision > replacements[row.key]?.revision ?? .start
             else { continue }
             // Only the image's own copy of a row was compared with the log.
@@ -37,6 +37,6 @@ extension Salvage {
 
     /// What the log has is what a client wrote, however it looks. A backup may have copied the damage of its member.
     private func isProvenWrong(_ row: Row) -> Bool {
-        row.isRefuted || (digest.entries(thatPut: row) == nil && tools.isMalformed(row.pair.value, row.key))
+        row.isRefuted || (digest.entries(thatPut: row) == nil && tools.isMalformed(row.keyValue.value, row.key))
     }
 }

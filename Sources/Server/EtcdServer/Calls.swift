@@ -34,7 +34,7 @@ struct Calls {
         return RequestID(rawValue: call.tag)
     }
 
-    /// Returns a number for a request of the server itself (OwnCalls.swift). `take` frees it, and returns nil.
+    /// Returns a number for a request of the server itself (InternalCalls.swift). `take` frees it, and returns nil.
     mutating func reserve() -> RequestID { RequestID(rawValue: occupySlot(with: nil)) }
 
     private mutating func occupySlot(with call: GRPCServerCall?) -> UInt64 {

@@ -70,13 +70,13 @@ package final class EtcdServer {
     let grpc: GRPCServer
     /// Calls that are waiting for a reply from the member.
     var calls = Calls()
-    /// The same for requests that the server makes itself (OwnCalls.swift).
-    var ownCalls: [RequestID: OwnCall] = [:]
+    /// The same for requests that the server makes itself (InternalCalls.swift).
+    var ownCalls: [RequestID: InternalCall] = [:]
     /// The objects that serve streams, backups and large replies.
     package let handlers: Handlers
     let compatibility: Compatibility
     /// Nil until the member is ready.
-    var oldAPI: (any OldAPI)?
+    var v2Service: (any V2Service)?
 
     // These parts refer to the server, so `init` can create them only after everything else.
 

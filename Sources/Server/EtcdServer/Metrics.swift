@@ -307,7 +307,7 @@ private struct Metric {
                 $0.member.operations.gets
             },
             .gauge("etcd_debugging_mvcc_slow_watcher_total", "Watchers that have not received all events yet.") {
-                $0.member.watchers.lagging
+                $0.member.watchers.unsynced
             },
             .gauge("etcd_debugging_mvcc_total_put_size_in_bytes", "Size of the keys and values of all puts.") {
                 $0.member.operations.putBytes
@@ -331,19 +331,19 @@ private struct Metric {
                 "The total latency distributions of save called by snapshot."
             ) { $0.metrics.snapshots },
             .counter("etcd_debugging_store_expires_total", "Nodes of the v2 API that have expired.") {
-                $0.oldMetrics.expiries
+                $0.v2Metrics.expiries
             },
             Metric(name: "etcd_debugging_store_reads_total", type: "counter", help: "Reads of the v2 API.") {
-                Sample.actions($0.oldMetrics.reads)
+                Sample.actions($0.v2Metrics.reads)
             },
             .counter("etcd_debugging_store_watch_requests_total", "Requests of the v2 API to wait for a change.") {
-                $0.oldMetrics.watchRequests
+                $0.v2Metrics.watchRequests
             },
             .gauge("etcd_debugging_store_watchers", "Clients of the v2 API that are waiting.") {
-                $0.oldMetrics.watchers
+                $0.v2Metrics.watchers
             },
             Metric(name: "etcd_debugging_store_writes_total", type: "counter", help: "Writes of the v2 API.") {
-                Sample.actions($0.oldMetrics.writes)
+                Sample.actions($0.v2Metrics.writes)
             },
             .histogram("etcd_disk_backend_commit_duration_seconds", "Durations of database commits.") {
                 $0.metrics.commits
@@ -577,7 +577,7 @@ extension Member.Output.Applied {
 }
 
 extension EtcdServer {
-    fileprivate var oldMetrics: OldAPIMetrics { oldAPI?.metrics ?? OldAPIMetrics() }
+    fileprivate var v2Metrics: V2Metrics { v2Service?.metrics ?? V2Metrics() }
 }
 
 extension GRPCServer {

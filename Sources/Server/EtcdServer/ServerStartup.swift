@@ -15,7 +15,7 @@
 //     a hole in the synced log            acknowledged entries may be missing (WriteAheadLog/Recovery.swift)
 //     a database without its log          with a new log, the member could vote twice in the same term
 //     a later cluster version             than it supports, or than --cluster-version: the cluster may rely on it
-//     other data than a majority has      only with the gate InitialCorruptCheck (CheckingData.swift)
+//     other data than a majority has      only with the gate InitialCorruptCheck (CorruptionChecks.swift)
 //
 // THE FIRST START IS FAST, because it syncs little: the directories, an empty database, the log with the cluster's
 // first entries, and then the first entry of the leader's term, the member's name and the cluster version. Certificates
@@ -223,7 +223,7 @@ extension EtcdServer {
             guard let fault = (error as? StorageError)?.fault ?? (error as? StopReason)?.fault else {
                 throw StartFailure(text)
             }
-            if fault == .databaseDamaged { text = joinPath(settings.directory, "member/snap/db: ") + text }
+            if fault == .databaseCorrupt { text = joinPath(settings.directory, "member/snap/db: ") + text }
             if !text.hasSuffix(".") { text += "." }
             // The usual advice for damage is to replace the member, which needs healthy others.
             throw StartFailure(
@@ -279,7 +279,7 @@ extension EtcdServer {
                     : "serving client traffic insecurely; this is strongly discouraged!"
             ) { $0.text("address", url.address) }
         }
-        oldAPI = compatibility.startOldAPI(self)
+        v2Service = compatibility.startV2Service(self)
         for port in listeners.clientPorts { port.isHolding = false }
         ThisProcess.reportReady()
     }
@@ -303,7 +303,7 @@ extension ServerLog {
                 $0.text("reason", reason)
                 $0.text("copy", copy)
             }
-        case .setSnapshotAside(let damage): warn("set a damaged snapshot aside") { $0.error(damage) }
+        case .setSnapshotAside(let corruption): warn("set a damaged snapshot aside") { $0.error(corruption) }
         case .deletedLeftover(let name): info("deleted an incomplete temporary file") { $0.text("filename", name) }
         }
     }

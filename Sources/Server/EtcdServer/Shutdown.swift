@@ -65,7 +65,7 @@ package final class Shutdown {
             $0.text("data-dir", settings.directory)
         }
         server.handlers.endStreams(with: .stopped)
-        server.oldAPI?.endWatches()
+        server.v2Service?.endWatches()
         server.trace.page?.close()
         var open = server.listeners.clientPorts.count
         // If an election does not end, the requests that wait for a leader would only reach their time limit.

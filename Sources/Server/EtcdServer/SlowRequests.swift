@@ -83,7 +83,7 @@ final class SlowRequests {
         }
         server.peers.reportRoundTrip = { [unowned self] peer, time, reply in
             server.metrics.roundTrips[peer, default: Histogram(from: 100, buckets: 16)].add(time)
-            server.oldAPI?.count(.roundTrip(time, to: peer))
+            server.v2Service?.count(.roundTrip(time, to: peer))
             reportClock(of: peer, reply, after: time)
         }
     }

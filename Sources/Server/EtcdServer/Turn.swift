@@ -121,11 +121,11 @@ extension EtcdServer: TurnParticipant {
         case .short(let bytes):
             metrics.watchResponses.count(bytes.view)
             handlers.watches[stream.rawValue]?.send(bytes)
-            oldAPI?.receive(.whole(bytes), on: stream)
+            v2Service?.receive(.whole(bytes), on: stream)
         case .long(let parts):
             metrics.watchResponses.countLong()
             handlers.watches[stream.rawValue]?.send(parts)
-            oldAPI?.receive(.parts(Handover(parts)), on: stream)
+            v2Service?.receive(.parts(Handover(parts)), on: stream)
         }
     }
 

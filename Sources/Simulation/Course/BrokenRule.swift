@@ -3,7 +3,7 @@
 // Most rules are those of our own Raft (RaftInvariants.swift) and of the simulator (RuleViolation.swift), under the
 // same names. The rules here are needed only for a program that we did not write.
 //
-// READ NEXT  RaftJudge.swift
+// READ NEXT  RaftChecker.swift
 
 import Raft
 import Simulation

@@ -100,7 +100,7 @@ extension StudentCluster {
         }
         if let stranger { return "n\(stranger) is not a follower in the term of the leader n\(leader)" }
         let other = ids.first { !voters.contains($0) } ?? ids.first { $0 != leader }!
-        let calls: [(isDue: Bool, call: Call, name: String, fits: (ClientJudge.Request) -> Bool)] = [
+        let calls: [(isDue: Bool, call: Call, name: String, fits: (ClientChecker.Request) -> Bool)] = [
             (stage >= .replication, .put("a"), "a put", { $0.kind == .put }),
             (shows(.retries), .again(back: 1), "a repeated put", { $0.isCopy }),
             (stage >= .reads, .get("a"), "a get", { $0.kind == .get }),

@@ -5,7 +5,7 @@
 //
 //     steps ----------------> StudentCluster --input--> the student's program
 //                                   |        <-effects--'
-//                                   '--> RaftJudge, ClientJudge --> a finding --> fewer steps --> StudentTrace
+//                                   '--> RaftChecker, ClientChecker --> a finding --> fewer steps --> StudentTrace
 //
 // The steps come from the stage's goal, from stories, from trying all orders of a few steps, and from the Troublemaker.
 //

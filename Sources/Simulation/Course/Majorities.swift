@@ -4,13 +4,13 @@
 // it uses a change when it applies it. A program need not say which it does. The judge begins each run with both
 // explanations, and drops one when an election or a commit contradicts it. A program that mixes them is left with none.
 //
-// READ NEXT  TimerJudge.swift
+// READ NEXT  TimerChecks.swift
 
 import Raft
 
 enum ChangeMoment: CaseIterable { case written, applied }
 
-extension RaftJudge {
+extension RaftChecker {
     /// The members according to the last change in a log, committed or not.
     func voters(of id: Int, upTo index: Int = .max) -> [Int] {
         guard stage >= .membership, let change = self[id].log.prefix(index).last(where: isChange) else {

@@ -32,7 +32,7 @@ package final class StudentCluster {
 
     let stage: Stage
     let ids: [Int]
-    let judge: RaftJudge
+    let judge: RaftChecker
     private(set) var sent: [Mail] = []
     /// The messages before this one have arrived or are lost, as far as `settle` is concerned.
     var settled = 0
@@ -54,7 +54,7 @@ package final class StudentCluster {
         let count = stage >= .membership ? max(voters, 4) : voters
         ids = Array(1...count)
         processes = (0...count).map { ($0 + firstProcess) % (count + 1) }
-        judge = RaftJudge(stage, ids: ids, voters: Array(1...voters), trace: trace)
+        judge = RaftChecker(stage, ids: ids, voters: Array(1...voters), trace: trace)
         judging { () throws(BrokenRule) in for id in ids { try start(id) } }
     }
 

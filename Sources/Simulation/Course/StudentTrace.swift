@@ -140,7 +140,7 @@ package final class StudentTrace {
         record(id, .writeDurable(WriteDurable(ticket: UInt64(records.count), index: seat.durable.index)))
     }
 
-    func append(_ id: Int, _ seat: Seat, from first: Int, voters: [Int], _ clients: ClientJudge) {
+    func append(_ id: Int, _ seat: Seat, from first: Int, voters: [Int], _ clients: ClientChecker) {
         let last = seat.log.count
         guard first <= last else { return }
         for (index, entry) in zip(first..., seat.log[(first - 1)...]) where clients[entry.request]?.member == id {
@@ -186,15 +186,15 @@ package final class StudentTrace {
 
     // MARK: Clients
 
-    func request(_ id: Int, _ request: ClientJudge.Request) {
-        let methods: [ClientJudge.Request.Kind: TraceMethod] = [.put: .put, .get: .range, .watch: .watch]
+    func request(_ id: Int, _ request: ClientChecker.Request) {
+        let methods: [ClientChecker.Request.Kind: TraceMethod] = [.put: .put, .get: .range, .watch: .watch]
         let received = RequestReceived(
             method: methods[request.kind] ?? .memberChange, call: UInt64(id), key: .init(stringLiteral: request.key),
             revision: Revision(rawValue: Int64(request.revision)), sizeBytes: 0)
         requests[id] = record(request.member, .requestReceived(received))
     }
 
-    func reply(_ id: Int, _ request: ClientJudge.Request, ok: Bool, revision: Int) {
+    func reply(_ id: Int, _ request: ClientChecker.Request, ok: Bool, revision: Int) {
         let (number, revision) = (requests[id]!, Revision(rawValue: Int64(revision)))
         record(
             request.member,

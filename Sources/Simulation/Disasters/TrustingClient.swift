@@ -150,13 +150,13 @@ final class TrustingClient {
     func receiveEvents(_ bytes: ByteSlice, of member: MemberID) {
         guard let response = try? WatchResponse(decoding: bytes) else { return }
         var current = watch ?? (revision: response.header?.revision ?? .zero, since: step)
-        for pair in response.events.compactMap(\.kv) {
-            let key = pair.key.lossyText
-            replies.append(ClientReply(member: member, content: .event(key, revision: pair.modRevision)))
-            if pair.modRevision > current.revision.next {
+        for keyValue in response.events.compactMap(\.kv) {
+            let key = keyValue.key.lossyText
+            replies.append(ClientReply(member: member, content: .event(key, revision: keyValue.modRevision)))
+            if keyValue.modRevision > current.revision.next {
                 note(.skipped(current.revision.next), key, by: member, promisedAt: current.since)
             }
-            current.revision = pair.modRevision
+            current.revision = keyValue.modRevision
         }
         watch = current
     }

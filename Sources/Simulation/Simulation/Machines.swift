@@ -95,7 +95,7 @@ extension SimulatedMember {
     }
     /// Nil while the process is down, during a job, and if the database is damaged.
     package var readableWrites: [StoredWrite]? {
-        member?.isAway == false ? try? member?.state.backend.storedWrites() : nil
+        member?.isBusyWithJob == false ? try? member?.state.backend.storedWrites() : nil
     }
 }
 
@@ -113,10 +113,10 @@ extension Backend {
         var writes: [StoredWrite] = []
         var history = try History(of: self, from: KeyRevision(main: .zero, sub: 0))
         while history.isValid {
-            let pair = try history.pair()
-            let value = history.stored.isTombstone ? nil : pair.value.lossyText
+            let keyValue = try history.keyValue()
+            let value = history.stored.isTombstone ? nil : keyValue.value.lossyText
             let revision = history.stored.revision.main.rawValue
-            writes.append(StoredWrite(revision: revision, key: pair.key.lossyText, value: value))
+            writes.append(StoredWrite(revision: revision, key: keyValue.key.lossyText, value: value))
             try history.next()
         }
         return writes

@@ -275,7 +275,7 @@ package final class SimulatedMember {
         disk.settings.ignoresSyncsOf = suffixes
         defer { disk.settings.ignoresSyncsOf = [] }
         do { return try body() } catch {
-            throw StorageStop(reason: (error.fault == .databaseDamaged ? "member/snap/db: " : "") + error.description)
+            throw StorageStop(reason: (error.fault == .databaseCorrupt ? "member/snap/db: " : "") + error.description)
         }
     }
 

@@ -456,7 +456,7 @@ package final class Cluster {
             for id in member.member?.summary.membership.peers.map(\.id) ?? [] where id != member.id {
                 guard !network.cutLinks.contains(Link(from: member.id, to: id)) else { continue }
                 turn(self.member(id)) { (it, _) in
-                    if !it.isAway { hashes[id] = try? it.keyspaceHash(at: own.revision) }
+                    if !it.isBusyWithJob { hashes[id] = try? it.keyspaceHash(at: own.revision) }
                 }
             }
             counts[.comparisons] += hashes.count

@@ -216,13 +216,13 @@ extension Store {
     /// stored revision up to C is kept if and only if the index still contains it.
     private mutating func keeps(_ history: History) throws(StoreError) -> Bool {
         let stored = history.stored
-        let key = try history.pair().key
+        let key = try history.keyValue().key
         let isKept = index.newestChange(of: key, at: compaction.target.rawValue) == stored.revision
         // This is the hash that etcd computes during a compaction. It follows the rules in KeyspaceHash.swift, with
         // the previous compacted revision as C.
         let isOld = stored.revision.main <= compaction.finished
-        let isOldPairIncluded = !stored.isTombstone && (isKept || !compaction.keepsAny)
-        if !isOld || isOldPairIncluded {
+        let includesPreviousKeyValue = !stored.isTombstone && (isKept || !compaction.keepsAny)
+        if !isOld || includesPreviousKeyValue {
             compaction.hash = CRC32C.checksum(history.storedBytes, continuing: compaction.hash)
             compaction.hash = CRC32C.checksum(history.value, continuing: compaction.hash)
         }

@@ -66,12 +66,12 @@ struct Choice {
 
 private struct Comparison {
     let request: Compare.View
-    private var keys: KeyWalk
+    private var keys: KeyCursor
     private var hasFoundKey = false
 
     init(_ request: Compare.View, at revision: Int64) {
         self.request = request
-        keys = KeyWalk(from: request.key, to: RangeEnd(request.rangeEnd), at: revision)
+        keys = KeyCursor(from: request.key, to: RangeEnd(request.rangeEnd), at: revision)
     }
 
     /// Whether the comparison is true for every key in its range. A range without keys counts as one missing key.
@@ -94,7 +94,7 @@ private struct Comparison {
             guard let found else { return false }
             var wantedValue = ByteView()
             if case .value(let value) = request.targetUnion { wantedValue = value }
-            let value = try reader.pair(found).value
+            let value = try reader.keyValue(found).value
             // The order of the two values is a number below, at or above 0, so `wanted` stays 0.
             actual = Int64(reader.compare(value, wantedValue))
         case .version:

@@ -17,7 +17,7 @@ extension Store {
     /// Writing one change takes about as long as visiting ten keys.
     package static var costOfChange: Int { 10 }
     /// Values and leases are not in the index, and the file may have to be read from the disk.
-    private static var costOfStoredPair: Int { 100 }
+    private static var costOfStoredKeyValue: Int { 100 }
     /// With `ignore_value`, a put copies the old value, which may have this size.
     private static var largestValue: Int { 1_572_864 }
 
@@ -44,7 +44,7 @@ extension Store {
         if case .value(let value) = compare.targetUnion { valueBytes = value.count }
         let readsFile = compare.target == .value || compare.target == .lease
         index.forEachRow(from: compare.key, to: RangeEnd(compare.rangeEnd)) { _ in
-            budget.spend(readsFile ? Self.costOfStoredPair : 1, bytes: valueBytes)
+            budget.spend(readsFile ? Self.costOfStoredKeyValue : 1, bytes: valueBytes)
             return !budget.isSpent
         }
     }

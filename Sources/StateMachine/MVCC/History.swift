@@ -39,7 +39,7 @@ package struct History {
 
     /// The pair, decoded as a view without copying.
     @inline(__always)
-    package func pair() throws(StoreError) -> KeyValue.View {
+    package func keyValue() throws(StoreError) -> KeyValue.View {
         try KeyValue.View(stored: cursor.value, at: stored.revision)
     }
 
@@ -54,7 +54,7 @@ package struct History {
         isValid = cursor.isValid
         guard isValid else { return }
         guard let stored = StoredKey(cursor.key) else {
-            throw .damaged(revision: nil, why: "the key \(cursor.key.hex) is not a revision")
+            throw .corrupt(revision: nil, why: "the key \(cursor.key.hex) is not a revision")
         }
         self.stored = stored
     }

@@ -177,7 +177,7 @@ extension Store {
         if stored.revision.main > cursor.result.compacted { return true }
         if stored.isTombstone { return false }
         let at = cursor.keepsAny ? cursor.result.revision : cursor.result.compacted
-        return index.newestChange(of: try history.pair().key, at: at.rawValue) == stored.revision
+        return index.newestChange(of: try history.keyValue().key, at: at.rawValue) == stored.revision
     }
 
     /// Stores a hash that a compaction has computed. Keeps the last ten.
@@ -185,7 +185,7 @@ extension Store {
     /// A member that has just compacted its history at C can no longer compute the hash that a member without this
     /// compaction computes at C, so the compaction computes this hash while it scans the file. A request for the hash
     /// at C returns it until ten more compactions have followed, or until a restart. Members compare these hashes, too
-    /// (Member/Maintenance/DataChecks.swift).
+    /// (Member/Maintenance/CorruptionChecker.swift).
     mutating func remember(_ hash: KeyspaceHash) {
         compactionHashes.append(hash)
         if compactionHashes.count > 10 { compactionHashes.removeFirst() }

@@ -99,11 +99,12 @@ extension Store {
         // (RequestCheck.swift). etcd panics then; this server stores an empty value.
         if request.ignoreValue || request.ignoreLease, let found = index.find(request.key, at: .max) {
             var reader = try Reader(backend)
-            if request.ignoreValue { value = try reader.pair(found).value }
-            if request.ignoreLease { lease = try reader.pair(found).lease }
+            if request.ignoreValue { value = try reader.keyValue(found).value }
+            if request.ignoreLease { lease = try reader.keyValue(found).lease }
         }
         operations.countPut(bytes: request.key.count + value.count)
-        let previous = request.prevKV ? PlannedRange(RangePlan(.replacedPair, request.key, before: nextChange)) : nil
+        let previous =
+            request.prevKV ? PlannedRange(RangePlan(.replacedKeyValue, request.key, before: nextChange)) : nil
         try write(request.key, value, lease, to: &backend)
         return .put(at: revisionSoFar, previous: previous)
     }
@@ -113,7 +114,7 @@ extension Store {
     ) throws(StoreError) -> OperationResult {
         operations.countDeletion()
         if request.prevKV { operations.countGet() }
-        let plan = RangePlan(.deletedPairs, request.key, to: RangeEnd(request.rangeEnd), before: nextChange)
+        let plan = RangePlan(.deletedKeyValues, request.key, to: RangeEnd(request.rangeEnd), before: nextChange)
         var rows: [UInt32] = []
         index.forEachRow(from: plan.key, to: plan.end) { row in
             if index.exists(row, at: .max) { rows.append(row) }
@@ -136,7 +137,7 @@ extension Store {
         let (row, created, version, hadLease) = index.put(key, at: at, hasLease: lease != .none)
         if hadLease || lease != .none { concernsLeases = true }
         scratch.removeAll()
-        PairFields(
+        KeyValueFields(
             key: key, created: created, modified: at.main.rawValue, version: version, value: value,
             lease: lease.rawValue
         ).encode(into: &scratch)
@@ -151,7 +152,7 @@ extension Store {
         let at = nextChange
         if index.delete(row, at: at) { concernsLeases = true }
         scratch.removeAll()
-        PairFields(key: index.key(row)).encode(into: &scratch)
+        KeyValueFields(key: index.key(row)).encode(into: &scratch)
         try store(StoredKey(at, isTombstone: true), to: &backend)
         let change = Change(revision: at, isDelete: true, lease: .none, row: row)
         changes.append(change)

@@ -22,7 +22,7 @@ package enum StoreError: Error, Hashable, Sendable, CustomStringConvertible {
     /// An entry of the log puts a key of this length, which etcd rejects before it proposes the entry. Stop the member.
     case impossibleKey(bytes: Int)
     /// The bucket `key` contains something that etcd does not write. Stop the member.
-    case damaged(revision: KeyRevision?, why: String)
+    case corrupt(revision: KeyRevision?, why: String)
 
     package var description: String {
         switch self {
@@ -32,7 +32,7 @@ package enum StoreError: Error, Hashable, Sendable, CustomStringConvertible {
         case .impossibleKey(let count):
             "an entry of the log puts a key of \(count) bytes, which no etcd accepts from a client. The log is damaged: "
                 + "restore this member from a snapshot, or remove it and add it again."
-        case .damaged(let revision, let why):
+        case .corrupt(let revision, let why):
             "bucket \"key\"\(revision.map { ", revision \($0)" } ?? ""): \(why). The history of the keys is damaged: "
                 + "restore this member from a snapshot, or remove it and add it again."
         }
@@ -51,7 +51,7 @@ extension KeyValue.View {
     @inline(__always)
     init(stored bytes: ByteView, at revision: KeyRevision) throws(StoreError) {
         do throws(WireError) { try self.init(decoding: bytes) } catch {
-            throw .damaged(revision: revision, why: "its value is not a key-value pair: \(error)")
+            throw .corrupt(revision: revision, why: "its value is not a key-value pair: \(error)")
         }
     }
 }

@@ -20,8 +20,8 @@ extension Store {
         guard let property = TraceProperty(compare.target), let relation = TraceRelation(compare.result) else { return }
         var actual: TraceOperand?
         if compare.rangeEnd.isEmpty, let found = index.find(compare.key, at: revision) {
-            guard let pair = try? reader.uncountedPair(found) else { return }
-            actual = TraceOperand(property, of: pair)
+            guard let keyValue = try? reader.uncountedKeyValue(found) else { return }
+            actual = TraceOperand(property, of: keyValue)
         }
         trace.emit(
             ComparisonEvaluated(
@@ -48,13 +48,13 @@ extension TxnRequest.View {
 }
 
 extension TraceOperand {
-    fileprivate init(_ property: TraceProperty, of pair: KeyValue.View) {
+    fileprivate init(_ property: TraceProperty, of keyValue: KeyValue.View) {
         switch property {
-        case .version: self.init(number: Int(clamping: pair.version))
-        case .createRevision: self.init(number: Int(clamping: pair.createRevision.rawValue))
-        case .modRevision: self.init(number: Int(clamping: pair.modRevision.rawValue))
-        case .value: self.init(pair.value)
-        case .lease: self.init(number: Int(clamping: pair.lease.rawValue))
+        case .version: self.init(number: Int(clamping: keyValue.version))
+        case .createRevision: self.init(number: Int(clamping: keyValue.createRevision.rawValue))
+        case .modRevision: self.init(number: Int(clamping: keyValue.modRevision.rawValue))
+        case .value: self.init(keyValue.value)
+        case .lease: self.init(number: Int(clamping: keyValue.lease.rawValue))
         }
     }
 

@@ -170,7 +170,7 @@ extension Membership {
     package static func rejectOldWrite(_ request: V2Request) throws(MembershipError) {
         let isOfClient = request.path.hasPrefix("/1") || request.path.hasPrefix("/2")
         if request.method == "SYNC" || (isOfClient && request.method != "QGET") {
-            throw .oldStore(found: "the log has the v2 request \(request.method) \(request.path)")
+            throw .v2Store(found: "the log has the v2 request \(request.method) \(request.path)")
         }
     }
 

@@ -25,7 +25,7 @@ package enum MembershipError: Error, Hashable, Sendable, CustomStringConvertible
     /// Data that no etcd writes, in the log, a snapshot or a configuration change.
     case unreadable(what: String, why: String)
     /// Keys or users in etcd's own v2 store, which this server does not have.
-    case oldStore(found: String)
+    case v2Store(found: String)
 
     /// The error for a client. Nil for bytes that cannot be read: then the member stops.
     package var rejection: APIError? {
@@ -36,7 +36,7 @@ package enum MembershipError: Error, Hashable, Sendable, CustomStringConvertible
         case .notALearner: .memberNotLearner
         case .tooManyLearners: .tooManyLearners
         case .lastVoter: .notEnoughStartedMembers
-        case .unreadable, .oldStore: nil
+        case .unreadable, .v2Store: nil
         }
     }
 
@@ -53,7 +53,7 @@ package enum MembershipError: Error, Hashable, Sendable, CustomStringConvertible
         case .unreadable(let what, let why):
             "cannot read \(what): \(why). Without it, this member does not know who belongs to the cluster: restore this member from "
                 + "a snapshot, or remove it and add it again with an empty directory."
-        case .oldStore(let found): "\(found), from an etcd with --enable-v2. " + Membership.oldStoreAdvice
+        case .v2Store(let found): "\(found), from an etcd with --enable-v2. " + Membership.v2StoreAdvice
         }
     }
 }

@@ -18,7 +18,7 @@
 // REPAIR. etcd 3.5.1 does not update members in the buckets after it has added them. Later versions correct this at
 // startup, and so does `repair`. It compares the buckets with the membership and writes only the differences.
 //
-// READ NEXT  OldTree.swift.
+// READ NEXT  V2Membership.swift.
 
 package import Backend
 package import BoltFile

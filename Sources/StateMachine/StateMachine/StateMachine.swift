@@ -175,7 +175,7 @@ package struct StateMachine: ~Copyable {
             switch error {
             case .rejected(let rejection): return .rejected(rejection)
             case .impossibleKey: throw StopReason(error.description)
-            case .file, .damaged, .paused: throw StopReason("the database cannot be read or changed: \(error)")
+            case .file, .corrupt, .paused: throw StopReason("the database cannot be read or changed: \(error)")
             }
         }
     }

@@ -38,9 +38,9 @@ package struct StopReason: Error, CustomStringConvertible {
 
     package var description: String { advice.isEmpty ? reason : "\(reason) \(advice)" }
 
-    static func damagedDatabase(_ reason: String) -> StopReason {
+    static func corruptDatabase(_ reason: String) -> StopReason {
         StopReason(
-            reason, fault: .databaseDamaged,
+            reason, fault: .databaseCorrupt,
             advice: "Restore this member from a snapshot, or remove it and add it again with an empty directory.")
     }
 
@@ -54,7 +54,7 @@ package struct StopReason: Error, CustomStringConvertible {
 /// Accesses the database. An error stops the member.
 func onDatabase<Result>(_ body: () throws(BoltError) -> Result) throws(StopReason) -> Result {
     do throws(BoltError) { return try body() } catch {
-        throw StopReason("the database cannot be read or changed: \(error)", fault: .databaseDamaged)
+        throw StopReason("the database cannot be read or changed: \(error)", fault: .databaseCorrupt)
     }
 }
 
@@ -69,14 +69,14 @@ extension StateMachine {
         do throws(StoreError) {
             store = try Store(restoring: backend, seed: seed, trace: trace, progress: progress)
         } catch {
-            throw .damagedDatabase("the keys in the database cannot be read: \(error).")
+            throw .corruptDatabase("the keys in the database cannot be read: \(error).")
         }
         guard let alarms = try onDatabase({ () throws(BoltError) in try Alarms(restoring: backend, trace: trace) })
         else {
-            throw .damagedDatabase("the bucket \"alarm\" of the database contains something else than alarms.")
+            throw .corruptDatabase("the bucket \"alarm\" of the database contains something else than alarms.")
         }
         guard let auth = try onDatabase({ () throws(BoltError) in try Auth(restoring: backend, trace: trace) }) else {
-            throw .damagedDatabase("the users and roles in the database cannot be decoded.")
+            throw .corruptDatabase("the users and roles in the database cannot be decoded.")
         }
         var membership = membership
         try onDatabase { () throws(BoltError) in try membership.limitLearners(to: maxLearners, after: backend) }
@@ -106,13 +106,13 @@ extension StateMachine {
             try Leases(restoring: backend, options, seed: store.seed, trace: trace)
         }
         guard var leases = stored else {
-            throw .damagedDatabase("the bucket \"lease\" of the database contains something else than leases.")
+            throw .corruptDatabase("the bucket \"lease\" of the database contains something else than leases.")
         }
         if leases.count == 0 { return leases }
         do throws(StoreError) {
             try store.forEachKeyWithLease(in: backend) { leases.attach($0, to: $1) }
         } catch {
-            throw StopReason("the keys in the database cannot be read: \(error)", fault: .databaseDamaged)
+            throw StopReason("the keys in the database cannot be read: \(error)", fault: .databaseCorrupt)
         }
         return leases
     }

@@ -143,7 +143,7 @@ package struct WatchHub: ~Copyable {
 
     /// The number of watchers, without those cancelled by a compaction.
     package internal(set) var watcherCount = 0
-    package internal(set) var laggingCount = 0
+    package internal(set) var unsyncedCount = 0
     /// The approximate memory of those watchers. A key counts once for each of its watchers.
     package internal(set) var watcherBytes = 0
     /// The number of events sent to all watchers.
@@ -152,7 +152,7 @@ package struct WatchHub: ~Copyable {
     package internal(set) var pendingEvents = 0
     /// The events of a large revision that are encoded, but not sent yet.
     package var collectedBytes: Int { largeRevision?.byteCount ?? 0 }
-    /// The watchers that are in the middle of a large revision. They are not in `laggingCount`.
+    /// The watchers that are in the middle of a large revision. They are not in `unsyncedCount`.
     package var readingCount: Int { readers.count { watchers[$0.watcher].state == .reading } }
     package var streamCount: Int { streamRows.count }
 
@@ -240,7 +240,7 @@ package struct WatchHub: ~Copyable {
 
     /// Adds a stream to the queue if it has lagging watchers and is not blocked.
     mutating func wait(_ streamRow: UInt32) {
-        guard streams[streamRow].lagging.first != WatchList.none, !streams[streamRow].isWaiting else { return }
+        guard streams[streamRow].unsynced.first != WatchList.none, !streams[streamRow].isWaiting else { return }
         guard streams[streamRow].outstandingBytes <= limits.streamBytes else { return }
         streams[streamRow].isWaiting = true
         waiting.append(streamRow)

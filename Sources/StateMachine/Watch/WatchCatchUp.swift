@@ -96,7 +96,7 @@ extension WatchHub {
             if blockWithClient(stream) { continue }
             turns.append(stream)
             guard hasCapacity(stream) else { continue }
-            var slot = streams[stream].lagging.first
+            var slot = streams[stream].unsynced.first
             while slot != WatchList.none, readers.count < limits.readersInSlice, examinations > 0 {
                 examinations -= 1
                 let watcher = watchers[slot]
@@ -249,7 +249,7 @@ extension WatchHub {
 
     /// Makes a watcher synced if its `next` is in the future. Otherwise it continues to lag.
     private mutating func finishReading(_ slot: UInt32) {
-        guard watchers[slot].next > notified else { return becomeLagging(slot) }
+        guard watchers[slot].next > notified else { return becomeUnsynced(slot) }
         becomeSynced(slot)
         trace.emit(
             WatcherCaughtUp(

@@ -38,11 +38,11 @@ struct WatchChange {
     /// The change that `history` is at.
     init(_ history: History) throws(StoreError) {
         let stored = history.stored
-        let pair = try history.pair()
+        let keyValue = try history.keyValue()
         revision = stored.revision.main
         isDelete = stored.isTombstone
-        isCreation = !stored.isTombstone && pair.createRevision == pair.modRevision
-        key = pair.key
+        isCreation = !stored.isTombstone && keyValue.createRevision == keyValue.modRevision
+        key = keyValue.key
         value = history.value
     }
 

@@ -15,7 +15,7 @@ extension WatchHub {
     /// Stops the process if a rule is broken.
     package func checkRules() {
         var alive = 0
-        var lagging = 0
+        var unsynced = 0
         var reading = 0
         for slot in 0..<watchers.count where watchers[slot].state != .free {
             let watcher = watchers[slot]
@@ -24,12 +24,12 @@ extension WatchHub {
             if watcher.state == .ended { continue }
             alive += 1
             if watcher.state == .reading { reading += 1 }
-            if watcher.state == .lagging { lagging += 1 }
+            if watcher.state == .unsynced { unsynced += 1 }
             precondition(
                 ranges.rows[watcher.range].users > 0, "Watch-W3: watcher \(watcher.id) has a range without users")
         }
         precondition(alive == watcherCount, "Watch-W3: \(alive) watchers, counted \(watcherCount)")
-        precondition(lagging == laggingCount, "Watch-W2: \(lagging) watchers lag, counted \(laggingCount)")
+        precondition(unsynced == unsyncedCount, "Watch-W2: \(unsynced) watchers lag, counted \(unsyncedCount)")
         checkStreams()
         precondition(reading == readingCount, "Watch-W3: \(reading) watchers are still reading")
         checkRanges(reading)
@@ -56,9 +56,9 @@ extension WatchHub {
                 active == stream.activeCount && synced == stream.syncedCount,
                 "Watch-W4: stream \(stream.name.rawValue) has a wrong number of watchers")
             precondition(
-                countOfLagging(stream) == stream.laggingCount,
+                countOfUnsynced(stream) == stream.unsyncedCount,
                 "Watch-W2: stream \(stream.name.rawValue) has a wrong number of lagging watchers")
-            let shouldWait = stream.laggingCount > 0 && stream.outstandingBytes <= limits.streamBytes
+            let shouldWait = stream.unsyncedCount > 0 && stream.outstandingBytes <= limits.streamBytes
             precondition(
                 stream.isWaiting || !shouldWait, "Watch-W1: stream \(stream.name.rawValue) is not in the queue")
         }
@@ -68,12 +68,13 @@ extension WatchHub {
             "Watch-W3: a watcher without a stream")
     }
 
-    private func countOfLagging(_ stream: WatchStream) -> Int {
+    private func countOfUnsynced(_ stream: WatchStream) -> Int {
         var count = 0
-        var slot = stream.lagging.first
+        var slot = stream.unsynced.first
         while slot != WatchList.none {
             precondition(
-                watchers[slot].state == .lagging, "Watch-W3: a watcher that does not lag is in the list of lagging ones"
+                watchers[slot].state == .unsynced,
+                "Watch-W3: a watcher that does not lag is in the list of lagging ones"
             )
             count += 1
             slot = watchers[slot].after
@@ -98,7 +99,7 @@ extension WatchHub {
             }
         }
         precondition(
-            synced == watcherCount - laggingCount - reading,
+            synced == watcherCount - unsyncedCount - reading,
             "Watch-W3: \(synced) synced watchers are in the lists of ranges")
         precondition(ranges.checkIntervals() == intervals, "Watch-I1: a range is missing in the tree")
         precondition(

@@ -39,7 +39,7 @@ extension WatchHub {
             skip(to: revision)
         }
         // Without synced watchers, the new revisions need not be read.
-        if watcherCount == laggingCount { notified = store.revision }
+        if watcherCount == unsyncedCount { notified = store.revision }
         guard notified < store.revision else { return .finished }
         var batch = self.batch.take()
         defer { self.batch = batch.emptied() }

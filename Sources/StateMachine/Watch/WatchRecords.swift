@@ -31,7 +31,7 @@ enum WatcherState: UInt8 {
     /// The watcher has received all events so far.
     case synced
     /// The watcher must read history.
-    case lagging
+    case unsynced
     /// The watcher is reading history, during one call of `catchUp`, or several for a large revision.
     case reading
     /// A compaction has cancelled the watcher, and its client has not cancelled it yet.
@@ -125,8 +125,8 @@ struct WatchStream {
     /// The watcher created last. It is linked to the others.
     var newest = WatchList.none
     /// The lagging watchers, in the order in which they are served.
-    var lagging = WatchList()
-    var laggingCount = 0
+    var unsynced = WatchList()
+    var unsyncedCount = 0
     /// The number of watchers that have not ended, and how many of them are synced.
     var activeCount = 0
     var syncedCount = 0
@@ -251,10 +251,10 @@ extension WatchHub {
             watchers.unlink(slot, from: &ranges.rows[watcher.range].synced)
             streams[watcher.stream].syncedCount -= 1
         case .reading: watchers.unlink(slot, from: &ranges.rows[watcher.range].reading)
-        case .lagging:
-            watchers.unlink(slot, from: &streams[watcher.stream].lagging)
-            streams[watcher.stream].laggingCount -= 1
-            laggingCount -= 1
+        case .unsynced:
+            watchers.unlink(slot, from: &streams[watcher.stream].unsynced)
+            streams[watcher.stream].unsyncedCount -= 1
+            unsyncedCount -= 1
         case .free, .ended: break
         }
     }
@@ -267,12 +267,12 @@ extension WatchHub {
     }
 
     /// Makes a watcher read history, starting at its `next`. It must be in no list.
-    mutating func becomeLagging(_ slot: UInt32) {
+    mutating func becomeUnsynced(_ slot: UInt32) {
         let stream = watchers[slot].stream
-        watchers[slot].state = .lagging
-        watchers.append(slot, to: &streams[stream].lagging)
-        streams[stream].laggingCount += 1
-        laggingCount += 1
+        watchers[slot].state = .unsynced
+        watchers.append(slot, to: &streams[stream].unsynced)
+        streams[stream].unsyncedCount += 1
+        unsyncedCount += 1
         wait(stream)
     }
 
@@ -281,7 +281,7 @@ extension WatchHub {
     mutating func fallBehind(_ slot: UInt32, next: Revision) {
         leaveList(slot)
         watchers[slot].next = next
-        becomeLagging(slot)
+        becomeUnsynced(slot)
         trace.emit(
             WatcherFellBehind(
                 stream: streams[watchers[slot].stream].name.rawValue, watcher: Int(watchers[slot].id),

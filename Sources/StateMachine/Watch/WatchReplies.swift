@@ -34,7 +34,7 @@ private struct EncodedEvent: WireEncodable {
     func measure(into size: inout WireSize) {
         size.field(1, change.isDelete)
         if change.isDelete {
-            size.required(2, PairFields(deleted: change.key, at: change.revision))
+            size.required(2, KeyValueFields(deleted: change.key, at: change.revision))
         } else {
             size.required(2, change.value)
         }
@@ -44,7 +44,7 @@ private struct EncodedEvent: WireEncodable {
     func write(to writer: inout WireWriter) {
         if withPrevious { writer.field(3, change.previous) }
         if change.isDelete {
-            writer.required(2, PairFields(deleted: change.key, at: change.revision))
+            writer.required(2, KeyValueFields(deleted: change.key, at: change.revision))
         } else {
             writer.required(2, change.value)
         }

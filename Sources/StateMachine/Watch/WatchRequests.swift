@@ -139,7 +139,7 @@ extension WatchHub {
     private mutating func insert(_ watcher: Watcher, isSynced: Bool) {
         let slot = makeWatcher(watcher)
         if watcher.options.contains(.progress) { expectProgress(on: watcher.stream) }
-        if isSynced { becomeSynced(slot) } else { becomeLagging(slot) }
+        if isSynced { becomeSynced(slot) } else { becomeUnsynced(slot) }
     }
 
     // MARK: Cancel

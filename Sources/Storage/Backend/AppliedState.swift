@@ -14,7 +14,7 @@
 // do not.
 //
 // IN ETCD    server/etcdserver/cindex/cindex.go: ConsistentIndexer. The applied index is the consistent index.
-// READ NEXT  WholeHash.swift: comparing the databases of two members.
+// READ NEXT  DatabaseHash.swift: comparing the databases of two members.
 
 import BoltFile
 package import Bytes
@@ -24,13 +24,13 @@ package import RaftMessages
 
 /// What is wrong with the content of a member's files.
 package enum StorageFault: Sendable {
-    case logDamaged
+    case logCorrupt
     /// Files or entries of the log are gone, or the log belongs to another database.
     case logMissing
     /// The database lacks entries that the log cannot supply.
     case databaseOld
     /// The text of such an error lacks the name of the file.
-    case databaseDamaged
+    case databaseCorrupt
 }
 
 /// The last applied log entry, and the Raft configuration at that entry.

@@ -187,7 +187,7 @@ func inLog<Value: ~Copyable>(
 extension LogError {
     fileprivate var fault: StorageFault? {
         switch self {
-        case .damaged: .logDamaged
+        case .corrupt: .logCorrupt
         case .disordered, .noLog: .logMissing
         case .disk, .inUse, .stopped: nil
         }

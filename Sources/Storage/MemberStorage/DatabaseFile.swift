@@ -66,10 +66,10 @@ package struct DatabaseFile<Store: Disk> {
     package func backend(_ limits: Backend.Limits = Backend.Limits()) throws(StorageError) -> Backend {
         let tree: BoltFile
         do { tree = try BoltFile(mapping: mapping.reserved, fileLength: mapping.count) } catch {
-            throw StorageError("\(error)", fault: .databaseDamaged)
+            throw StorageError("\(error)", fault: .databaseCorrupt)
         }
         do { return try Backend(tree, limits: limits) } catch {
-            throw StorageError("\(error)", fault: .databaseDamaged)
+            throw StorageError("\(error)", fault: .databaseCorrupt)
         }
     }
 }
@@ -109,7 +109,7 @@ extension DatabaseFile {
     /// Writes all changes, and waits until they are on disk. For tools, which have nothing else to do meanwhile.
     package func commit(_ backend: inout Backend) throws(StorageError) {
         let batch: PageBatch?
-        do { batch = try backend.commit() } catch { throw StorageError("\(error)", fault: .databaseDamaged) }
+        do { batch = try backend.commit() } catch { throw StorageError("\(error)", fault: .databaseCorrupt) }
         guard let batch else { return }
         for step in CommitStep.allCases { try execute(step, of: batch) }
         backend.becameDurable(batch.transaction)

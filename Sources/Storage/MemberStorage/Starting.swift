@@ -62,7 +62,7 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
     /// The snapshot at which the log begins. Without one, the log contains every entry since the first.
     package private(set) var snapshot: Snapshot?
 
-    private var damagedSnapshots: [SnapshotFileError] = []
+    private var corruptSnapshots: [SnapshotFileError] = []
     /// The name of `database`, if it is a leader's that has yet to replace the member's own.
     private var receivedDatabase: String?
     private var writes = LogWrites()
@@ -93,7 +93,7 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         owner = stored.owner
         memory = stored.memory
         snapshot = stored.snapshot
-        damagedSnapshots = stored.damaged
+        corruptSnapshots = stored.corrupt
         receivedDatabase = stored.receivedDatabase
     }
 
@@ -111,9 +111,9 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         let disk = directory.disk
         let folder = directory.snapshotDirectory
         for name in try onDisk(Purge.leftovers(in: folder, on: disk)) { report(.deletedLeftover(name)) }
-        for damage in damagedSnapshots {
-            try onDisk(SnapshotFiles.setAside(damage.file, in: folder, on: disk))
-            report(.setSnapshotAside(damage))
+        for corruption in corruptSnapshots {
+            try onDisk(SnapshotFiles.setAside(corruption.file, in: folder, on: disk))
+            report(.setSnapshotAside(corruption))
         }
         if self.log == nil { self.log = try directory.createLog(of: owner) }
         var log = self.log.take()!

@@ -32,7 +32,7 @@ package struct StoredLog {
     package let memory: Raft.PersistentState
     package let end: LogEnd
     /// Why the snapshot files that are newer than `snapshot` cannot be used.
-    let damaged: [SnapshotFileError]
+    let corrupt: [SnapshotFileError]
     /// Whether it has no snapshot, no entry and no hard state.
     let isEmpty: Bool
     /// The path of a leader's database that has arrived with `snapshot`, but has not replaced the member's own yet.
@@ -44,7 +44,7 @@ struct LogStart {
     /// All snapshots that the log records.
     let recorded: [LogPosition]
     let snapshot: Snapshot?
-    let damaged: [SnapshotFileError]
+    let corrupt: [SnapshotFileError]
 
     var metadata: SnapshotMetadata { snapshot?.metadata ?? SnapshotMetadata() }
     var position: LogPosition { LogPosition(metadata) }
@@ -69,11 +69,11 @@ extension DataDirectory {
             if !acceptsAnyDatabase { try checkIsEmpty(applied.index, because: "there is no log") }
             return nil
         }
-        var damaged: [SnapshotFileError] = []
+        var corrupt: [SnapshotFileError] = []
         let recorded = try inLog(LogReader.survey(logDirectory, on: disk))
         let snapshot = try inLog(
-            SnapshotFiles.newest(among: recorded, in: snapshotDirectory, on: disk) { damaged.append($0) })
-        return LogStart(recorded: recorded, snapshot: snapshot, damaged: damaged)
+            SnapshotFiles.newest(among: recorded, in: snapshotDirectory, on: disk) { corrupt.append($0) })
+        return LogStart(recorded: recorded, snapshot: snapshot, corrupt: corrupt)
     }
 
     /// Step 3: throws if the log does not belong with the database.
@@ -90,7 +90,7 @@ extension DataDirectory {
         let awaitsDatabase = try onDisk(hasContent(received)) && applied.index < start.position.index
         return StoredLog(
             owner: owner, snapshot: start.snapshot, memory: Self.memory(of: contents, after: start.metadata),
-            end: contents.end, damaged: start.damaged, isEmpty: isEmpty,
+            end: contents.end, corrupt: start.corrupt, isEmpty: isEmpty,
             receivedDatabase: awaitsDatabase ? received : nil)
     }
 
@@ -113,7 +113,7 @@ extension DataDirectory {
         throw StorageError(
             "\(contents.end.segment), byte \(contents.end.offset): the log has a hole, and the database contains entry "
                 + "\(applied.index)@\(applied.term), which was written after it.",
-            fault: .logDamaged, advice: Recovery.rebuild)
+            fault: .logCorrupt, advice: Recovery.rebuild)
     }
 
     /// Throws if the keys of a restored member are lost. They are only in its database: the log begins with the
@@ -172,7 +172,7 @@ extension DataDirectory {
             if owner.nodeID != .none { return owner }
         } catch { why = "\(error)" }
         throw StorageError(
-            "\(logDirectory): the log does not say which member it belongs to: \(why).", fault: .logDamaged,
+            "\(logDirectory): the log does not say which member it belongs to: \(why).", fault: .logCorrupt,
             advice: "It is the log of another program, or it is damaged: restore this member from a snapshot, or "
                 + "remove it and add it again with an empty directory.")
     }

@@ -18,15 +18,15 @@ package enum LogError: Error, Sendable {
     case disk(DiskError, doing: String)
     case noLog(directory: String)
     /// The log is damaged, according to this row of the recovery table.
-    case damaged(RecoveryRow, Damage)
+    case corrupt(RecoveryRow, Corruption)
     /// Every record is valid, but records or files are missing or do not belong together.
-    case disordered(Disorder, file: String, offset: Int)
+    case disordered(LogInconsistency, file: String, offset: Int)
     /// Another process has this log open for writing.
     case inUse(file: String)
     /// An earlier disk error stopped this log. It has to be opened again.
     case stopped(because: String)
 
-    package struct Damage: Hashable, Sendable {
+    package struct Corruption: Hashable, Sendable {
         package let file: String
         /// Where the unreadable record starts: the end of the last valid one.
         package let offset: Int
@@ -36,7 +36,7 @@ package enum LogError: Error, Sendable {
 }
 
 /// Why a set of valid records is not a usable log.
-package enum Disorder: Hashable, Sendable {
+package enum LogInconsistency: Hashable, Sendable {
     /// A segment between two others does not exist.
     case fileMissing(sequence: UInt64)
     /// No segment begins at or before this index, where the member has to start reading.
@@ -66,7 +66,8 @@ extension LogError: CustomStringConvertible {
         switch self {
         case .disk(let error, let doing): "write-ahead log: \(doing): \(error)."
         case .noLog(let directory): "\(directory) contains no write-ahead log (no file named <16 hex>-<16 hex>.wal)."
-        case .damaged(let row, let damage): "\(damage.file), byte \(damage.offset): \(damage.seen) (\(row.name))."
+        case .corrupt(let row, let corruption):
+            "\(corruption.file), byte \(corruption.offset): \(corruption.seen) (\(row.name))."
         case .disordered(let disorder, let file, let offset): "\(file), byte \(offset): \(disorder.reason)"
         case .inUse(let file): "\(file) is locked: another process has this write-ahead log open."
         case .stopped(let reason): "the write-ahead log accepts no more records after an earlier error: \(reason)"
@@ -84,7 +85,7 @@ extension LogError: CustomStringConvertible {
         case .noLog(let directory):
             "Check the data directory, or start with an empty one to create a new member. The top directory of a disk "
                 + "is often not empty: use a new directory in it, such as \(joinPath(directory, "wal"))."
-        case .damaged(let row, _): "\(row.meaning) \(row.remedy)"
+        case .corrupt(let row, _): "\(row.meaning) \(row.remedy)"
         case .disordered(.undecodable, _, _):
             "It was written by a later version of etcd or by another program. Start the program that wrote this "
                 + "directory."
@@ -98,7 +99,7 @@ extension LogError: CustomStringConvertible {
     }
 }
 
-extension Disorder {
+extension LogInconsistency {
     fileprivate var reason: String {
         switch self {
         case .fileMissing(let sequence):

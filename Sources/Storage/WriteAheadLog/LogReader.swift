@@ -102,7 +102,7 @@ package enum LogReader {
         var checksum: UInt32 = 0
         var records = 0
         for segment in segments {
-            let place = segment == segments.last ? Place.newestFile : .earlierFile
+            let place = segment == segments.last ? SegmentPosition.newestFile : .earlierFile
             var scanner = try onDisk("reading \(segment)") { () throws(DiskError) in
                 let file = try disk.open(joinPath(directory, segment.description), .reading)
                 return try SegmentScanner(file, continuing: checksum)
@@ -115,7 +115,7 @@ package enum LogReader {
                 case .stop(let finding, let seen):
                     let row = Recovery.row(for: finding, in: place)
                     if row.verdict == .reject {
-                        throw .damaged(row, .init(file: segment.description, offset: scanner.offset, seen: seen))
+                        throw .corrupt(row, .init(file: segment.description, offset: scanner.offset, seen: seen))
                     }
                     if place == .earlierFile { break file }
                     return LogEnd(

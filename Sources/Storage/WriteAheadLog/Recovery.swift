@@ -70,7 +70,7 @@ package enum Finding: Hashable, Sendable, CaseIterable {
     case chainBroken
 }
 
-package enum Place: Hashable, Sendable, CaseIterable {
+package enum SegmentPosition: Hashable, Sendable, CaseIterable {
     /// The file that records are appended to. Only this one can be incomplete after a crash.
     case newestFile
     /// A file that is followed by another one.
@@ -97,7 +97,7 @@ package struct RecoveryRow: Sendable {
     /// The name used in errors and tests.
     package let name: String
     package let findings: Set<Finding>
-    package private(set) var places: Set<Place> = [.newestFile, .earlierFile]
+    package private(set) var positions: Set<SegmentPosition> = [.newestFile, .earlierFile]
     package let verdict: Verdict
     /// What happened, for operators.
     package let meaning: String
@@ -124,16 +124,16 @@ package enum Recovery {
             name: "end-of-records", findings: [.zeroLength], verdict: .end,
             meaning: "The rest of the file contains only zeros."),
         RecoveryRow(
-            name: "torn-length", findings: [.lengthMissing], places: [.newestFile], verdict: .repair,
+            name: "torn-length", findings: [.lengthMissing], positions: [.newestFile], verdict: .repair,
             meaning: "The length of a record is missing. \(torn)"),
         RecoveryRow(
-            name: "cut-length", findings: [.wordCut], places: [.newestFile], verdict: .repair,
+            name: "cut-length", findings: [.wordCut], positions: [.newestFile], verdict: .repair,
             meaning: "The file ends inside a length word. \(torn)"),
         RecoveryRow(
-            name: "cut-record", findings: [.recordCut], places: [.newestFile], verdict: .repair,
+            name: "cut-record", findings: [.recordCut], positions: [.newestFile], verdict: .repair,
             meaning: "The file ends inside a record. \(torn)"),
         RecoveryRow(
-            name: "torn-record", findings: [.sectorMissing], places: [.newestFile], verdict: .repair,
+            name: "torn-record", findings: [.sectorMissing], positions: [.newestFile], verdict: .repair,
             meaning: "A sector of a record is missing. \(torn)"),
         RecoveryRow(
             name: "hole-in-synced-part", findings: [.syncedBytesMissing], verdict: .reject,
@@ -142,7 +142,7 @@ package enum Recovery {
             remedy: rebuild),
         RecoveryRow(
             name: "hole-in-earlier-file", findings: [.lengthMissing, .wordCut, .recordCut, .sectorMissing],
-            places: [.earlierFile], verdict: .reject,
+            positions: [.earlierFile], verdict: .reject,
             meaning:
                 "Bytes are missing in a file that was complete and synced before the next one was created. A crash "
                 + "of the server cannot cause this.",
@@ -169,8 +169,8 @@ package enum Recovery {
             remedy: "Put back the files that belong together. If they are lost: " + rebuild),
     ]
 
-    package static func row(for finding: Finding, in place: Place) -> RecoveryRow {
-        let rows = table.filter { $0.findings.contains(finding) && $0.places.contains(place) }
+    package static func row(for finding: Finding, in place: SegmentPosition) -> RecoveryRow {
+        let rows = table.filter { $0.findings.contains(finding) && $0.positions.contains(place) }
         precondition(rows.count == 1, "WriteAheadLog-T1: \(rows.count) rows for \(finding) in the \(place)")
         return rows[0]
     }

@@ -141,10 +141,10 @@ package enum SnapshotFiles {
 
     /// Returns the newest snapshot that is in `recorded` (WriteAheadLog-S1) and has an intact file. If it returns nil,
     /// the member has to read its log from the beginning. If a file is damaged, it passes the error to
-    /// `reportDamage` and tries the next older one, which is why several are kept. It changes no file.
+    /// `reportCorruption` and tries the next older one, which is why several are kept. It changes no file.
     package static func newest<Store: Disk>(
         among recorded: [LogPosition], in directory: String, on disk: Store,
-        reportDamage: (SnapshotFileError) -> Void = { _ in }
+        reportCorruption: (SnapshotFileError) -> Void = { _ in }
     ) throws(LogError) -> Snapshot? {
         let known = Set(recorded)
         let present: [LogPosition]
@@ -156,7 +156,7 @@ package enum SnapshotFiles {
         for position in present where known.contains(position) {
             switch try read(position, in: directory, on: disk) {
             case .success(let snapshot): return snapshot
-            case .failure(let error): reportDamage(error)
+            case .failure(let error): reportCorruption(error)
             }
         }
         return nil

@@ -46,7 +46,7 @@ enum Remains: Equatable {
     /// Searches from the hole to the end of the file.
     init(of file: some DiskFile, after hole: Int) throws(DiskError) {
         let partBytes = 256 << 10
-        var search = ProofSearch(hole: hole)
+        var search = SyncEvidenceSearch(hole: hole)
         var buffer = ByteBuffer()
         self = .zeros
         for start in stride(from: hole, to: try file.size(), by: partBytes) {
@@ -72,7 +72,7 @@ extension Frame {
         guard length < min(unusualBytes, file.count - start),
             length == 0 || hasZeroSector(file[start..<start + length], at: start)
         else { return false }
-        var search = ProofSearch(hole: hole)
+        var search = SyncEvidenceSearch(hole: hole)
         return stride(from: hole, to: file.count, by: 4096).allSatisfy { block in
             let end = min(block + 4096, file.count)
             return file[block..<end].isAllZero || search.proof(in: file.dropFirst(block), at: block, before: end) == nil
@@ -86,7 +86,7 @@ extension Frame {
 /// may have taken over from this server inside the hole. Our own writes do not look like etcd's: what follows their
 /// hard state is the mark of the next write. A torn write can look like them if a client's value contains a log of
 /// etcd. The member then refuses to start, which loses nothing.
-private struct ProofSearch {
+private struct SyncEvidenceSearch {
     let hole: Int
     /// Where the last entry ends, and the last hard state that directly follows an entry.
     var entryEnd: Int?

@@ -173,8 +173,8 @@ extension WriteAheadLog {
             if end.row.verdict == .repair {
                 let path = joinPath(directory, end.segment.description)
                 let copy = try disk.unusedBrokenName(for: path)
-                let damaged = try disk.contents(of: path, limit: end.sizeBytes)
-                try disk.replace(copy, with: damaged.view)
+                let corrupt = try disk.contents(of: path, limit: end.sizeBytes)
+                try disk.replace(copy, with: corrupt.view)
                 report(end, copy)
             }
             try clearEnd()

@@ -77,8 +77,8 @@ package enum ChildProcess {
     }
 
     /// The process whose command line contains these neighbouring arguments.
-    package static func find(_ neighbours: [String]) -> Int32? {
-        let wanted = neighbours.map { $0 + "\0" }.joined()
+    package static func find(_ neighbors: [String]) -> Int32? {
+        let wanted = neighbors.map { $0 + "\0" }.joined()
         let processes = ((try? FileSystem().list("/proc")) ?? []).compactMap { Int32($0) }
         return processes.first { commandLine(of: $0)?.contains(wanted) == true }
     }

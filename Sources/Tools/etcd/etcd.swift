@@ -87,7 +87,7 @@ struct Etcd {
         }
         let server: EtcdServer
         do throws(StartFailure) {
-            server = try EtcdServer.start(settings, log: log, with: .withOldAPI)
+            server = try EtcdServer.start(settings, log: log, with: .withV2API)
         } catch {
             log.warn("failed to start etcd") { $0.error(error) }
             // etcd prints this message for every kind of error at startup, and scripts look for it.

@@ -27,7 +27,7 @@ enum OnlineCommands {
         Command(
             "check", "Checks whether servers are healthy", formats: [.simple],
             example: "etcdutl check --endpoints=10.0.0.1:2379",
-            subcommands: [.checkOldStore.removed(in: "3.6", use: "etcd --v2-deprecation=write-only")]
+            subcommands: [.checkV2Store.removed(in: "3.6", use: "etcd --v2-deprecation=write-only")]
         ) {
             (invocation) throws(CommandFailure) in
             try forEachEndpoint(of: invocation) { (client, endpoint) throws(GRPCStatus) in

@@ -22,7 +22,7 @@ internal import Protobuf
 internal import Trace
 
 struct ObjectDecoder {
-    struct Damaged: Error {}
+    struct Corrupt: Error {}
     /// The object may be valid, but we cannot show it.
     struct Unsupported: Error {}
 
@@ -36,7 +36,7 @@ struct ObjectDecoder {
         let type = try RawMessage(try envelope.bytes(1))
         let (apiVersion, kind) = (try type.bytes(1).lossyText, try type.bytes(2).lossyText)
         guard !kind.isEmpty, kind.utf8.count + apiVersion.utf8.count < 1000, envelope.fields[2] != nil else {
-            throw Damaged()
+            throw Corrupt()
         }
         var decoder = ObjectDecoder()
         let known = TypeTable.fields(ofKind: kind, apiVersion: apiVersion) ?? TypeTable.metadataOnly
@@ -150,12 +150,12 @@ private enum RawField {
     case bytes(ByteSlice)
 
     func number() throws -> Int64 {
-        guard case .number(let number) = self else { throw ObjectDecoder.Damaged() }
+        guard case .number(let number) = self else { throw ObjectDecoder.Corrupt() }
         return number
     }
 
     func bytes() throws -> ByteSlice {
-        guard case .bytes(let bytes) = self else { throw ObjectDecoder.Damaged() }
+        guard case .bytes(let bytes) = self else { throw ObjectDecoder.Corrupt() }
         return bytes
     }
 }

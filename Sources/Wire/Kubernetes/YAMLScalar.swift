@@ -61,8 +61,8 @@ struct YAMLScalar {
     private var isNumber: Bool {
         guard let first = characters.first, "+-.0123456789".unicodeScalars.contains(first) else { return false }
         // After a leading dot, an underscore counts only between two digits.
-        let neighbours = zip(characters, zip(characters.dropFirst(), characters.dropFirst(2) + [" "]))
-        if first == ".", neighbours.contains(where: { $1.0 == "_" && !($0.isDigit && $1.1.isDigit) }) { return false }
+        let neighbors = zip(characters, zip(characters.dropFirst(), characters.dropFirst(2) + [" "]))
+        if first == ".", neighbors.contains(where: { $1.0 == "_" && !($0.isDigit && $1.1.isDigit) }) { return false }
         let bare = String(String.UnicodeScalarView(characters.filter { $0 != "_" }))
         let unsigned = bare.dropFirst(first == "+" || first == "-" ? 1 : 0)
         if let radix = ["0x": 16, "0o": 8, "0b": 2][unsigned.prefix(2).lowercased()] {

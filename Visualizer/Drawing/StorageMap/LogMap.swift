@@ -51,8 +51,8 @@ package struct LogMap {
             (ending, isTorn) = (end.row.meaning, end.row.verdict == .repair)
         } catch {
             (ending, isDamaged) = (error.description, true)
-            if case .damaged(_, let damage) = error, damage.file != files.last?.name {
-                files.append((damage.file, 0, 0))
+            if case .corrupt(_, let corruption) = error, corruption.file != files.last?.name {
+                files.append((corruption.file, 0, 0))
                 read = []
             }
         }

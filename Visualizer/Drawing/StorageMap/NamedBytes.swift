@@ -114,7 +114,7 @@ package struct NamedBytes {
         }
     }
 
-    private mutating func addNode(_ node: LooseNode, isInline: Bool = false) {
+    private mutating func addNode(_ node: RawNode, isInline: Bool = false) {
         addNumbers(Self.header, node.bytes)
         for index in 0..<node.count {
             let (child, element) = (node.child(index), node.element(index))
@@ -127,7 +127,7 @@ package struct NamedBytes {
             } else if let element, element.isBucket, !isInline {
                 add(key, "bucket", Self.text(key))
                 addNumbers([("root page", 8), ("sequence", 8)], element.value)
-                if case .inline(let inner) = LooseNode.BucketRoot(element.value) { addNode(inner, isInline: true) }
+                if case .inline(let inner) = RawNode.BucketRoot(element.value) { addNode(inner, isInline: true) }
             } else {
                 add(key, "key", Self.text(key))
                 guard let value = element?.value else { continue }

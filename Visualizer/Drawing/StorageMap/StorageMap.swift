@@ -1,7 +1,7 @@
 // StorageMap.swift: what is where in the files of a member. START HERE.
 //
 //     member/wal/*.wal --LogReader---> LogMap ---+--> StoragePicture.swift    `visualizer storage`
-//     member/snap/db ---LoosePages---> TreeMap --+--> DiskFilm.swift          the open disk in the browser
+//     member/snap/db ---RawPages---> TreeMap --+--> DiskFilm.swift          the open disk in the browser
 //                                                        '--> NamedBytes.swift  the bytes of one record or page
 //
 // The readers are those of the server and of `etcdutl`, and so are the words for damage. They accept any bytes, so a

@@ -39,7 +39,7 @@ package struct PageContent {
     private(set) var usedBytes = 16
     let elements: Int
 
-    fileprivate init(_ node: LooseNode, pageSize: Int) {
+    fileprivate init(_ node: RawNode, pageSize: Int) {
         pages = (node.bytes.count + pageSize - 1) / pageSize
         elements = node.count
         kind = node.isLeaf ? .leaf : .branch
@@ -56,7 +56,7 @@ package struct PageContent {
 
     private mutating func addBucket(_ name: ByteView, _ value: ByteView) {
         kind = .buckets
-        switch LooseNode.BucketRoot(value) {
+        switch RawNode.BucketRoot(value) {
         case .page(let page): children.append((Int(clamping: page), Lettering.printable(name)))
         case .inline(let node): for row in (0..<node.count).compactMap(node.element) { add(row.key, row.value) }
         case nil: break
@@ -64,10 +64,11 @@ package struct PageContent {
     }
 
     private mutating func add(_ key: ByteView, _ value: ByteView) {
-        guard let stored = StoredKey(key), let pair = try? KeyValue.View(decoding: value), !pair.key.isEmpty else {
+        guard let stored = StoredKey(key), let keyValue = try? KeyValue.View(decoding: value), !keyValue.key.isEmpty
+        else {
             return
         }
-        rows.append(StoredRow(key: pair.key, stored: stored, bytes: 16 + key.count + value.count))
+        rows.append(StoredRow(key: keyValue.key, stored: stored, bytes: 16 + key.count + value.count))
     }
 }
 
@@ -78,7 +79,7 @@ package struct TreeMap {
         package let root: Int
     }
 
-    let loose: LoosePages
+    let loose: RawPages
     let fileBytes: Int
     /// Pages 0 and 1. Nil where damaged.
     package let metas: [MetaPage?]
@@ -98,8 +99,8 @@ package struct TreeMap {
     var sizeBytes: Int { min(usedPages * pageSize, fileBytes) }
 
     package init(_ file: ByteView) {
-        let loose = LoosePages(file)
-        let first = LoosePages(file.prefix(min(file.count, 512))).metas.first
+        let loose = RawPages(file)
+        let first = RawPages(file.prefix(min(file.count, 512))).metas.first
         let second =
             first == nil
             ? loose.metas.first : loose.metas.count < 2 ? nil : loose.metas[loose.metas[0] == first ? 1 : 0]

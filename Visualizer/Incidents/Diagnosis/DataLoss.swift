@@ -72,12 +72,12 @@ extension Diagnosis {
     // MARK: Quorum
 
     /// The members whose logs end while they campaign again and again, or while they cannot reach their voters.
-    private var stuck: [Spell] {
-        spells.filter { spell in
-            guard spell.isOpen, !isBlamed(spell.member) else { return false }
+    private var stuck: [LeaderlessInterval] {
+        leaderlessIntervals.filter { interval in
+            guard interval.isOpen, !isBlamed(interval.member) else { return false }
             let unreachable = Set(
-                evidence[.peerFailed].of(spell.member).between(spell.start - 5, .infinity).map(\.peer))
-            return spell.hasLasted || spell.rounds >= 2 || (spell.rounds == 1 && unreachable.count >= 2)
+                evidence[.peerFailed].of(interval.member).between(interval.start - 5, .infinity).map(\.peer))
+            return interval.hasLasted || interval.rounds >= 2 || (interval.rounds == 1 && unreachable.count >= 2)
         }
     }
 

@@ -31,7 +31,7 @@ package final class Diagnosis {
     package private(set) var findings: [Finding] = []
     /// For each member, when it started, lost a leader, campaigned and found a leader.
     let leadership: [String: [Fact]]
-    let spells: [Spell]
+    let leaderlessIntervals: [LeaderlessInterval]
     let elections: [Election]
     private var explainedSlots: Set<Int> = []
     /// The entries of the catalogue whose lines a finding cites.
@@ -40,7 +40,7 @@ package final class Diagnosis {
     package init(_ evidence: Evidence) {
         self.evidence = evidence
         roster = Roster(evidence)
-        spells = Spell.all(in: evidence)
+        leaderlessIntervals = LeaderlessInterval.all(in: evidence)
         elections = Election.all(in: evidence)
         let changes = evidence[.launched] + evidence[.leaderLost] + evidence[.campaign] + evidence[.leaderSeen]
         leadership = Dictionary(uniqueKeysWithValues: changes.sortedByTime.grouped { $0.member }.map { ($0, $1) })

@@ -56,8 +56,8 @@ extension Diagnosis {
 
     /// For damaged files, if nothing shows a healthy majority that could replace them.
     private func lastResort(for finding: Finding) -> [String] {
-        let damage = ["log-missing", "log-damaged", "database-old", "database-damaged"]
-        guard damage.contains(finding.entry?.name ?? ""), roster.healthy.count < 2 else { return [] }
+        let corruption = ["log-missing", "log-damaged", "database-old", "database-damaged"]
+        guard corruption.contains(finding.entry?.name ?? ""), roster.healthy.count < 2 else { return [] }
         return [
             "If no healthy member is left, this shows what the files still contain. It changes nothing:",
             "$ etcdutl salvage DATA-DIR --dry-run".filled(with: Placeholders(diagnosis: self, finding: finding).value),

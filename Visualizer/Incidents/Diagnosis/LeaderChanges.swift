@@ -15,7 +15,7 @@
 import Evidence
 
 /// A time in which one member had no leader and campaigned.
-struct Spell {
+struct LeaderlessInterval {
     let member: String
     let facts: [Fact]
     let end: Double
@@ -37,16 +37,17 @@ struct Spell {
     /// Whether at least two elections have failed, which takes at most five seconds.
     var hasLasted: Bool { rounds >= 3 || seconds >= 5 }
 
-    static func all(in evidence: Evidence) -> [Spell] {
-        var (spells, led) = ([Spell](), Set<String>())
+    static func all(in evidence: Evidence) -> [LeaderlessInterval] {
+        var (leaderlessIntervals, led) = ([LeaderlessInterval](), Set<String>())
         let lastRuns = Dictionary(evidence.runs.map { ($0.member, $0) }) { $1 }
         for run in evidence.runs {
             var facts: [Fact] = []
             func close(at end: Double, isOpen: Bool) {
                 let hadLeader = led.contains(run.member) || run[.launched].isEmpty
                 if !facts.isEmpty {
-                    spells.append(
-                        Spell(member: run.member, facts: facts, end: end, isOpen: isOpen, hadLeader: hadLeader))
+                    leaderlessIntervals.append(
+                        LeaderlessInterval(
+                            member: run.member, facts: facts, end: end, isOpen: isOpen, hadLeader: hadLeader))
                 }
                 facts = []
             }
@@ -60,7 +61,7 @@ struct Spell {
             }
             close(at: run.end, isOpen: lastRuns[run.member] === run)
         }
-        return spells
+        return leaderlessIntervals
     }
 }
 
@@ -83,7 +84,7 @@ extension Diagnosis {
     func findIsolatedMembers() {
         // Without any sign of a leader, the others may as well be down.
         guard !elections.isEmpty else { return }
-        let alone = spells.filter { $0.hadLeader && !isPlanned($0.start) && isAlone($0) }
+        let alone = leaderlessIntervals.filter { $0.hadLeader && !isPlanned($0.start) && isAlone($0) }
         let requests = (evidence[.voteIgnored] + disruptions).sortedByTime.filter { !isPlanned($0.time) }
         // A member that returns can depose the leader, whose own log then looks as if it had been cut off.
         let members =
@@ -101,17 +102,21 @@ extension Diagnosis {
 
     /// An ordinary election leaves all members without a leader, and is over within two seconds. A shorter spell counts
     /// if the member returned to the leader that it had, in the same term.
-    private func isAlone(_ spell: Spell) -> Bool {
-        let own = leadership[spell.member] ?? []
+    private func isAlone(_ interval: LeaderlessInterval) -> Bool {
+        let own = leadership[interval.member] ?? []
         // A member that wins shows that the others had no leader either.
-        if own.first(after: spell.end - 0.001).map(peer(of:)) == spell.member, leadership.count == 1 { return false }
-        let isSameTerm = own.last(before: spell.start - 0.001)?["term"] == own.first(after: spell.end - 0.001)?["term"]
-        guard spell.seconds >= (isSameTerm ? 0.5 : 2), spell.facts.contains(where: { $0.kind == .campaign }) else {
+        if own.first(after: interval.end - 0.001).map(peer(of:)) == interval.member, leadership.count == 1 {
             return false
         }
-        return [spell.start + 1, spell.start + spell.seconds / 2].contains { time in
+        let isSameTerm =
+            own.last(before: interval.start - 0.001)?["term"] == own.first(after: interval.end - 0.001)?["term"]
+        guard interval.seconds >= (isSameTerm ? 0.5 : 2), interval.facts.contains(where: { $0.kind == .campaign })
+        else {
+            return false
+        }
+        return [interval.start + 1, interval.start + interval.seconds / 2].contains { time in
             leadership.allSatisfy {
-                $0.key == spell.member || [.leaderSeen, nil].contains($0.value.last(before: time)?.kind)
+                $0.key == interval.member || [.leaderSeen, nil].contains($0.value.last(before: time)?.kind)
             }
         }
     }

@@ -135,7 +135,7 @@ package struct StoredData {
             // Without a fault, only this server refuses the directory. The etcd that wrote it may run well.
             if let fault = stop.fault { return problem(fault, stop.reason) }
         } catch {
-            return problem(.databaseDamaged, "the database that the leader has sent cannot be read")
+            return problem(.databaseCorrupt, "the database that the leader has sent cannot be read")
         }
         guard let end = stored?.end, end.row.verdict == .repair else { return nil }
         return ("\(end.segment) ends in a torn record at byte \(end.offset)", "log-torn")
@@ -143,11 +143,11 @@ package struct StoredData {
 
     private func problem(_ fault: StorageFault, _ reason: String) -> (reason: String, entry: String)? {
         switch fault {
-        case .logDamaged: (reason, "log-damaged")
+        case .logCorrupt: (reason, "log-damaged")
         case .logMissing: (reason, "log-missing")
         // A damaged database was checked as an empty one, and is reported already.
         case .databaseOld: databaseDamage == nil ? (reason, "database-old") : nil
-        case .databaseDamaged: (reason, "database-damaged")
+        case .databaseCorrupt: (reason, "database-damaged")
         }
     }
 
@@ -159,12 +159,13 @@ package struct StoredData {
             try backend.get("scheduledCompactRev", in: .meta).flatMap(StoredKey.init)?.revision.main.rawValue ?? 0)
         var history = try History(of: backend, from: KeyRevision(main: .zero, sub: 0))
         while history.isValid {
-            let pair = try history.pair()
-            let value = history.stored.isTombstone ? nil : pair.value.fingerprint(seed: 0)
+            let keyValue = try history.keyValue()
+            let value = history.stored.isTombstone ? nil : keyValue.value.fingerprint(seed: 0)
             changes.append(
                 Change(
-                    revision: Int(history.stored.revision.main.rawValue), key: pair.key.lossyText, value: value,
-                    bytes: pair.key.count + pair.value.count, lease: pair.lease == .none ? nil : "\(pair.lease)"))
+                    revision: Int(history.stored.revision.main.rawValue), key: keyValue.key.lossyText, value: value,
+                    bytes: keyValue.key.count + keyValue.value.count,
+                    lease: keyValue.lease == .none ? nil : "\(keyValue.lease)"))
             try history.next()
         }
         var cursor = try backend.tree(.members).cursor()

@@ -114,15 +114,15 @@ package struct KeyHistory {
         var latest: [ByteSlice: KeyRevision] = [:]
         history = try History(of: backend, from: start)
         while history.isValid, case let revision = Self.number(history.stored.revision.main), revision <= last {
-            let (pair, isDeletion) = (try history.pair(), history.stored.isTombstone)
-            let key = ByteSlice(copying: pair.key)
+            let (keyValue, isDeletion) = (try history.keyValue(), history.stored.isTombstone)
+            let key = ByteSlice(copying: keyValue.key)
             if revision >= first {
                 var previous: (ByteSlice, Int)?
                 if let position = latest[key] {
                     let earlier = try History(of: backend, from: position)
-                    previous = (ByteSlice(copying: try earlier.pair().value), Self.number(position.main))
+                    previous = (ByteSlice(copying: try earlier.keyValue().value), Self.number(position.main))
                 }
-                let value = isDeletion ? nil : ByteSlice(copying: pair.value)
+                let value = isDeletion ? nil : ByteSlice(copying: keyValue.value)
                 add(Change(revision: revision, key: key, value: value, previous: previous))
             }
             latest[key] = isDeletion ? nil : history.stored.revision
@@ -176,12 +176,12 @@ package struct KeyHistory {
             }
             var reached = 0
             for event in try response.get().events {
-                guard let pair = event.kv else { continue }
-                reached = Self.number(pair.modRevision)
+                guard let keyValue = event.kv else { continue }
+                reached = Self.number(keyValue.modRevision)
                 if reached > last { break }
-                let value = event.type == .delete ? nil : pair.value
+                let value = event.type == .delete ? nil : keyValue.value
                 let previous = event.prevKV.map { ($0.value, Self.number($0.modRevision)) }
-                add(Change(revision: reached, key: pair.key, value: value, previous: previous))
+                add(Change(revision: reached, key: keyValue.key, value: value, previous: previous))
             }
             if reached >= last { return nil }
         }

@@ -94,11 +94,11 @@ struct LeaseCall {
 
 extension Member {
     /// Returns what the call has to wait for, or nil if it has its response.
-    mutating func serve(_ call: inout LeaseCall, _ facts: LeaseFacts, into output: inout Output) throws(APIError)
+    mutating func serve(_ call: inout LeaseCall, _ facts: AppliedLeases, into output: inout Output) throws(APIError)
         -> LeaseQueue.Wait?
     {
         // The time of a job does not count for a renewal, because a timeout would let its lease expire.
-        if call.kind == .renewal, isAway, !call.awaitsLogin(after: committed) {
+        if call.kind == .renewal, isBusyWithJob, !call.awaitsLogin(after: committed) {
             call.deadline = now + options.requestMilliseconds
         }
         if now >= call.deadline {
@@ -117,13 +117,14 @@ extension Member {
         return answer(call, facts, into: &output)
     }
 
-    private mutating func checkUser(of call: inout LeaseCall, _ facts: LeaseFacts) throws(APIError) -> LeaseQueue.Wait?
+    private mutating func checkUser(of call: inout LeaseCall, _ facts: AppliedLeases) throws(APIError) -> LeaseQueue
+        .Wait?
     {
         guard let credentials = call.credentials else { return nil }
         let wasChecked = call.isForwarded && call.kind == .renewal
         if facts.authRevision != nil, !wasChecked {
-            guard !isAway else { return .change }
-            if let wait = try servingUnlessAway?.check(credentials, of: &call, &lessor.budget) { return wait }
+            guard !isBusyWithJob else { return .change }
+            if let wait = try servingIfAvailable?.check(credentials, of: &call, &lessor.budget) { return wait }
         }
         // If the grant is not applied yet, the keys of the lease have to be checked in the next attempt.
         if call.kind != .renewal || facts.leases.contains(call.lease) { call.credentials = nil }
@@ -132,20 +133,20 @@ extension Member {
 
     /// Lets the serving half answer a question. It checks the user's permissions for the keys, and these must not be
     /// older than the leader's list of keys (Member-C3).
-    private mutating func answer(_ question: LeaseCall, _ facts: LeaseFacts, into output: inout Output) -> LeaseQueue
+    private mutating func answer(_ question: LeaseCall, _ facts: AppliedLeases, into output: inout Output) -> LeaseQueue
         .Wait?
     {
         guard !isBusy else { return .change }
         if facts.authRevision != nil, case .found(_, let revision)? = question.response, revision > facts.revision {
             return .change
         }
-        servingUnlessAway?.answer(question, lessor.expiry.clock, &lessor.budget, into: &output)
+        servingIfAvailable?.answer(question, lessor.expiry.clock, &lessor.budget, into: &output)
         return nil
     }
 
     // MARK: The leader
 
-    private mutating func renew(_ call: inout LeaseCall, _ facts: LeaseFacts, into output: inout Output)
+    private mutating func renew(_ call: inout LeaseCall, _ facts: AppliedLeases, into output: inout Output)
         throws(APIError) -> LeaseQueue.Wait?
     {
         let lease = facts.leases[call.lease]
@@ -156,7 +157,7 @@ extension Member {
             if !knowsAllEntries(before: &call, facts, into: &output) { mayReply = false }
         }
         // A follower needs its connections for other renewals. It will try this one again.
-        if !mayReply, isAway, call.isForwarded { throw .tooManyRequests }
+        if !mayReply, isBusyWithJob, call.isForwarded { throw .tooManyRequests }
         guard mayReply, consensus.hasRecentMajority(into: &output) else { return .change }
         if lease != nil {
             lessor.expiry.countRenewal()
@@ -168,7 +169,9 @@ extension Member {
 
     /// Whether this leader has applied every entry that was acknowledged before the call. Until then, it must neither
     /// reply that the lease does not exist, nor list its keys.
-    private mutating func knowsAllEntries(before call: inout LeaseCall, _ facts: LeaseFacts, into output: inout Output)
+    private mutating func knowsAllEntries(
+        before call: inout LeaseCall, _ facts: AppliedLeases, into output: inout Output
+    )
         -> Bool
     {
         let needed = call.needed ?? (committed, consensus.nextConfirmation)
@@ -181,7 +184,7 @@ extension Member {
     }
 
     /// A TTL of 0 means that the lease does not exist, which is not an error.
-    private func reply(to renewal: LeaseCall, ttl: Int64, _ facts: LeaseFacts, into output: inout Output) {
+    private func reply(to renewal: LeaseCall, ttl: Int64, _ facts: AppliedLeases, into output: inout Output) {
         let start = output.bytes.count
         let header = HeaderFields(cluster: cluster, member: id, term: term).response(at: facts.revision)
         LeaseKeepAliveResponse(header: header, id: renewal.lease, ttl: ttl).encode(into: &output.bytes)
@@ -215,7 +218,9 @@ extension Member {
         if status != 0 { lessor.queue.noteResponse(to: id, at: now) }
         lessor.queue.freeConnection(of: id)
         guard var call = lessor.queue.take(id) else { return }
-        if let ttl = call.ttl(in: body, status: status) { return reply(to: call, ttl: ttl, leaseFacts, into: &output) }
+        if let ttl = call.ttl(in: body, status: status) {
+            return reply(to: call, ttl: ttl, appliedLeases, into: &output)
+        }
         call.response = call.answer(in: body, status: status)
         lessor.queue.add(call, waitingFor: call.response == nil ? .change : .turn)
     }

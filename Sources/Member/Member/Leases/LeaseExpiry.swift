@@ -84,7 +84,7 @@ struct LeaseExpiry {
 
     /// Discards the clock of a leader that was deposed, and starts that of a new leader.
     mutating func followLeadership(
-        _ facts: LeaseFacts, _ consensus: inout ConsensusHalf, _ budget: inout Budget, into output: inout Output
+        _ facts: AppliedLeases, _ consensus: inout ConsensusHalf, _ budget: inout Budget, into output: inout Output
     ) {
         let now = consensus.now
         if clock.term != .zero, clock.term != consensus.status.term || !consensus.status.isLeader {
@@ -185,7 +185,7 @@ struct LeaseExpiry {
     /// time therefore never forwards a revocation to another leader, and never keeps one for a later term: Raft commits
     /// it only if a majority still follows this leader. (Releases of etcd before 3.5.13 forward it: issue 15247.)
     mutating func revokeExpired(
-        sparing waiting: borrowing LeaseQueue, _ facts: LeaseFacts, _ consensus: inout ConsensusHalf,
+        sparing waiting: borrowing LeaseQueue, _ facts: AppliedLeases, _ consensus: inout ConsensusHalf,
         _ budget: inout Budget,
         into output: inout Output
     ) {
@@ -199,7 +199,7 @@ struct LeaseExpiry {
     }
 
     private mutating func revoke(
-        _ leases: [LeaseID], _ facts: LeaseFacts, _ consensus: inout ConsensusHalf, into output: inout Output
+        _ leases: [LeaseID], _ facts: AppliedLeases, _ consensus: inout ConsensusHalf, into output: inout Output
     ) {
         guard !leases.isEmpty else { return }
         if propose(leases.map { .leaseRevoke(LeaseRevokeRequest(id: $0)) }, facts, &consensus, into: &output) {
@@ -211,7 +211,7 @@ struct LeaseExpiry {
 
     /// Returns false if Raft rejects the commands, for example during a leadership transfer.
     private func propose(
-        _ commands: [InternalRaftRequest.Command], _ facts: LeaseFacts, _ consensus: inout ConsensusHalf,
+        _ commands: [InternalRaftRequest.Command], _ facts: AppliedLeases, _ consensus: inout ConsensusHalf,
         into output: inout Output
     ) -> Bool {
         let ids = commands.map { _ in numbers.next() }
@@ -236,7 +236,8 @@ struct LeaseExpiry {
     /// five minutes, and a new leader continues from there. A renewal of such a lease must first delete its checkpoint,
     /// because the next leader would otherwise continue from the time before the renewal. If Raft rejects the entry,
     /// the older checkpoints remain valid.
-    mutating func writeCheckpoints(_ facts: LeaseFacts, _ consensus: inout ConsensusHalf, into output: inout Output) {
+    mutating func writeCheckpoints(_ facts: AppliedLeases, _ consensus: inout ConsensusHalf, into output: inout Output)
+    {
         guard isRunning(for: consensus.status) else { return }
         if consensus.now >= nextCheckpoint {
             nextCheckpoint = consensus.now + Self.checkpointMilliseconds
@@ -259,7 +260,7 @@ struct LeaseExpiry {
     }
 
     /// For MemberInvariants.swift. Examines every lease.
-    func brokenRule(_ facts: LeaseFacts, _ consensus: borrowing ConsensusHalf) -> String? {
+    func brokenRule(_ facts: AppliedLeases, _ consensus: borrowing ConsensusHalf) -> String? {
         guard isRunning(for: consensus.status) else { return nil }
         if clock.count != facts.leases.count { return "\(clock.count) leases in its clock" }
         for id in facts.leases.ids {

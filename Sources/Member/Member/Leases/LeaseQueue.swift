@@ -35,7 +35,7 @@ struct LeaseQueue {
         private let confirmations: Int
         private let isBusy: Bool
 
-        init(_ facts: LeaseFacts, _ raft: RaftStatus, isBusy: Bool) {
+        init(_ facts: AppliedLeases, _ raft: RaftStatus, isBusy: Bool) {
             applied = facts.applied
             leader = raft.leader
             confirmations = raft.lastConfirmation

@@ -9,7 +9,7 @@
 //
 // Most requests can wait while the serving half is away in a job (Job.swift). A renewal should not: its client would
 // lose a lock because another client has deleted a million keys. The lessor therefore belongs to neither half, and
-// always stays on the event loop. It needs only a few `LeaseFacts` about the data, and keeps a copy during a job:
+// always stays on the event loop. It needs only a few `AppliedLeases` about the data, and keeps a copy during a job:
 //
 //     clients --- renewals ---> Lessor --- revocations, "do I still lead?" ---> ConsensusHalf
 //                                 |
@@ -41,7 +41,7 @@ import Work
 
 /// What the lessor knows about the data, as of the entry `applied`. A copy costs almost nothing, because it shares the
 /// memory of the leases until an entry changes them.
-struct LeaseFacts {
+struct AppliedLeases {
     let applied: LogIndex
     let revision: Revision
     let leases: Leases
@@ -75,11 +75,11 @@ struct Lessor {
 }
 
 extension Member {
-    var leaseFacts: LeaseFacts { leaseFactsBeforeJob ?? LeaseFacts(serving.shared) }
+    var appliedLeases: AppliedLeases { appliedLeasesBeforeJob ?? AppliedLeases(serving.shared) }
 
     /// Serves a new call at once, unless earlier ones wait for their turn.
     mutating func begin(_ call: consuming LeaseCall, into output: inout Output) {
-        let facts = leaseFacts
+        let facts = appliedLeases
         if let error = facts.rejection { return call.client.reject(error, trace, into: &output) }
         if lessor.queue.isFull(for: call.client.connection) {
             return call.client.reject(.tooManyRequests, trace, into: &output)
@@ -96,7 +96,7 @@ extension Member {
 
     /// Continues the waiting calls, and then revokes the leases that have expired. Returns the units of work.
     mutating func finishTurnOfLessor(into output: inout Output) -> Int {
-        let facts = leaseFacts
+        let facts = appliedLeases
         var expiryBudget = options.work.budget(options.work.turn)
         noteLeaseEntries(facts)
         lessor.expiry.followLeadership(facts, &consensus, &expiryBudget, into: &output)
@@ -114,12 +114,12 @@ extension Member {
     }
 
     /// Tells the lessor about the grants and revocations that were applied, and about those that will be.
-    private mutating func noteLeaseEntries(_ facts: LeaseFacts) {
-        while let change = servingUnlessAway?.leaseChanges.popFirst() { lessor.expiry.note(change, at: now) }
+    private mutating func noteLeaseEntries(_ facts: AppliedLeases) {
+        while let change = servingIfAvailable?.leaseChanges.popFirst() { lessor.expiry.note(change, at: now) }
         lessor.expiry.searchRevocations(after: facts.applied, in: consensus)
     }
 
-    private mutating func attempt(_ call: consuming LeaseCall, _ facts: LeaseFacts, into output: inout Output) {
+    private mutating func attempt(_ call: consuming LeaseCall, _ facts: AppliedLeases, into output: inout Output) {
         lessor.budget.spend()
         do throws(APIError) {
             if let wait = try serve(&call, facts, into: &output) { lessor.queue.add(call, waitingFor: wait) }

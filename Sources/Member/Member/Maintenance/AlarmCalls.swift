@@ -5,9 +5,9 @@
 // rejected, because it would crash members that run etcd.
 //
 // This member raises an alarm if its database is full (Quota.swift), and the leader does if the data of a member is
-// different (DataChecks.swift). An operator can raise one too, for example to stop all writes.
+// different (CorruptionChecker.swift). An operator can raise one too, for example to stop all writes.
 //
-// READ NEXT  DataChecks.swift
+// READ NEXT  CorruptionChecker.swift
 
 import Alarms
 import Auth

@@ -52,12 +52,12 @@ extension HashCursor: LongRead {
 }
 
 final class FileHash: LongRead {
-    private var hash: WholeHash
+    private var hash: DatabaseHash
     private let version: FrozenVersion
     let heldBytes = 0
 
     init(ofPinned version: FrozenVersion) throws(BoltError) {
-        hash = try WholeHash(of: version, .server)
+        hash = try DatabaseHash(of: version, .server)
         self.version = version
     }
 

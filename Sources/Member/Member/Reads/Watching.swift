@@ -14,7 +14,7 @@
 // at a limit. The shell calls `watchDrained` when all of them were sent.
 //
 // IN ETCD    server/etcdserver/api/v3rpc/watch.go: serverWatchStream.
-// READ NEXT  FileCare.swift
+// READ NEXT  DatabaseMaintenance.swift
 
 import Auth
 import Bytes
@@ -30,7 +30,7 @@ import Work
 /// For the metrics.
 package struct WatcherCounts {
     package let all: Int
-    package let lagging: Int
+    package let unsynced: Int
     package let sentEvents: Int
     package let pendingEvents: Int
 }
@@ -50,7 +50,7 @@ struct Watchers: ~Copyable {
     var closingCount: Int { closing.count }
     var counts: WatcherCounts {
         WatcherCounts(
-            all: hub.watcherCount, lagging: hub.laggingCount + hub.readingCount, sentEvents: hub.sentEvents,
+            all: hub.watcherCount, unsynced: hub.unsyncedCount + hub.readingCount, sentEvents: hub.sentEvents,
             pendingEvents: hub.pendingEvents)
     }
 

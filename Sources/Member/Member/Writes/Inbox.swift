@@ -46,7 +46,7 @@ struct Inbox {
 
     // Only while the half is away.
 
-    private(set) var awaySince: Int64?
+    private(set) var jobStartedAt: Int64?
     private(set) var summary: Member.Summary?
     /// A copy of its table of requests, until their deadline.
     private var table: WaitingRequests?
@@ -79,15 +79,15 @@ struct Inbox {
 
     // MARK: Deadlines
 
-    mutating func noteDeparture(at now: Int64, leaving summary: Member.Summary, with requests: WaitingRequests) {
-        awaySince = now
+    mutating func jobStarted(at now: Int64, leaving summary: Member.Summary, with requests: WaitingRequests) {
+        jobStartedAt = now
         self.summary = summary
         table = requests
     }
 
     /// Returns the requests of the half that have been rejected.
-    mutating func noteReturn() -> [RequestID] {
-        awaySince = nil
+    mutating func jobFinished() -> [RequestID] {
+        jobStartedAt = nil
         summary = nil
         table = nil
         overdue = []
@@ -96,15 +96,15 @@ struct Inbox {
 
     func nextDeadline(_ options: Member.Options) -> Int64? {
         if !overdue.isEmpty { return .atOnce }
-        let times = [calls.first?.since, table == nil ? nil : awaySince]
+        let times = [calls.first?.since, table == nil ? nil : jobStartedAt]
         return times.compactMap(\.self).min().map { $0 + options.requestMilliseconds }
     }
 
     /// Rejects a slice of the calls that have waited too long.
     mutating func expire(at now: Int64, _ options: Member.Options, _ trace: Tracer, into output: inout Output) {
-        guard awaySince != nil || !calls.isEmpty else { return }
+        guard jobStartedAt != nil || !calls.isEmpty else { return }
         let limit = now - options.requestMilliseconds
-        if let awaySince, awaySince <= limit, let table = table.take() { overdue = table.all }
+        if let jobStartedAt, jobStartedAt <= limit, let table = table.take() { overdue = table.all }
         for _ in 0..<options.work.slice {
             if let request = overdue.popLast() {
                 request.call.reject(.timeout, trace, into: &output)

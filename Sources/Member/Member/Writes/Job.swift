@@ -49,44 +49,44 @@ package final class Job {
 
 extension Member {
     /// Whether the serving half is in a job.
-    package var isAway: Bool { inbox.awaySince != nil }
+    package var isBusyWithJob: Bool { inbox.jobStartedAt != nil }
 
     /// How long the job in progress has taken so far. Nil without one.
-    package var jobMilliseconds: Int64? { inbox.awaySince.map { now - $0 } }
+    package var jobMilliseconds: Int64? { inbox.jobStartedAt.map { now - $0 } }
 
     /// Whether an input for the serving half would wait.
-    package var isBusy: Bool { isAway || !inbox.isEmpty }
+    package var isBusy: Bool { isBusyWithJob || !inbox.isEmpty }
 
     /// Sends the serving half in a job if it has expensive work.
     mutating func startJobForExpensiveWork(into output: inout Output) {
-        guard servingUnlessAway?.needsJob == true, !hasFailed else { return }
-        inbox.noteDeparture(at: now, leaving: summary, with: serving.shared.waiting)
-        leaseFactsBeforeJob = leaseFacts
-        let job = Job(servingUnlessAway.take())
+        guard servingIfAvailable?.needsJob == true, !hasFailed else { return }
+        inbox.jobStarted(at: now, leaving: summary, with: serving.shared.waiting)
+        appliedLeasesBeforeJob = appliedLeases
+        let job = Job(servingIfAvailable.take())
         if trace.isOn { job.serving?.report(to: job.events.makeTracer()) }
         output.effects.append(.job(job))
     }
 
     /// Takes the serving half back after `run`, and replies to the requests that have waited for the job.
     package mutating func takeBack(_ job: Job, into output: inout Output) {
-        precondition(isAway, "no job is in progress")
-        servingUnlessAway = job.serving.take()
-        leaseFactsBeforeJob = nil
-        servingUnlessAway?.report(to: trace)
-        let timedOut = inbox.noteReturn()
+        precondition(isBusyWithJob, "no job is in progress")
+        servingIfAvailable = job.serving.take()
+        appliedLeasesBeforeJob = nil
+        servingIfAvailable?.report(to: trace)
+        let timedOut = inbox.jobFinished()
         guard !hasFailed else { return }
         trace.cause = job.entry?.cause ?? .none
         trace.join(job.events)
-        servingUnlessAway?.finish(job, without: timedOut, &consensus, into: &output)
+        servingIfAvailable?.finish(job, without: timedOut, &consensus, into: &output)
         trace.cause = .none
         reactToRaft(into: &output)
-        servingUnlessAway?.advance(toMilliseconds: consensus.now, into: &output)
+        servingIfAvailable?.advance(toMilliseconds: consensus.now, into: &output)
     }
 
     /// Delivers the oldest inputs, each of which counts as a request.
     mutating func deliverWaitingInputs(units: Int, into output: inout Output) {
         var budget = options.work.budget(units)
-        while !isAway, !hasFailed, !budget.isSpent, let input = inbox.take() {
+        while !isBusyWithJob, !hasFailed, !budget.isSpent, let input = inbox.take() {
             budget.spend(Cost.request)
             input(&serving, &output)
         }

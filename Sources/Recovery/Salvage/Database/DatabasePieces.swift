@@ -26,7 +26,7 @@ struct DatabasePieces {
     private(set) var images: [StoreImage] = []
     /// The rows of each stray leaf, in pieces without an invalid row between them.
     private(set) var strays: [[Row]] = []
-    private(set) var damage: [String] = []
+    private(set) var corruption: [String] = []
 
     init(_ file: ByteView, named name: String, in source: SalvageSource, beside log: MemberLog, _ tools: Salvage.Tools)
     {
@@ -39,7 +39,7 @@ struct DatabasePieces {
             var walk = TreeWalk(pages)
             guard var image = walk.image(root: root) else { return nil }
             image.source = source.name
-            image.isVerified = isVerified && walk.damaged.isEmpty && !image.rows.contains(where: \.isSuspect)
+            image.isVerified = isVerified && walk.corrupt.isEmpty && !image.rows.contains(where: \.isSuspect)
             if !isVerified { image.findPagesFromBeforeCompaction() }
             if reached.isEmpty { reached = walk.intact }
             return image
@@ -62,7 +62,7 @@ struct DatabasePieces {
             let count = images[place].checkExtent(
                 against: all, isNewestRoot: place == 0 && current != nil, trustsFreePages: source.trustsFreePages)
             if count > 0 {
-                damage.append(
+                corruption.append(
                     "\(source.label(of: name)): only free pages have \(count) of the keys. "
                         + "If they were not deleted, --trust-free-pages takes them")
             }
@@ -73,13 +73,13 @@ struct DatabasePieces {
 
     private mutating func noteDamage(in name: String, _ pages: PageIndex, _ current: StoreImage?) {
         let metas = pages.loose.metas
-        if pages.file.isEmpty { return damage.append("\(name): the file is empty") }
+        if pages.file.isEmpty { return corruption.append("\(name): the file is empty") }
         if metas.count < 2 {
-            damage.append("\(name): \(metas.isEmpty ? "both meta pages are" : "one meta page is") lost")
+            corruption.append("\(name): \(metas.isEmpty ? "both meta pages are" : "one meta page is") lost")
         }
-        if current == nil, !metas.isEmpty { damage.append("\(name): the root of the newest tree cannot be read") }
+        if current == nil, !metas.isEmpty { corruption.append("\(name): the root of the newest tree cannot be read") }
         if let current, !current.gaps.isEmpty || !current.damagedBuckets.isEmpty {
-            damage.append("\(name): pages of the newest tree are damaged or missing")
+            corruption.append("\(name): pages of the newest tree are damaged or missing")
         }
     }
 }
@@ -87,7 +87,7 @@ struct DatabasePieces {
 /// What one pass over all pages of a file finds.
 struct PageIndex {
     let file: ByteView
-    let loose: LoosePages
+    let loose: RawPages
     let isVerified: Bool
     private(set) var leaves: [Int] = []
     private(set) var roots: [UInt64] = []
@@ -96,7 +96,7 @@ struct PageIndex {
 
     /// A backup with the right checksum needs no search.
     init(_ file: ByteView, isVerified: Bool, progress: (Int, Int) -> Void) {
-        (self.file, loose, self.isVerified) = (file, LoosePages(file), isVerified)
+        (self.file, loose, self.isVerified) = (file, RawPages(file), isVerified)
         for page in 0..<(isVerified ? 0 : loose.count) {
             if page % 4096 == 0 { progress(page, loose.count) }
             guard let node = loose.node(at: page) else { continue }
@@ -123,13 +123,13 @@ struct PageIndex {
     }
 
     /// The nodes that claim to be this page, with the places where they are.
-    func nodes(for number: UInt64) -> [(page: Int, node: LooseNode)] {
+    func nodes(for number: UInt64) -> [(page: Int, node: RawNode)] {
         ([Int(clamping: number)] + (misplaced[number] ?? [])).compactMap { page in
             loose.node(at: page).flatMap { $0.number == number ? (page, $0) : nil }
         }
     }
 
-    func row(_ index: Int, of leaf: LooseNode, at page: Int) -> Row? {
+    func row(_ index: Int, of leaf: RawNode, at page: Int) -> Row? {
         guard let element = leaf.element(index), let stored = StoredKey(element.key),
             var row = Row(stored, element.value)
         else { return nil }

@@ -54,8 +54,10 @@ extension StoreImage {
                 rows[place].isSuspect = true
                 found.append(row.revision..<row.revision.successor)
             }
-            let pair = row.pair
-            if !row.isPut || pair.version > 1, pair.createRevision.rawValue <= completeAfter { hasLostPut = true }
+            let keyValue = row.keyValue
+            if !row.isPut || keyValue.version > 1, keyValue.createRevision.rawValue <= completeAfter {
+                hasLostPut = true
+            }
         }
         if hasLostPut, completeAfter > 1 { doubts.losses.append(Loss(after: 1, upTo: completeAfter)) }
         add(gaps: found)

@@ -35,7 +35,7 @@ struct TreeWalk {
     private var bytesLeft: Int
     /// The leaves whose rows were all taken.
     private(set) var intact = Set<Int>()
-    private(set) var damaged: Set<BackendBucket> = []
+    private(set) var corrupt: Set<BackendBucket> = []
     private var rows: [Row] = []
     private var gaps: [Gap] = []
     /// The revision to which a restore has raised the store, with a row that has no key.
@@ -75,14 +75,14 @@ struct TreeWalk {
         if let first = rows.first, first.revision > KeyRevision(first: max(1, image.compacted) + 1) {
             image.add(gaps: [KeyRevision.start..<first.revision])
         }
-        image.damagedBuckets = damaged
-        if !image.gaps.isEmpty { damaged.insert(.key) }
+        image.damagedBuckets = corrupt
+        if !image.gaps.isEmpty { corrupt.insert(.key) }
         return image
     }
 
     // MARK: The bucket `key`
 
-    private mutating func visit(_ root: LooseNode.BucketRoot, _ bounds: Gap, depth: Int) {
+    private mutating func visit(_ root: RawNode.BucketRoot, _ bounds: Gap, depth: Int) {
         let found = node(at: root) { depth == 0 || $0.flatMap(StoredKey.init)?.revision == bounds.lowerBound }
         guard let (page, node) = found, depth < Self.deepest else { return gaps.append(bounds) }
         if node.isLeaf { return read(node, at: page, bounds) }
@@ -100,7 +100,7 @@ struct TreeWalk {
     }
 
     /// The count in the header may be too low, so we read on as long as there are valid rows.
-    private mutating func read(_ leaf: LooseNode, at page: Int, _ bounds: Gap) {
+    private mutating func read(_ leaf: RawNode, at page: Int, _ bounds: Gap) {
         var next = bounds.lowerBound
         var (isBroken, isIntact) = (false, true)
         for index in 0..<leaf.bytes.count / 16 {
@@ -127,21 +127,21 @@ struct TreeWalk {
 
     // MARK: The other buckets
 
-    private mutating func buckets(in root: UInt64) -> [BackendBucket: LooseNode.BucketRoot] {
+    private mutating func buckets(in root: UInt64) -> [BackendBucket: RawNode.BucketRoot] {
         var elements = Elements()
         _ = collect(.page(root), first: nil, depth: 0, into: &elements)
-        var buckets: [BackendBucket: LooseNode.BucketRoot] = [:]
+        var buckets: [BackendBucket: RawNode.BucketRoot] = [:]
         for element in elements {
             guard let bucket = BackendBucket.allCases.first(where: { $0.name.view == element.key }) else { continue }
-            buckets[bucket] = LooseNode.BucketRoot(element.value)
+            buckets[bucket] = RawNode.BucketRoot(element.value)
         }
         return buckets
     }
 
     /// An image with the content of the bucket `meta`.
-    private mutating func header(_ buckets: [BackendBucket: LooseNode.BucketRoot]) -> StoreImage? {
+    private mutating func header(_ buckets: [BackendBucket: RawNode.BucketRoot]) -> StoreImage? {
         let meta = content(of: .meta, in: buckets)
-        guard !damaged.contains(.meta) else { return nil }
+        guard !corrupt.contains(.meta) else { return nil }
         func number(_ name: ByteSlice) -> Int64? {
             meta[name].flatMap { BackendBucket.meta.accepts(name.view, $0.view) ? $0.view.bigEndian(at: 0) : nil }
         }
@@ -156,7 +156,7 @@ struct TreeWalk {
     }
 
     private mutating func content(
-        of bucket: BackendBucket, in buckets: [BackendBucket: LooseNode.BucketRoot]
+        of bucket: BackendBucket, in buckets: [BackendBucket: RawNode.BucketRoot]
     ) -> SmallBucket {
         var elements = Elements()
         let isWhole = buckets[bucket].map { collect($0, first: nil, depth: 0, into: &elements) } ?? false
@@ -165,13 +165,13 @@ struct TreeWalk {
         where pages.isVerified || (bucket.accepts(key, value) && !pages.looksOverwritten(value)) {
             content[ByteSlice(copying: key)] = ByteSlice(copying: value)
         }
-        if !isWhole || content.count < elements.count { damaged.insert(bucket) }
+        if !isWhole || content.count < elements.count { corrupt.insert(bucket) }
         return content
     }
 
     /// Returns false if elements are missing.
     private mutating func collect(
-        _ root: LooseNode.BucketRoot, first: ByteView?, depth: Int, into elements: inout Elements
+        _ root: RawNode.BucketRoot, first: ByteView?, depth: Int, into elements: inout Elements
     ) -> Bool {
         guard depth < Self.deepest, let node = node(at: root, beginning: { first == nil || $0 == first })?.node else {
             return false
@@ -199,8 +199,8 @@ struct TreeWalk {
     }
 
     private mutating func node(
-        at root: LooseNode.BucketRoot, beginning isRight: (_ firstKey: ByteView?) -> Bool
-    ) -> (page: Int, node: LooseNode)? {
+        at root: RawNode.BucketRoot, beginning isRight: (_ firstKey: ByteView?) -> Bool
+    ) -> (page: Int, node: RawNode)? {
         switch root {
         case .inline(let node): return (0, node)
         case .page(let number):

@@ -22,7 +22,7 @@ internal import RaftMessages
 internal import WriteAheadLog
 
 enum Trust: Comparable {
-    case damaged, unchecked, intact
+    case corrupt, unchecked, intact
 }
 
 /// Reads the files of one log, oldest first.
@@ -65,7 +65,7 @@ struct LogPieces {
                 try visit(.correction, offset)
             }
             if let head {
-                let trust: Trust = checksum == nil ? .unchecked : isValid(head) ? .intact : .damaged
+                let trust: Trust = checksum == nil ? .unchecked : isValid(head) ? .intact : .corrupt
                 (checksum, isConfirmed) = (head.checksum, trust == .intact)
                 try visit(.record(head.type, head.data, offset < trustedFrom ? min(trust, .unchecked) : trust), offset)
                 offset += head.frameBytes

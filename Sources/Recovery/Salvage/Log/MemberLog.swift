@@ -44,7 +44,7 @@ struct MemberLog {
     private(set) var mayBeRestored = false
     /// The positions in the names of snapshot files.
     private(set) var snapshots: [LogPosition] = []
-    private(set) var damage: [String] = []
+    private(set) var corruption: [String] = []
     private var pieces = LogPieces()
     /// The places of the intact slots, so that no search passes the others again and again.
     private var intact: [Int] = []
@@ -101,7 +101,7 @@ struct MemberLog {
 
     private mutating func take(_ piece: LogPieces.Piece, at offset: Int, in file: String) throws(SalvageError) {
         switch piece {
-        case .correction: damage.append("\(file), byte \(offset): a flipped bit, which its checksum has corrected")
+        case .correction: corruption.append("\(file), byte \(offset): a flipped bit, which its checksum has corrected")
         case .hole:
             // The oldest file of a log continues from one that was deleted.
             if offset > 0 || owner != nil || !slots.isEmpty { noteHole(at: offset, in: file) }
@@ -157,7 +157,7 @@ struct MemberLog {
         while let last = slots.last, last.index >= entry.index { removeLastSlot() }
         let isKnown = ((try? Command(entry))?.kind ?? .unrecognized) != .unrecognized
         if isKnown { intact.append(slots.count) }
-        slots.append(LogSlot(index: entry.index, term: entry.term, record: record, trust: isKnown ? .intact : .damaged))
+        slots.append(LogSlot(index: entry.index, term: entry.term, record: record, trust: isKnown ? .intact : .corrupt))
         (isTorn, commitAtLastEntry) = (false, commit)
     }
 
@@ -178,7 +178,7 @@ struct MemberLog {
     }
 
     private mutating func noteHole(at offset: Int, in file: String) {
-        if !isAfterHole { damage.append("\(file), byte \(offset): records are damaged or missing") }
+        if !isAfterHole { corruption.append("\(file), byte \(offset): records are damaged or missing") }
         if interruption == nil { interruption = (offset, last.index) }
         if slots.last?.term == 1 { mayBeRestored = true }
         (isAfterHole, isTorn) = (true, true)

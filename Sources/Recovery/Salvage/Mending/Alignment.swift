@@ -46,8 +46,8 @@ struct LogDigest {
             guard slot.trust == .intact else { continue }
             let index = effects.index
             for put in effects.puts where !put.keepsSomething {
-                let pair = Self.fingerprint(put.key.view, put.value.view, put.lease)
-                puts[pair] = (puts[pair]?.lowerBound ?? index)...index
+                let keyValue = Self.fingerprint(put.key.view, put.value.view, put.lease)
+                puts[keyValue] = (puts[keyValue]?.lowerBound ?? index)...index
             }
             if let grant = effects.granted {
                 leases[grant.id, default: LeaseHistory()].events.append((index, grant.ttl))
@@ -82,8 +82,8 @@ struct LogDigest {
 
     func entries(thatPut row: Row) -> ClosedRange<LogIndex>? {
         guard row.isPut, !puts.isEmpty else { return nil }
-        let pair = row.pair
-        return puts[Self.fingerprint(row.key, pair.value, pair.lease)]
+        let keyValue = row.keyValue
+        return puts[Self.fingerprint(row.key, keyValue.value, keyValue.lease)]
     }
 
     private static func fingerprint(_ key: ByteView, _ value: ByteView, _ lease: LeaseID) -> UInt64 {
@@ -214,12 +214,12 @@ extension Salvage {
 
     /// Damage changes bytes, but not their number. Nil unless exactly one entry fits.
     private func correction(of row: Row, from first: LogIndex, to last: LogIndex) -> Row? {
-        let pair = row.pair
+        let keyValue = row.keyValue
         let puts = log.effects(from: first, to: last).flatMap { effects in
-            effects.puts.filter { $0.key.view == row.key && $0.value.count == pair.value.count }
+            effects.puts.filter { $0.key.view == row.key && $0.value.count == keyValue.value.count }
         }
         guard let put = puts.first, puts.count == 1 else { return nil }
-        var corrected = makeRow(put, at: row.revision, created: pair.createRevision, version: pair.version)
+        var corrected = makeRow(put, at: row.revision, created: keyValue.createRevision, version: keyValue.version)
         corrected?.isVerified = true
         return corrected
     }

@@ -34,8 +34,8 @@ extension Salvage {
     /// the entries from `unconfirmed` on.
     func rewindLeases(of past: inout StoreImage, from image: StoreImage, unconfirmed: LogIndex) {
         let index = past.position.index
-        let attached = Set(past.newestRows().map(\.pair.lease))
-        let used = Set(image.rows.lazy.map(\.pair.lease))
+        let attached = Set(past.newestRows().map(\.keyValue.lease))
+        let used = Set(image.rows.lazy.map(\.keyValue.lease))
         for (lease, history) in digest.leases {
             guard let next = history.events.first(where: { $0.index > index }), next.index <= image.position.index
             else { continue }

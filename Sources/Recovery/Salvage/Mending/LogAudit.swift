@@ -50,9 +50,9 @@ extension Salvage {
         apply(audit, to: &image)
         if !isCut { auditLeases(of: &image, mayReject: audit.mayReject) }
         for row in image.newestRows() {
-            if row.isSuspect { image.doubts.add(.damaged, row.key) }
+            if row.isSuspect { image.doubts.add(.corrupt, row.key) }
             if image.staleRows.contains(row.revision) { image.doubts.add(.outdated, row.key) }
-            if row.isPut, row.pair.lease != .none, !image.hasLease(row.pair.lease), !isCut {
+            if row.isPut, row.keyValue.lease != .none, !image.hasLease(row.keyValue.lease), !isCut {
                 image.doubts.hasLostLeases = true
             }
         }
@@ -79,7 +79,7 @@ extension Salvage {
             // No real change has so high a sub revision.
             let main = min(max(2, guess.revision, old?.main ?? 0), max(2, image.revision))
             let revision = KeyRevision(main: Revision(rawValue: main), sub: 1 << 29 + Int64(added.count))
-            let before = old?.isPut == true ? old?.pair : nil
+            let before = old?.isPut == true ? old?.keyValue : nil
             var row = makeRow(
                 put, at: revision, created: before?.createRevision ?? revision.main, version: (before?.version ?? 0) + 1
             )
@@ -142,7 +142,7 @@ private struct LogAudit {
     /// The keys without a row that any entry so far has put with a lease.
     private var leased: Set<ByteSlice> = []
     private lazy var sortedKeys = newest.keys.sorted()
-    private lazy var keysOfLeases = Dictionary(grouping: newest.keys) { image.rows[newest[$0] ?? 0].pair.lease }
+    private lazy var keysOfLeases = Dictionary(grouping: newest.keys) { image.rows[newest[$0] ?? 0].keyValue.lease }
 
     init(_ image: StoreImage, _ alignment: Alignment, _ digest: LogDigest) {
         (self.image, self.alignment, self.digest, newest) = (image, alignment, digest, image.newest())
@@ -237,8 +237,8 @@ private struct LogAudit {
     private func agrees(_ row: Row?, with put: PutRequest?) -> Bool {
         guard let row, row.isPut else { return put == nil }
         guard let put else { return false }
-        let pair = row.pair
-        return (put.ignoreValue || pair.value == put.value.view) && (put.ignoreLease || pair.lease == put.lease)
+        let keyValue = row.keyValue
+        return (put.ignoreValue || keyValue.value == put.value.view) && (put.ignoreLease || keyValue.lease == put.lease)
     }
 
     /// Whether the write has taken effect, unless permissions or alarms have rejected it.

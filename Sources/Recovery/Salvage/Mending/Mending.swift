@@ -109,7 +109,7 @@ extension Salvage {
             let all = database.strays + database.images.map(\.rows)
             later.add(rows: all.flatMap { $0.reversed().prefix { $0.main > revision } })
         }
-        for row in later.rows { image.doubts.add(row.isSuspect ? .damaged : .stray, row.key) }
+        for row in later.rows { image.doubts.add(row.isSuspect ? .corrupt : .stray, row.key) }
         // A saved snapshot has free pages from after its revision, which a restored cluster does not continue.
         guard image.doubts.renumberedAfter == nil, !log.mayBeRestored else { return }
         let end = later.missingRevisions().first?.lowerBound ?? .end
@@ -130,6 +130,7 @@ extension StoreImage {
 
 extension Row {
     fileprivate func hasEffect(of other: Row) -> Bool {
-        stored == other.stored && key == other.key && pair.value == other.pair.value && pair.lease == other.pair.lease
+        stored == other.stored && key == other.key && keyValue.value == other.keyValue.value
+            && keyValue.lease == other.keyValue.lease
     }
 }

@@ -23,7 +23,7 @@ package struct SnapshotStatus {
     /// Both arguments read the same file, whose tree must be correct.
     package init(of version: FrozenVersion, _ backend: borrowing Backend) throws(RestoreError) {
         do throws(BoltError) {
-            var whole = try WholeHash(of: version, .file)
+            var whole = try DatabaseHash(of: version, .file)
             try whole.finish()
             (hash, revision, keys, bytes) = (whole.hash, whole.revision, whole.keyCount, version.byteCount)
             let key: ByteSlice = "storageVersion"

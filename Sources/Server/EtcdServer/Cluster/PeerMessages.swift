@@ -75,7 +75,7 @@ final class PeerMessages: PeersDelegate {
 
     func send(_ message: Message, reportedBy event: EventSequence) {
         reportTransmission(peers.send(message, reportedBy: event), event)
-        if message.type == .app { server.oldAPI?.count(.sentAppend(to: message.to)) }
+        if message.type == .app { server.v2Service?.count(.sentAppend(to: message.to)) }
     }
 
     /// Call this before the member finishes a turn, since that's when it forwards proposals and reads.
@@ -89,7 +89,7 @@ final class PeerMessages: PeersDelegate {
 
     func peers(_ peers: Peers, received message: Message, as name: MessageName?) {
         if firstContact.ignores(message.from) || versions.refuses(message) { return }
-        if message.type == .app { server.oldAPI?.count(.receivedAppend) }
+        if message.type == .app { server.v2Service?.count(.receivedAppend) }
         server.enter()
         server.member.received(message, as: name ?? unnamed(), into: &server.output)
     }

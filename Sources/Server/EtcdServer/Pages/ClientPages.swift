@@ -11,7 +11,7 @@
 //     GET /metrics     all metrics (Metrics.swift), for Prometheus
 //     GET /debug/vars  the command line, the memory in use and the state of Raft
 //     POST /v3/...     the gRPC calls with JSON (GatewayCall.swift), also over a WebSocket (GatewaySocket.swift)
-//     /v2/...          the old API, with `--enable-v2` (OldAPI.swift)
+//     /v2/...          the old API, with `--enable-v2` (V2Service.swift)
 //     /debug/faults    faults on request, if the operator allows them (FaultPage.swift)
 //     /debug/trace     the events of this member, if the operator allows it (TracePage.swift)
 //
@@ -99,7 +99,7 @@ final class ClientPages: HTTPService {
     private func serveV2(_ exchange: HTTPExchange) {
         let path = exchange.path.lossyText
         if server.settings.hasV2, Self.cleaned(path) != path { return missing(exchange) }
-        if server.oldAPI?.serve(exchange, of: server, fields: crossOrigin(exchange)) != true { missing(exchange) }
+        if server.v2Service?.serve(exchange, of: server, fields: crossOrigin(exchange)) != true { missing(exchange) }
     }
 
     private func openSocket(_ exchange: HTTPExchange, for call: CallSchema) {

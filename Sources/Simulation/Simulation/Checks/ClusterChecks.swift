@@ -75,7 +75,8 @@ extension Cluster {
     /// already contain entries after `applied`. After a snapshot from the leader, Raft has the snapshot's configuration
     /// before the database is replaced.
     private func checkState(of member: SimulatedMember, _ configuration: Raft.Configuration) {
-        guard member.member?.isAway == false, member.member?.hasFailed == false, let summary = member.member?.summary,
+        guard member.member?.isBusyWithJob == false, member.member?.hasFailed == false,
+            let summary = member.member?.summary,
             let stored = member.member?.state.backend.applied.index, case let applied = summary.applied,
             applied != member.checkedState, applied >= stored, applied >= member.raft?.log.base.index ?? .zero
         else { return }

@@ -71,7 +71,7 @@ extension Cluster {
             if serializable { counts[.localReads] += 1 } else { counts[.reads] += 1 }
             let reply = try RangeResponse(decoding: bytes)
             var keys: [String: KeyState] = [:]
-            for pair in reply.kvs { keys[pair.key.lossyText] = KeyState(pair) }
+            for keyValue in reply.kvs { keys[keyValue.key.lossyText] = KeyState(keyValue) }
             return (revision(reply.header), .read(from: from, to: to, keys))
         case .grant(let lease, _):
             counts[.leases] += 1

@@ -33,7 +33,7 @@ package struct LastSyncs {
     }
 
     /// Damages a sector that was complete before the last sync. Returns false if the log is too short.
-    package func damage(
+    package func corruption(
         logIn directory: String, on disk: SimulatedDisk, random: inout RandomGenerator
     ) throws(DiskError) -> Bool {
         guard let beforeLast else { return false }
@@ -86,7 +86,7 @@ extension Cluster {
         let undamaged = member.disk.afterCrash(.killed, random: &random)
         member.disk.crashAt(point: .max)
         do throws(DiskError) {
-            guard try member.lastSyncs.damage(logIn: folders[0], on: member.disk, random: &random) else {
+            guard try member.lastSyncs.corruption(logIn: folders[0], on: member.disk, random: &random) else {
                 return start(id)
             }
             counts[.damagedLogs] += 1

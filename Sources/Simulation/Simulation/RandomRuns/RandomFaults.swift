@@ -16,7 +16,7 @@
 //                  which puts are rejected; in every third run also users, who are deleted while they write
 //                  (Guests.swift); in runs of their own, upgrades and downgrades
 //
-// Meanwhile, the leaders compare the data of all members, and must not find a difference (Member/Maintenance/DataChecks.swift). At
+// Meanwhile, the leaders compare the data of all members, and must not find a difference (Member/Maintenance/CorruptionChecker.swift). At
 // the end of the second phase, every watcher must have received the latest events, all members must have the same hash,
 // and every response that a client received must match the real history (Truth.swift). To repeat a failing run, run its
 // seed again.

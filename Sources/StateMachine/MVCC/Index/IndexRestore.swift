@@ -62,7 +62,7 @@ extension Store {
         var reader = try Reader(backend)
         for row in 0..<UInt32(index.rowLimit) where index.table.isUsed(row) {
             guard let found = index.table.find(row, at: revision.rawValue), found.detail.hasLease else { continue }
-            body(row, try reader.pair(found).lease)
+            body(row, try reader.keyValue(found).lease)
         }
     }
 
@@ -70,7 +70,7 @@ extension Store {
         let stored = try onFile { () throws(BoltError) in try backend.get(name, in: .meta) }
         guard let stored else { return Revision(rawValue: -1) }
         guard let key = StoredKey(stored) else {
-            throw .damaged(revision: nil, why: "\(name.lossyText) in bucket \"meta\" is not a revision")
+            throw .corrupt(revision: nil, why: "\(name.lossyText) in bucket \"meta\" is not a revision")
         }
         return key.revision.main
     }
@@ -90,17 +90,17 @@ extension Store {
                 try history.next()
                 continue
             }
-            let pair = try history.pair()
-            guard 1...KeyArena.maximumLength ~= pair.key.count else {
-                throw .damaged(revision: stored.revision, why: "its key has \(pair.key.count) bytes")
+            let keyValue = try history.keyValue()
+            guard 1...KeyArena.maximumLength ~= keyValue.key.count else {
+                throw .corrupt(revision: stored.revision, why: "its key has \(keyValue.key.count) bytes")
             }
             // The value of a deletion contains only the key.
-            guard stored.isTombstone ? pair.version == 0 : pair.version > 0 else {
-                throw .damaged(revision: stored.revision, why: "its version is \(pair.version)")
+            guard stored.isTombstone ? keyValue.version == 0 : keyValue.version > 0 else {
+                throw .corrupt(revision: stored.revision, why: "its version is \(keyValue.version)")
             }
             index.restore(
-                pair.key, at: stored.revision, created: pair.createRevision.rawValue, version: pair.version,
-                hasLease: pair.lease != .none)
+                keyValue.key, at: stored.revision, created: keyValue.createRevision.rawValue, version: keyValue.version,
+                hasLease: keyValue.lease != .none)
             try history.next()
         }
         return count

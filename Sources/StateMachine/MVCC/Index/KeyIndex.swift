@@ -3,13 +3,13 @@
 // It consists of three data structures.
 //
 //     KeyTable    one row per key, with the revisions of its changes
-//     KeyFinder   a hash table from a key to its row              for gets, puts and comparisons of single keys
+//     KeyHashTable   a hash table from a key to its row              for gets, puts and comparisons of single keys
 //     KeyOrder    a B+tree of the rows in key order              for ranges
 //
 // A new key is added to all three, and a compaction may remove it from all three. A put of an existing key needs one
 // hash lookup and changes only the key's row in KeyTable.
 //
-// COST     For a million keys of 8 bytes: 40 bytes per row, 8 for the key, 17 in KeyFinder and 14 in KeyOrder,
+// COST     For a million keys of 8 bytes: 40 bytes per row, 8 for the key, 17 in KeyHashTable and 14 in KeyOrder,
 //          which is 79 MB in total.
 // IN ETCD    server/storage/mvcc/index.go: treeIndex, a B-tree with one keyIndex for each key.
 // READ NEXT  KeyTable.swift: what a row contains.
@@ -23,13 +23,13 @@ struct KeyIndex: ~Copyable {
     static let maximumSub: Int64 = (1 << 30) - 1
 
     private(set) var table = KeyTable()
-    private var finder: KeyFinder
+    private var finder: KeyHashTable
     private var order = KeyOrder()
     /// The change without a key that a restore has added to raise the revision (IndexRestore.swift).
     var raise: KeyRevision?
 
-    /// `seed` is used for hashing keys (KeyFinder.swift).
-    init(seed: UInt64) { finder = KeyFinder(seed: seed) }
+    /// `seed` is used for hashing keys (KeyHashTable.swift).
+    init(seed: UInt64) { finder = KeyHashTable(seed: seed) }
 
     var seed: UInt64 { finder.seed }
 

@@ -1,7 +1,7 @@
 // KeyTable.swift: the revisions of each key.
 //
 // The file is ordered by revision, but requests name keys. The index connects the two: for each key, this table
-// stores when the key was changed. The values remain in the file. KeyFinder.swift finds the row of a key, and
+// stores when the key was changed. The values remain in the file. KeyHashTable.swift finds the row of a key, and
 // KeyOrder.swift iterates over the rows in key order.
 //
 //     row 7   key ----> "/app/leader" in the arena, which contains the bytes of all keys (Containers/KeyArena.swift)

@@ -14,7 +14,7 @@
 // Eugene Myers, "An applicative random-access stack", 1983.)
 //
 // COST     24 bytes per change. Adding one takes constant time, and a search or a cut about 2 log2(n) steps.
-// READ NEXT  KeyFinder.swift: finding the row of a key. It and the two files after it make the index fast; to
+// READ NEXT  KeyHashTable.swift: finding the row of a key. It and the two files after it make the index fast; to
 //            understand a get, you can skip to RangePlan.swift.
 
 import Containers

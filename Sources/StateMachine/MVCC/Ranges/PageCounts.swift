@@ -31,7 +31,7 @@ private struct PageCount {
 final class KnownCount {
     private var count: Int
     /// The keys of earlier pages that have yet to be subtracted, and the bytes of the first one.
-    fileprivate var earlier: (keys: KeyWalk, first: ByteSlice)?
+    fileprivate var earlier: (keys: KeyCursor, first: ByteSlice)?
 
     init(_ count: Int) { self.count = count }
 
@@ -61,7 +61,7 @@ struct PageCounts {
         let page = pages.remove(at: nearest)
         let end = RangeEnd.before(min(plan.key, plan.end.key ?? plan.key))
         let known = KnownCount(page.count)
-        known.earlier = (KeyWalk(from: page.key.view, to: end, at: plan.at), page.key)
+        known.earlier = (KeyCursor(from: page.key.view, to: end, at: plan.at), page.key)
         return known
     }
 

@@ -12,7 +12,7 @@
 // therefore visits its whole range, unless an earlier page of the same list has counted it (PageCounts.swift).
 //
 // IN ETCD    server/etcdserver/txn/range.go: Range, and rangeKeys in server/storage/mvcc/kvstore_txn.go.
-// READ NEXT  KeyWalk.swift: the keys of a range.
+// READ NEXT  KeyCursor.swift: the keys of a range.
 
 package import Backend
 package import Bytes
@@ -23,7 +23,7 @@ package import Work
 
 /// How far a get has come.
 struct RangeProgress {
-    fileprivate var keys: KeyWalk
+    fileprivate var keys: KeyCursor
     /// Nil if the keys are found in the wanted order.
     fileprivate let sorter: Sorter?
     /// The number of all keys in the range, if it is known without visiting them.
@@ -36,7 +36,7 @@ struct RangeProgress {
 
     @inline(__always)
     init(_ plan: RangePlan, total: KnownCount? = nil) {
-        keys = KeyWalk(from: plan.key, to: plan.end, at: plan.at, before: plan.sub)
+        keys = KeyCursor(from: plan.key, to: plan.end, at: plan.at, before: plan.sub)
         sorter = plan.sortTarget.map { Sorter(by: $0, isDescending: plan.isDescending, limit: plan.limit) }
         self.total = total
     }
@@ -74,11 +74,11 @@ extension Store {
             return
         }
         progress.returned += 1
-        guard plan.keysOnly else { return reader.write(try reader.storedPair(found), for: plan.purpose) }
+        guard plan.keysOnly else { return reader.write(try reader.storedKeyValue(found), for: plan.purpose) }
         let (created, version) = try reader.numbers(of: found)
         let lease = try reader.lease(of: found)
         reader.write(
-            PairFields(
+            KeyValueFields(
                 key: index.key(found.row), created: created, modified: found.main, version: version, lease: lease),
             for: plan.purpose)
     }

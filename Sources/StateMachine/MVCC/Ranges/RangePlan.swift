@@ -66,7 +66,7 @@ struct RangePlan {
     }
 
     /// The response for which the pairs are read.
-    enum Purpose { case get, replacedPair, deletedPairs }
+    enum Purpose { case get, replacedKeyValue, deletedKeyValues }
 
     var purpose = Purpose.get
     var key: ByteView

@@ -32,7 +32,7 @@ struct Tally {
     private var writableBytes = Int.max
     /// The size of all pairs, written or not, and that of the largest one.
     private(set) var byteCount = 0
-    private(set) var largestPair = 0
+    private(set) var largestKeyValue = 0
     /// The memory for the range that is being read.
     var allocatedBytes = 0
 
@@ -51,13 +51,13 @@ struct Tally {
 
     fileprivate mutating func add(_ bytes: Int) {
         byteCount += bytes
-        largestPair = max(largestPair, bytes)
+        largestKeyValue = max(largestKeyValue, bytes)
     }
 }
 
 /// The file, the budget and the output of one slice.
 struct Reader: ~Copyable {
-    private let pairs: Tree
+    private let keyValues: Tree
     private(set) var budget: Budget
     /// The work that does not make a whole unit yet, in bytes.
     private var fraction = 0
@@ -66,7 +66,7 @@ struct Reader: ~Copyable {
 
     /// Without a budget, it never pauses. That is for writes, whose cost is checked before they begin (Costs.swift).
     init(_ backend: borrowing Backend, _ budget: Budget = .unlimited) throws(StoreError) {
-        pairs = try onFile { () throws(BoltError) in try backend.tree(.key) }
+        keyValues = try onFile { () throws(BoltError) in try backend.tree(.key) }
         self.budget = budget
     }
 
@@ -136,48 +136,48 @@ struct Reader: ~Copyable {
 
     /// The encoded pair of a put, as a view of its page.
     @inline(__always)
-    mutating func storedPair(_ put: FoundChange) throws(StoreError) -> ByteView {
+    mutating func storedKeyValue(_ put: FoundChange) throws(StoreError) -> ByteView {
         count(1)
-        let pairs = pairs
+        let keyValues = keyValues
         let key = StoredKey(put.revision).bytes
         let stored = try onFile { () throws(BoltError) in
-            try key.withView { (key) throws(BoltError) in try pairs.get(key) }
+            try key.withView { (key) throws(BoltError) in try keyValues.get(key) }
         }
-        guard let stored else { throw .damaged(revision: put.revision, why: "it is in the index, but not in the file") }
+        guard let stored else { throw .corrupt(revision: put.revision, why: "it is in the index, but not in the file") }
         return stored
     }
 
-    mutating func pair(_ put: FoundChange) throws(StoreError) -> KeyValue.View {
-        try KeyValue.View(stored: try storedPair(put), at: put.revision)
+    mutating func keyValue(_ put: FoundChange) throws(StoreError) -> KeyValue.View {
+        try KeyValue.View(stored: try storedKeyValue(put), at: put.revision)
     }
 
     /// Reads a pair without spending the budget, because recording a trace must not change where a read pauses.
-    mutating func uncountedPair(_ put: FoundChange) throws(StoreError) -> KeyValue.View {
+    mutating func uncountedKeyValue(_ put: FoundChange) throws(StoreError) -> KeyValue.View {
         let before = budget
         defer { budget = before }
-        return try pair(put)
+        return try keyValue(put)
     }
 
     /// The revision that created the key, and its version. The index has them only for the newest put.
     mutating func numbers(of put: FoundChange) throws(StoreError) -> (created: Int64, version: Int64) {
         if put.isNewest { return (put.created, put.version) }
-        let pair = try pair(put)
-        return (pair.createRevision.rawValue, pair.version)
+        let keyValue = try keyValue(put)
+        return (keyValue.createRevision.rawValue, keyValue.version)
     }
 
     mutating func lease(of put: FoundChange) throws(StoreError) -> Int64 {
-        put.detail.hasLease ? try pair(put).lease.rawValue : 0
+        put.detail.hasLease ? try keyValue(put).lease.rawValue : 0
     }
 
     // MARK: The response
 
     @inline(__always)
-    mutating func write(_ pair: ByteView, for purpose: RangePlan.Purpose) {
-        if mayWrite(FieldSize.of(length: pair.count)) { output.append(pair: pair, for: purpose) }
+    mutating func write(_ keyValue: ByteView, for purpose: RangePlan.Purpose) {
+        if mayWrite(FieldSize.of(length: keyValue.count)) { output.append(keyValue: keyValue, for: purpose) }
     }
 
-    mutating func write(_ pair: PairFields, for purpose: RangePlan.Purpose) {
-        if mayWrite(FieldSize.of(length: pair.encodedSize)) { output.append(pair: pair, for: purpose) }
+    mutating func write(_ keyValue: KeyValueFields, for purpose: RangePlan.Purpose) {
+        if mayWrite(FieldSize.of(length: keyValue.encodedSize)) { output.append(keyValue: keyValue, for: purpose) }
     }
 
     @inline(__always)
@@ -201,13 +201,13 @@ extension Store {
         _ key: ByteView, at revision: Revision, in backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) -> ByteView? {
         var reader = try Reader(backend, budget)
-        var pair: ByteView?
+        var keyValue: ByteView?
         if revision >= compacted, let row = reader.row(of: key, in: index),
             let found = reader.find(row, in: index, at: revision.rawValue)
         {
-            pair = try reader.storedPair(found)
+            keyValue = try reader.storedKeyValue(found)
         }
         budget = reader.budget
-        return pair
+        return keyValue
     }
 }

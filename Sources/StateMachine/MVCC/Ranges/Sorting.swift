@@ -60,7 +60,7 @@ final class Sorter {
         case .create: number = try reader.numbers(of: found).created
         case .version: number = try reader.numbers(of: found).version
         case .value:
-            let value = try reader.pair(found).value
+            let value = try reader.keyValue(found).value
             // Adding `.min` turns unsigned numbers into signed ones of the same order.
             number = Int64(bitPattern: value.word(after: 0)) &+ .min
             valueBytes += value.count
@@ -112,7 +112,7 @@ final class Sorter {
                 return isDescending ? left.number > right.number : left.number < right.number
             }
             // `add` has read both pairs without an error.
-            if isByValue, let first = try? reader.pair(left.found), let second = try? reader.pair(right.found) {
+            if isByValue, let first = try? reader.keyValue(left.found), let second = try? reader.keyValue(right.found) {
                 let difference = reader.compare(first.value, second.value)
                 if difference != 0 { return isDescending ? difference > 0 : difference < 0 }
             }

@@ -27,15 +27,15 @@ extension ByteBuffer {
 
     /// Appends a stored pair to the list of a response.
     @inline(__always)
-    mutating func append(pair: ByteView, for purpose: RangePlan.Purpose) {
-        append(field: purpose.field, length: pair.count)
-        append(pair)
+    mutating func append(keyValue: ByteView, for purpose: RangePlan.Purpose) {
+        append(field: purpose.field, length: keyValue.count)
+        append(keyValue)
     }
 
     /// The same for a pair that is not stored in this form.
-    mutating func append(pair: PairFields, for purpose: RangePlan.Purpose) {
-        append(field: purpose.field, length: pair.encodedSize)
-        pair.encode(into: &self)
+    mutating func append(keyValue: KeyValueFields, for purpose: RangePlan.Purpose) {
+        append(field: purpose.field, length: keyValue.encodedSize)
+        keyValue.encode(into: &self)
     }
 
     /// Appends the fields of a `RangeResponse` that follow its pairs.
@@ -46,11 +46,11 @@ extension ByteBuffer {
     }
 
     /// Appends a `RangeStreamResponse`. Only the last one of a stream has a header.
-    mutating func append(streamed pairs: ByteView, header: ResponseHeader?) {
+    mutating func append(streamed keyValues: ByteView, header: ResponseHeader?) {
         let start = header.map { ResponseStart(header: $0) }
-        append(field: 1, length: (start?.encodedSize ?? 0) + pairs.count)
+        append(field: 1, length: (start?.encodedSize ?? 0) + keyValues.count)
         start?.encode(into: &self)
-        append(pairs)
+        append(keyValues)
     }
 
     mutating func append(deleted count: Int) { append(field: 2, number: count) }
@@ -87,7 +87,7 @@ extension ByteBuffer {
 
 extension RangePlan.Purpose {
     /// `RangeResponse.kvs`, `PutResponse.prev_kv` or `DeleteRangeResponse.prev_kvs`.
-    fileprivate var field: UInt8 { self == .deletedPairs ? 3 : 2 }
+    fileprivate var field: UInt8 { self == .deletedKeyValues ? 3 : 2 }
 }
 
 /// The sizes of the fields above, for a response that is measured before it is written.
@@ -116,7 +116,7 @@ private struct ResponseStart: WireEncodable {
 }
 
 /// The fields of a `KeyValue` message, which is both stored and sent. Its bytes are copied only when it is encoded.
-package struct PairFields: WireEncodable {
+package struct KeyValueFields: WireEncodable {
     var key: ByteView
     var created: Int64 = 0
     var modified: Int64 = 0
@@ -143,7 +143,7 @@ package struct PairFields: WireEncodable {
     }
 }
 
-extension PairFields {
+extension KeyValueFields {
     /// The pair in the event of a deletion.
     package init(deleted key: ByteView, at revision: Revision) { self.init(key: key, modified: revision.rawValue) }
 }

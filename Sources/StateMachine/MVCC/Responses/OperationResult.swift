@@ -103,21 +103,22 @@ package enum OperationResult {
         }
     }
 
-    /// Appends the fields of the response, and calls `pairs` where those of a range belong.
-    func write(_ header: HeaderFields?, into buffer: inout ByteBuffer, pairs: (PlannedRange, inout ByteBuffer) -> Void)
-    {
+    /// Appends the fields of the response, and calls `keyValues` where those of a range belong.
+    func write(
+        _ header: HeaderFields?, into buffer: inout ByteBuffer, keyValues: (PlannedRange, inout ByteBuffer) -> Void
+    ) {
         buffer.append(header: header ?? HeaderFields(), revision: revision(header))
         switch self {
-        case .range(_, let range): pairs(range, &buffer)
-        case .put(_, let previous): if let previous { pairs(previous, &buffer) }
+        case .range(_, let range): keyValues(range, &buffer)
+        case .put(_, let previous): if let previous { keyValues(previous, &buffer) }
         case .deleteRange(_, let deleted, let previous):
             buffer.append(deleted: deleted)
-            if let previous { pairs(previous, &buffer) }
+            if let previous { keyValues(previous, &buffer) }
         case .txn(_, let succeeded, let results):
             buffer.append(succeeded: succeeded)
             for result in results {
                 buffer.beginResponse(to: result, length: result.size(nil))
-                result.write(nil, into: &buffer, pairs: pairs)
+                result.write(nil, into: &buffer, keyValues: keyValues)
             }
         }
     }

@@ -56,7 +56,7 @@ package final class Response {
     private var progress: RangeProgress?
     private var tally: Tally?
     /// The pairs so far, in the first pass.
-    private var pairs = ByteBuffer()
+    private var keyValues = ByteBuffer()
     /// The fields after the last range. Nil until the second pass.
     private var lastFields: ByteSlice?
     /// The memory that `ranges` takes.
@@ -84,7 +84,7 @@ package final class Response {
 
     /// Its memory, apart from the objects that every request has.
     package var heldBytes: Int {
-        pairs.capacity + (tally?.allocatedBytes ?? 0) + rangeBytes + (undecided?.heldBytes ?? 0)
+        keyValues.capacity + (tally?.allocatedBytes ?? 0) + rangeBytes + (undecided?.heldBytes ?? 0)
     }
 
     /// Continues the current pass until the budget is spent. The result describes the bytes appended to `buffer`.
@@ -99,7 +99,7 @@ package final class Response {
             let hasPiece = isLast || buffer.count > start
             output = hasPiece ? .piece(isLast: isLast) : .nothing
         } else {
-            let isLast = try readRanges(&store, backend, &budget, into: &pairs) == .finished
+            let isLast = try readRanges(&store, backend, &budget, into: &keyValues) == .finished
             output = isStream ? writeMessage(isLast, into: &buffer) : endFirstPass(if: isLast, into: &buffer)
         }
         keep(output.isLast ? nil : oldestRevision, in: &store)
@@ -177,11 +177,11 @@ package final class Response {
     /// Drops the pairs once they are too many. After the last slice, writes a short response, or lays out a long one.
     private func endFirstPass(if isLast: Bool, into buffer: inout ByteBuffer) -> SliceOutput {
         let isShort = tally?.isShort ?? true
-        if !isShort { pairs = ByteBuffer() }
+        if !isShort { keyValues = ByteBuffer() }
         guard isLast else { return .nothing }
         guard isShort else { return layOut() }
         result.write(header, into: &buffer) { range, buffer in
-            buffer.append(pairs.view[range.start..<range.start + range.byteCount])
+            buffer.append(keyValues.view[range.start..<range.start + range.byteCount])
         }
         return .whole
     }
@@ -194,17 +194,17 @@ package final class Response {
             fields.removeAll()
         }
         lastFields = fields.slice()
-        let largestPair = tally?.largestPair ?? 0
+        let largestKeyValue = tally?.largestKeyValue ?? 0
         unread = ranges[...]
         tally = Tally()
-        return .size(result.size(header), excess: largestPair)
+        return .size(result.size(header), excess: largestKeyValue)
     }
 
     /// Writes the next message of a RangeStream, if it has enough pairs or is the last one.
     private func writeMessage(_ isLast: Bool, into buffer: inout ByteBuffer) -> SliceOutput {
-        guard isLast || pairs.count >= Self.messageBytes else { return .nothing }
-        buffer.append(streamed: pairs.view, header: isLast ? header.response(at: result.revision(header)) : nil)
-        pairs = ByteBuffer()
+        guard isLast || keyValues.count >= Self.messageBytes else { return .nothing }
+        buffer.append(streamed: keyValues.view, header: isLast ? header.response(at: result.revision(header)) : nil)
+        keyValues = ByteBuffer()
         return isLast ? .whole : .message
     }
 }

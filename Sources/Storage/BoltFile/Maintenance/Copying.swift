@@ -13,7 +13,7 @@
 // the copy does not refer to them.
 //
 // COST     The returned pieces are views of the mapping; only the meta pages take memory.
-// READ NEXT  LoosePages.swift: reading a file whose tree is damaged.
+// READ NEXT  RawPages.swift: reading a file whose tree is damaged.
 
 package import Bytes
 

@@ -44,7 +44,7 @@ extension BoltFile {
         try seek(key, in: bucket)
         let leaf = path.leaf
         let (index, isExact) = try leaf.node.find(key)
-        // `delete` has found the key with GuessedSearch. This binary search does not find it only if the keys in the
+        // `delete` has found the key with InterpolationSearch. This binary search does not find it only if the keys in the
         // leaf are out of order.
         guard isExact else { throw BoltError(.keysOutOfOrder, page: leaf.page) }
         leaf.remove(index)
@@ -81,15 +81,15 @@ extension BoltFile {
         let index = path[level - 1].index
         guard parent.count > 1 else { return false }
         let isRight = index > 0
-        let neighbour = try source.node(parent.node.child(isRight ? index - 1 : index + 1))
-        guard neighbour.isLeaf == node.isLeaf else { throw BoltError(.wrongPageType, page: neighbour.page, at: 8) }
-        let other = neighbour.packedSize
+        let neighbor = try source.node(parent.node.child(isRight ? index - 1 : index + 1))
+        guard neighbor.isLeaf == node.isLeaf else { throw BoltError(.wrongPageType, page: neighbor.page, at: 8) }
+        let other = neighbor.packedSize
         guard savesPage(joining: node.used, with: other) || (!node.isLeaf && node.count < 2) else { return false }
         let total = node.used + other - Node.headerBytes
 
         let leftIndex = isRight ? index - 1 : index
-        let left = isRight ? try touch(neighbour.page) : node
-        let right = isRight ? node.node : neighbour
+        let left = isRight ? try touch(neighbor.page) : node
+        let right = isRight ? node.node : neighbor
         parent.setChild(leftIndex, try join(left, with: right, total: total).page)
         parent.remove(leftIndex + 1)
         discard(right.page, bytes: right.bytes.count)

@@ -18,7 +18,7 @@
 //     value of a bucket    root u64 | sequence u64 | [ if root = 0: a leaf, without the unused rest of the page ]
 //
 // COST     A lookup reads one node per level and searches each of them, without allocation.
-// READ NEXT  GuessedSearch.swift: searching a node with few cache misses.
+// READ NEXT  InterpolationSearch.swift: searching a node with few cache misses.
 
 package import Bytes
 
@@ -58,7 +58,7 @@ package struct Tree {
 
     @inline(__always)
     func element(for key: ByteView) throws(BoltError) -> LeafElement? {
-        var search = GuessedSearch(key)
+        var search = InterpolationSearch(key)
         var node = try rootNode
         var depth = 0
         while !node.isLeaf {

@@ -10,7 +10,7 @@
 // Each member reports only what it knows itself, so the members can disagree. For a moment after an election, two of
 // them may call themselves leader, in different terms.
 //
-// A member is `lagging` if it still lacks a revision that another member had a moment earlier.
+// A member is `unsynced` if it still lacks a revision that another member had a moment earlier.
 //
 // READ NEXT  Session.swift
 

@@ -6,9 +6,9 @@ import Testing
 @Suite("Varints and cursors")
 struct VarintTests {
     /// Numbers on both sides of each change in length.
-    static let numbers: [UInt64] = (0..<64).flatMap(neighbours) + [.max]
+    static let numbers: [UInt64] = (0..<64).flatMap(neighbors) + [.max]
 
-    private static func neighbours(ofBit bit: Int) -> [UInt64] {
+    private static func neighbors(ofBit bit: Int) -> [UInt64] {
         let power: UInt64 = 1 << bit
         return [power - 1, power, power + 1]
     }

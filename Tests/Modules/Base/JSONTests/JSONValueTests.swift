@@ -188,7 +188,7 @@ struct JSONValueTests {
     }
 
     @Test("damaged JSON causes an error with a valid position and never a trap", arguments: 0..<40)
-    func damaged(round: Int) throws {
+    func corrupt(round: Int) throws {
         var random = SystemRandomNumberGenerator()
         var json = JSONWriter()
         json.value(tree(&random, depth: 6))

@@ -268,8 +268,8 @@ struct TraceRoundTripTests {
             case 2: bytes[place] = odd[Int(filler.next() % UInt64(odd.count))]
             default: bytes.insert(odd[Int(filler.next() % UInt64(odd.count))], at: place)
             }
-            let damaged = ByteSlice(bytes)
-            _ = try? TraceRecord(line: damaged.view)
+            let corrupt = ByteSlice(bytes)
+            _ = try? TraceRecord(line: corrupt.view)
         }
     }
 
@@ -530,12 +530,12 @@ struct TraceRoundTripTests {
             case 1: bytes.removeSubrange(place...)
             default: bytes.insert(UInt8(truncatingIfNeeded: filler.next()), at: place)
             }
-            let damaged = ByteSlice(bytes)
-            withExtendedLifetime(damaged) {
-                let record = try? TraceRecord(compact: damaged.view, from: Self.origin)
+            let corrupt = ByteSlice(bytes)
+            withExtendedLifetime(corrupt) {
+                let record = try? TraceRecord(compact: corrupt.view, from: Self.origin)
                 var lines = LineTranscoder(Self.origin)
                 do {
-                    try lines.line(damaged.view, at: nil)
+                    try lines.line(corrupt.view, at: nil)
                     #expect(record != nil, "a line was written for a damaged record")
                 } catch {
                     #expect(lines.buffer.view.isEmpty, "an incomplete line was left")

@@ -40,7 +40,7 @@ private func golden(_ name: String) -> String {
     }
 
     @Test("a changed byte anywhere in a saved snapshot is found")
-    func damage() throws {
+    func corruption() throws {
         let folder = try TemporaryDirectory()
         let whole = try FileSystem().contents(of: golden("etcd-3.5.1-saved"), limit: 1 << 20)
         for place in stride(from: 5000, to: whole.count, by: 23_456) + [whole.count - 1] {

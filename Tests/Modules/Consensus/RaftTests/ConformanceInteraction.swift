@@ -47,7 +47,7 @@ final class ScriptedCluster {
         var mustSync = false
         var ticket: Raft.Ticket?
         var messages: [Message] = []
-        var promises: [Message] = []
+        var messagesAfterAppend: [Message] = []
         var applies: [(from: LogIndex, through: LogIndex)] = []
 
         mutating func merge(_ write: Raft.Write) {
@@ -63,7 +63,7 @@ final class ScriptedCluster {
         }
 
         var isEmpty: Bool {
-            ticket == nil && messages.isEmpty && promises.isEmpty && applies.isEmpty
+            ticket == nil && messages.isEmpty && messagesAfterAppend.isEmpty && applies.isEmpty
         }
     }
 
@@ -94,7 +94,7 @@ final class ScriptedCluster {
         var hardStateChanged: Bool { pending.hardState.map { $0 != shownHard } ?? false }
         var isReady: Bool {
             softStateChanged || hardStateChanged || !pending.entries.isEmpty || pending.snapshot != nil
-                || !pending.messages.isEmpty || !pending.promises.isEmpty || !pending.applies.isEmpty
+                || !pending.messages.isEmpty || !pending.messagesAfterAppend.isEmpty || !pending.applies.isEmpty
         }
     }
 
@@ -235,12 +235,12 @@ final class ScriptedCluster {
             switch effect {
             case .persist(let write): node.pending.merge(write)
             case .send(let message, _), .sendSnapshot(let message, _): node.pending.messages.append(message)
-            case .promise(let message, after: _, _):
+            case .deferred(let message, after: _, _):
                 // The head of this file explains this difference.
                 if message.type == .vote {
                     node.pending.messages.append(message)
                 } else {
-                    node.pending.promises.append(message)
+                    node.pending.messagesAfterAppend.append(message)
                 }
             case .apply(let from, let through): node.pending.applies.append((from, through))
             case .restore(let snapshot): self.step(node, .applied(through: snapshot.metadata.index))
@@ -295,7 +295,7 @@ final class ScriptedCluster {
         let happened = transcript
         transcript = log + heading
         describe(node, applies)
-        let messages = pending.messages + pending.promises
+        let messages = pending.messages + pending.messagesAfterAppend
         if !messages.isEmpty { transcript.append("Messages:") }
         for message in messages { transcript += Wording.message(message) }
         transcript += happened
@@ -359,11 +359,11 @@ final class ScriptedCluster {
         var lines: [String] = []
         for message in pending.messages { lines += Wording.message(message) }
         flights += pending.messages.map { .message($0) }
-        if pending.ticket != nil || !pending.promises.isEmpty {
+        if pending.ticket != nil || !pending.messagesAfterAppend.isEmpty {
             let header = appendHeader(node, pending, isHardNew)
             node.appendWork.append(AppendWork(header: header, pending: pending))
             lines += header
-            for message in pending.promises { lines += Wording.message(message) }
+            for message in pending.messagesAfterAppend { lines += Wording.message(message) }
         }
         for apply in pending.applies {
             node.applyWork.append(apply)
@@ -396,11 +396,11 @@ final class ScriptedCluster {
         transcript.append("Processing:")
         transcript += work.header
         transcript.append("Responses:")
-        for message in work.pending.promises { transcript += Wording.message(message) }
+        for message in work.pending.messagesAfterAppend { transcript += Wording.message(message) }
         writeDisk(node, work.pending)
         // The confirmation for the member itself is delivered like a message.
         if let ticket = work.pending.ticket { flights.append(.durable(node.raft.id, ticket)) }
-        flights += work.pending.promises.map { .message($0) }
+        flights += work.pending.messagesAfterAppend.map { .message($0) }
     }
 
     private func processApplyThread(_ node: Node) {

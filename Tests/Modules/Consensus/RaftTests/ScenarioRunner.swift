@@ -44,7 +44,7 @@ final class ScenarioRunner {
         /// The writes that are not durable yet.
         var writes: [Raft.Write] = []
         /// The messages that wait for writes.
-        var promises: [(message: Message, ticket: Raft.Ticket)] = []
+        var messagesAfterAppend: [(message: Message, ticket: Raft.Ticket)] = []
         var done = Raft.Ticket.zero
 
         init(_ id: MemberID, _ options: Raft.Options, _ stored: Raft.PersistentState) {
@@ -202,10 +202,10 @@ final class ScenarioRunner {
         case .send(let message, _):
             detail(TranscriptText.message(message))
             inFlight.append(message)
-        case .promise(let message, after: let ticket, _):
+        case .deferred(let message, after: let ticket, _):
             let isFree = ticket <= node.done
             detail(TranscriptText.message(message) + (isFree ? "" : "  [after #\(ticket.rawValue)]"))
-            if isFree { inFlight.append(message) } else { node.promises.append((message, ticket)) }
+            if isFree { inFlight.append(message) } else { node.messagesAfterAppend.append((message, ticket)) }
         case .sendSnapshot(let message, _):
             report(TranscriptText.message(message))
             inFlight.append(message)
@@ -242,14 +242,14 @@ final class ScenarioRunner {
     // MARK: - Disks
 
     private func sync(_ node: Node, count: Int? = nil) {
-        guard node.isAlive, !node.writes.isEmpty || !node.promises.isEmpty else { return }
+        guard node.isAlive, !node.writes.isEmpty || !node.messagesAfterAppend.isEmpty else { return }
         let writes = Array(node.writes.prefix(count ?? node.writes.count))
         node.writes.removeFirst(writes.count)
         for write in writes { ScenarioRunner.store(write, in: &node.disk) }
         node.done = max(node.done, writes.last?.ticket ?? .zero)
         detail("n\(node.id) has #\(node.done.rawValue) on disk")
-        let released = node.promises.filter { $0.ticket <= node.done }
-        node.promises.removeAll { $0.ticket <= node.done }
+        let released = node.messagesAfterAppend.filter { $0.ticket <= node.done }
+        node.messagesAfterAppend.removeAll { $0.ticket <= node.done }
         inFlight += released.map(\.message)
         act(node, .durable(node.done))
     }
@@ -270,7 +270,7 @@ final class ScenarioRunner {
         report("n\(node.id) is down" + (lost.isEmpty ? "" : "; lost with it: \(lost)"))
         node.isAlive = false
         node.writes = []
-        node.promises = []
+        node.messagesAfterAppend = []
         inFlight.removeAll { $0.to == node.id }
     }
 

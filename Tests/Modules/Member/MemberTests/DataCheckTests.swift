@@ -27,10 +27,10 @@ struct DataCheckTests {
     }
 
     /// Replaces the value of the first revision.
-    private func damage(_ disks: MemoryDisks, value: ByteSlice) throws {
+    private func corruption(_ disks: MemoryDisks, value: ByteSlice) throws {
         let key: ByteSlice = [0, 0, 0, 0, 0, 0, 0, 2, 0x5f, 0, 0, 0, 0, 0, 0, 0, 0]
-        let pair = KeyValue(key: "a", createRevision: 2, modRevision: 2, version: 1, value: value).encoded()
-        try disks.change { backend in try backend.put(key.view, pair.view, in: .key) }
+        let keyValue = KeyValue(key: "a", createRevision: 2, modRevision: 2, version: 1, value: value).encoded()
+        try disks.change { backend in try backend.put(key.view, keyValue.view, in: .key) }
     }
 
     @Test(
@@ -40,7 +40,7 @@ struct DataCheckTests {
             Case(comparesCompactions: true, isLeader: true),
             Case(members: 2, isNamed: false),
         ])
-    func damaged(at row: Case) throws {
+    func corrupt(at row: Case) throws {
         var options = TestShell.options
         options.dataCheckMilliseconds = row.comparesCompactions ? 0 : 500
         options.compactionCheckMilliseconds = row.comparesCompactions ? 500 : 0
@@ -52,7 +52,7 @@ struct DataCheckTests {
         #expect(group.shells.values.allSatisfy { $0.member.alarms.isEmpty && $0.member.revision == 2 })
 
         let bad = group.shells.keys.first { $0 != leader.member.id.rawValue }!
-        try damage(group[bad].disks, value: "wrong")
+        try corruption(group[bad].disks, value: "wrong")
         group.shells[bad] = try group[bad].crashed(options: options)
         group.wait(milliseconds: 300)
         if row.isLeader { leader.send(.moveLeader, MoveLeaderRequest(targetID: MemberID(rawValue: bad))) }
@@ -65,7 +65,7 @@ struct DataCheckTests {
         group.wait(milliseconds: 300)
         #expect(leader.errors[put] == .corrupt)
 
-        try damage(group[bad].disks, value: "right")
+        try corruption(group[bad].disks, value: "right")
         group.shells[bad] = try group[bad].crashed(options: options)
         _ = try group.elect()
         group.wait(milliseconds: 300)

@@ -35,7 +35,7 @@ struct JobTests {
         shell.holdsJobs = true
         let id = shell.send(.deleteRange, Self.deletion)
         settle()
-        try #require(shell.isAway)
+        try #require(shell.isBusyWithJob)
         return id
     }
 
@@ -66,7 +66,7 @@ struct JobTests {
         #expect(leader.responses().last == "#\(id.rawValue) put at 23")
         group.isolated = [leader.member.id.rawValue]
         group.wait(milliseconds: 5_000)
-        #expect(followers.allSatisfy { $0.member.isAway } && followers.contains { $0.isLeader })
+        #expect(followers.allSatisfy { $0.member.isBusyWithJob } && followers.contains { $0.isLeader })
     }
 
     @Test("requests wait in their order, and a cancelled one has no effect")
@@ -125,7 +125,7 @@ struct JobTests {
             group.wait(milliseconds: 100)
         }
         group.isolated = []
-        #expect(group.catchUp(follower, from: leader) > 0 && follower.member.isAway)
+        #expect(group.catchUp(follower, from: leader) > 0 && follower.member.isBusyWithJob)
         follower.holdsJobs = false
         follower.runUntilIdle()
         follower.adopt(leader.disks.database, try #require(follower.restores.last))

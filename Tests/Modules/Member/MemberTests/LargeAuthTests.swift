@@ -46,7 +46,7 @@ struct LargeAuthTests {
         shell.send(.command(.authRoleDelete), AuthRoleDeleteRequest(role: "web"))
         shell.holdsJobs = true
         shell.runUntilIdle()
-        try #require(shell.isAway)
+        try #require(shell.isBusyWithJob)
         let restarted = try shell.crashed()
         restarted.runUntilIdle()
         restarted.wait(milliseconds: 3_000)

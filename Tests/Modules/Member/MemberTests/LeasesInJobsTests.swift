@@ -34,7 +34,7 @@ struct LeasesInJobsTests {
         shell.holdsJobs = true
         shell.send(.txn, TxnRequest(compare: [compare], success: [put]), from: .server)
         group.runUntilIdle()
-        try #require(shell.isAway)
+        try #require(shell.isBusyWithJob)
     }
 
     private func endJobs() {
@@ -85,7 +85,7 @@ struct LeasesInJobsTests {
             let between = leader.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1))
             group.runUntilIdle()
             #expect(leader.leaseResponses[between] != nil)
-            try #require(leader.isAway)
+            try #require(leader.isBusyWithJob)
         }
         #expect(follower.member.leaseIDs == [1])
     }

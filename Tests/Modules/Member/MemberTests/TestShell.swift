@@ -111,7 +111,7 @@ final class TestShell {
 
     var isLeader: Bool { member.isLeader }
     var isClosed: Bool { member.isClosed }
-    var isAway: Bool { member.isAway }
+    var isBusyWithJob: Bool { member.isBusyWithJob }
     var hasWork: Bool { member.hasWork || shell.job != nil && !holdsJobs }
 
     // Work that the disks have not finished.

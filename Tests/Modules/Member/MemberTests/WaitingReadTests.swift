@@ -117,7 +117,7 @@ struct WaitingReadTests {
         shell.holdsJobs = true
         loss.begin(at: shell)
         shell.runUntilIdle()
-        try #require(shell.isAway)
+        try #require(shell.isBusyWithJob)
         let read = shell.send(.range, RangeRequest(key: "b", serializable: true), from: alice)
         shell.member.openWatch(WatchStreamID(rawValue: 1))
         shell.watch(1, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "b"))), from: alice)

@@ -4,7 +4,7 @@
 
 import RandomGenerator
 
-enum Damage: CaseIterable {
+enum Corruption: CaseIterable {
     case logBit, logSector, logCut, logFileMissing, noLog, snapshotFiles
     case databaseBit, databaseSector, zeroedPage, misplacedPage, stalePage, metaPages, databaseCut
     case emptyDatabase, noDatabase, oldDatabase
@@ -24,7 +24,7 @@ enum Damage: CaseIterable {
                 files[name] = random.pick([nil, [], [1, 2, 3]])
             }
         } else if let database = files["db"], database.count >= 4 * Self.page {
-            files["db"] = damagedDatabase(database, old: old, &random)
+            files["db"] = corruptDatabase(database, old: old, &random)
         }
     }
 
@@ -43,7 +43,7 @@ enum Damage: CaseIterable {
         return file
     }
 
-    private func damagedDatabase(_ file: [UInt8], old: [[UInt8]], _ random: inout RandomGenerator) -> [UInt8]? {
+    private func corruptDatabase(_ file: [UInt8], old: [[UInt8]], _ random: inout RandomGenerator) -> [UInt8]? {
         var file = file
         func page(_ number: Int, of file: [UInt8]) -> [UInt8] {
             Array(file.dropFirst(number * Self.page).prefix(Self.page))

@@ -111,10 +111,10 @@ final class KnownHistory {
     }
 
     private func record(_ event: EtcdAPI.Event) {
-        guard let pair = event.kv else { return }
-        if pair.modRevision.rawValue > revision { states.append(states[states.count - 1]) }
-        precondition(pair.modRevision.rawValue == revision, "the watcher has missed a revision")
-        states[states.count - 1][pair.key] = event.type == .put ? pair : nil
+        guard let keyValue = event.kv else { return }
+        if keyValue.modRevision.rawValue > revision { states.append(states[states.count - 1]) }
+        precondition(keyValue.modRevision.rawValue == revision, "the watcher has missed a revision")
+        states[states.count - 1][keyValue.key] = event.type == .put ? keyValue : nil
     }
 
     // MARK: Requests

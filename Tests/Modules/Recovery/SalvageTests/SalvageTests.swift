@@ -18,7 +18,7 @@ private struct Trial: CustomStringConvertible {
     var members: [MemberFiles] = []
     var backup: [UInt8]?
     var limit: Int64?
-    var damages: [Damage] = []
+    var damages: [Corruption] = []
     let isPurged: Bool
 
     init(of history: KnownHistory, seed: UInt64, isIntact: Bool = false) {
@@ -37,9 +37,9 @@ private struct Trial: CustomStringConvertible {
             }
         }
         for _ in 0..<(isIntact ? 0 : random.roll(1...3)) {
-            let (damage, place) = (random.pick(Damage.allCases), random.roll(members.count))
-            damage.apply(to: &members[place], old: history.oldDatabases[chosen[place]], &random)
-            damages.append(damage)
+            let (corruption, place) = (random.pick(Corruption.allCases), random.roll(members.count))
+            corruption.apply(to: &members[place], old: history.oldDatabases[chosen[place]], &random)
+            damages.append(corruption)
         }
         if random.once(in: 4) { backup = random.pick(history.oldDatabases[first]) }
         if random.once(in: 5) { limit = Int64(random.roll(1...Int(history.settled))) }

@@ -96,8 +96,8 @@ private func database(
     }
     for (main, key) in zip(Int64(2)..., keys) {
         let revision = Revision(rawValue: main)
-        let pair = KeyValue(key: key, createRevision: revision, modRevision: revision, version: 1, value: "1")
-        try write(stored(main), pair.encoded(), in: .key)
+        let keyValue = KeyValue(key: key, createRevision: revision, modRevision: revision, version: 1, value: "1")
+        try write(stored(main), keyValue.encoded(), in: .key)
     }
     if let compacted {
         try write("scheduledCompactRev", stored(compacted), in: .meta)
@@ -124,9 +124,9 @@ struct TrapTests {
         log.entry(3, put("c", "3"))
         log.commit(3)
         for bit in 8 * records.lowerBound..<8 * records.upperBound {
-            var damaged = log
-            damaged.flip(bit: bit)
-            let outcome = try Outcome(of: [damaged.files])
+            var corrupt = log
+            corrupt.flip(bit: bit)
+            let outcome = try Outcome(of: [corrupt.files])
             #expect(outcome.values == ["a": "1", "b": "2", "c": "3"] && outcome.findings.isWhole, "bit \(bit)")
         }
     }
@@ -313,7 +313,7 @@ struct TrapTests {
             let bytes = fields.flatMap { field in (0..<4).map { UInt8(truncatingIfNeeded: field >> (8 * $0)) } }
             file.replaceSubrange(leaf + 16 + 16 * number..<leaf + 32 + 16 * number, with: bytes)
         }
-        #expect(try Outcome(of: [["db": file]]).findings.damage.contains { $0.hasSuffix("damaged or missing") })
+        #expect(try Outcome(of: [["db": file]]).findings.corruption.contains { $0.hasSuffix("damaged or missing") })
     }
 
     @Test(

@@ -59,7 +59,9 @@ struct Outcome {
                 case .lease: leases.insert(try StoredLease(decoding: cursor.value).id)
                 case .authRoles: roles.insert(ByteSlice(copying: cursor.key))
                 default:
-                    if case let pair = try KeyValue(decoding: cursor.value), !pair.key.isEmpty { keys[pair.key] = pair }
+                    if case let keyValue = try KeyValue(decoding: cursor.value), !keyValue.key.isEmpty {
+                        keys[keyValue.key] = keyValue
+                    }
                 }
                 try cursor.next()
             }
@@ -87,7 +89,7 @@ enum Verdict: Comparable, Hashable {
 struct Judge {
     let history: KnownHistory
     let outcome: Outcome
-    var damages: [Damage] = []
+    var damages: [Corruption] = []
 
     private var findings: Findings { outcome.findings }
     private var mayHide: Bool { damages.contains(where: \.canHide) }
@@ -131,7 +133,7 @@ struct Judge {
     private func verdict(on key: ByteSlice, _ truth: KeyValue?, _ doubt: KeyDoubt?) -> Verdict {
         let found = outcome.keys[key]
         let isUnverified = findings.unverified.contains { $0.name == key }
-        if let found, !history.values.contains(found.value), doubt != .damaged {
+        if let found, !history.values.contains(found.value), doubt != .corrupt {
             let mayBeDamaged = mayHide && (isUnverified || doubt != nil)
             return mayBeDamaged ? .damageWithoutTrace : .wrong("the value of \(key) is invented")
         }

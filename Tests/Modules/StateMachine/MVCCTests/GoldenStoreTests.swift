@@ -51,22 +51,22 @@ struct GoldenStoreTests {
             let at: Int64 = try #require(range["revision"]?.integer())
             let request = RangeRequest(key: ByteSlice([0]), rangeEnd: ByteSlice([0]), revision: Revision(rawValue: at))
             let mine = try fixture.range(request, budget: 33)
-            let theirs = try #require(range["kvs"]?.elements).map { pair in
+            let theirs = try #require(range["kvs"]?.elements).map { keyValue in
                 KeyValue(
-                    key: base64(pair["key"]),
-                    createRevision: Revision(rawValue: pair["create_revision"]?.integer() ?? 0),
-                    modRevision: Revision(rawValue: pair["mod_revision"]?.integer() ?? 0),
-                    version: pair["version"]?.integer() ?? 0, value: base64(pair["value"]),
-                    lease: LeaseID(rawValue: pair["lease"]?.integer() ?? 0))
+                    key: base64(keyValue["key"]),
+                    createRevision: Revision(rawValue: keyValue["create_revision"]?.integer() ?? 0),
+                    modRevision: Revision(rawValue: keyValue["mod_revision"]?.integer() ?? 0),
+                    version: keyValue["version"]?.integer() ?? 0, value: base64(keyValue["value"]),
+                    lease: LeaseID(rawValue: keyValue["lease"]?.integer() ?? 0))
             }
             #expect(mine.kvs == theirs && mine.count == range["count"]?.integer(), "at \(at)")
             // Without values, the pairs come from the index where possible, and otherwise from the file.
             var keysOnly = request
             keysOnly.keysOnly = true
-            let bare = theirs.map { pair in
-                var pair = pair
-                pair.value = ByteSlice()
-                return pair
+            let bare = theirs.map { keyValue in
+                var keyValue = keyValue
+                keyValue.value = ByteSlice()
+                return keyValue
             }
             #expect(try fixture.range(keysOnly).kvs == bare, "at \(at)")
         }
@@ -88,10 +88,10 @@ struct GoldenStoreTests {
         }
         let fixture = try Fixture(file)
         #expect(fixture.store.revision == 11)
-        for pair in try #require(expect["hashkv"]?.elements) {
-            let at: Int64 = try #require(pair.elements?[0].integer())
+        for keyValue in try #require(expect["hashkv"]?.elements) {
+            let at: Int64 = try #require(keyValue.elements?[0].integer())
             let mine = try fixture.hash(at)
-            #expect(mine.hash == pair.elements?[1].integer() && mine.compacted == -1, "at \(at)")
+            #expect(mine.hash == keyValue.elements?[1].integer() && mine.compacted == -1, "at \(at)")
         }
     }
 

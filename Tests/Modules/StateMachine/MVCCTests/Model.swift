@@ -14,18 +14,18 @@ struct StoreModel {
         var sub: Int64
         var key: ByteSlice
         /// Nil for a deletion.
-        var pair: KeyValue?
+        var keyValue: KeyValue?
 
         var storedKey: ByteSlice {
             var buffer = ByteBuffer()
             buffer.append(bigEndian: main)
             buffer.append(UInt8(ascii: "_"))
             buffer.append(bigEndian: sub)
-            if pair == nil { buffer.append(UInt8(ascii: "t")) }
+            if keyValue == nil { buffer.append(UInt8(ascii: "t")) }
             return buffer.slice()
         }
 
-        var storedValue: ByteSlice { (pair ?? KeyValue(key: key)).encoded() }
+        var storedValue: ByteSlice { (keyValue ?? KeyValue(key: key)).encoded() }
     }
 
     /// All changes, including compacted ones.
@@ -44,7 +44,7 @@ struct StoreModel {
     }
 
     func living(at revision: Int64) -> [KeyValue] {
-        newest(at: revision).values.compactMap(\.pair).sorted { $0.key.view < $1.key.view }
+        newest(at: revision).values.compactMap(\.keyValue).sorted { $0.key.view < $1.key.view }
     }
 
     func contains(_ key: ByteSlice, _ from: ByteSlice, _ end: ByteSlice) -> Bool {
@@ -59,17 +59,17 @@ struct StoreModel {
         return history.filter { record in
             if record.main > compacted { return true }
             guard kept[record.key] == record else { return false }
-            return record.pair != nil || record.main == compacted
+            return record.keyValue != nil || record.main == compacted
         }
     }
 
     func hash(at revision: Int64) -> UInt32 {
-        let deleted = Set(stored.filter { $0.main == revision && $0.pair == nil }.map(\.key))
-        let keep = newest(at: revision).filter { $0.value.pair != nil && !deleted.contains($0.key) }
+        let deleted = Set(stored.filter { $0.main == revision && $0.keyValue == nil }.map(\.key))
+        let keep = newest(at: revision).filter { $0.value.keyValue != nil && !deleted.contains($0.key) }
         var hash = CRC32C.checksum("key")
         for record in stored where record.main <= revision {
             if record.main <= compacted, !keep.isEmpty, keep[record.key] != record { continue }
-            if record.main == compacted, record.pair == nil { continue }
+            if record.main == compacted, record.keyValue == nil { continue }
             let (key, value) = (record.storedKey, record.storedValue)
             hash = CRC32C.checksum(key.view, continuing: hash)
             hash = CRC32C.checksum(value.view, continuing: hash)
@@ -90,31 +90,31 @@ struct StoreModel {
         let at = request.revision.rawValue <= 0 ? now : request.revision.rawValue
         if at > now { return .failure(.futureRevision) }
         if at < compacted { return .failure(.compacted) }
-        var pairs = living(at: at).filter { contains($0.key, request.key, request.rangeEnd) }
-        var response = RangeResponse(header: header(now, isInner: current != nil), count: Int64(pairs.count))
+        var keyValues = living(at: at).filter { contains($0.key, request.key, request.rangeEnd) }
+        var response = RangeResponse(header: header(now, isInner: current != nil), count: Int64(keyValues.count))
         if request.countOnly { return .success(response) }
         let (low, high) = (request.minModRevision, request.maxModRevision)
         let (first, last) = (request.minCreateRevision, request.maxCreateRevision)
         let isFiltered = low != 0 || high != 0 || first != 0 || last != 0
         if request.limit > 0, request.sortOrder == .unordered, !isFiltered {
-            pairs = Array(pairs.prefix(Int(request.limit) + 1))
+            keyValues = Array(keyValues.prefix(Int(request.limit) + 1))
         }
-        if low != 0 { pairs = pairs.filter { $0.modRevision >= low } }
-        if high != 0 { pairs = pairs.filter { $0.modRevision <= high } }
-        if first != 0 { pairs = pairs.filter { $0.createRevision >= first } }
-        if last != 0 { pairs = pairs.filter { $0.createRevision <= last } }
-        pairs = sorted(pairs, request)
-        if request.limit > 0, pairs.count > Int(request.limit) {
-            pairs = Array(pairs.prefix(Int(request.limit)))
+        if low != 0 { keyValues = keyValues.filter { $0.modRevision >= low } }
+        if high != 0 { keyValues = keyValues.filter { $0.modRevision <= high } }
+        if first != 0 { keyValues = keyValues.filter { $0.createRevision >= first } }
+        if last != 0 { keyValues = keyValues.filter { $0.createRevision <= last } }
+        keyValues = sorted(keyValues, request)
+        if request.limit > 0, keyValues.count > Int(request.limit) {
+            keyValues = Array(keyValues.prefix(Int(request.limit)))
             response.more = true
         }
-        if request.keysOnly { for index in pairs.indices { pairs[index].value = ByteSlice() } }
-        response.kvs = pairs
+        if request.keysOnly { for index in keyValues.indices { keyValues[index].value = ByteSlice() } }
+        response.kvs = keyValues
         return .success(response)
     }
 
-    private func sorted(_ pairs: [KeyValue], _ request: RangeRequest) -> [KeyValue] {
-        if request.sortOrder == .unordered, request.sortTarget == .key { return pairs }
+    private func sorted(_ keyValues: [KeyValue], _ request: RangeRequest) -> [KeyValue] {
+        if request.sortOrder == .unordered, request.sortTarget == .key { return keyValues }
         let isDescending = request.sortOrder == .descend
         func order(_ left: KeyValue, _ right: KeyValue) -> Int {
             switch request.sortTarget {
@@ -125,7 +125,7 @@ struct StoreModel {
             default: left.value.view.compare(right.value.view)
             }
         }
-        return pairs.enumerated().sorted { left, right in
+        return keyValues.enumerated().sorted { left, right in
             let order = isDescending ? order(right.element, left.element) : order(left.element, right.element)
             return order == 0 ? left.offset < right.offset : order < 0
         }.map(\.element)
@@ -133,7 +133,7 @@ struct StoreModel {
 
     mutating func put(_ request: PutRequest) -> Result<PutResponse, APIError> {
         if request.lease != .none, !leases.contains(request.lease.rawValue) { return .failure(.leaseNotFound) }
-        if request.ignoreValue || request.ignoreLease, newest(at: revision)[request.key]?.pair == nil {
+        if request.ignoreValue || request.ignoreLease, newest(at: revision)[request.key]?.keyValue == nil {
             return .failure(.keyNotFound)
         }
         var sub: Int64 = 0
@@ -143,11 +143,11 @@ struct StoreModel {
     }
 
     private mutating func put(_ request: PutRequest, _ sub: inout Int64, isInner: Bool) -> PutResponse {
-        let before = newest(at: revision + 1)[request.key]?.pair
+        let before = newest(at: revision + 1)[request.key]?.keyValue
         history.append(
             Record(
                 main: revision + 1, sub: sub, key: request.key,
-                pair: KeyValue(
+                keyValue: KeyValue(
                     key: request.key, createRevision: before?.createRevision ?? Revision(rawValue: revision + 1),
                     modRevision: Revision(rawValue: revision + 1), version: (before?.version ?? 0) + 1,
                     value: request.ignoreValue ? before?.value ?? ByteSlice() : request.value,
@@ -167,8 +167,8 @@ struct StoreModel {
         _ request: DeleteRangeRequest, _ sub: inout Int64, isInner: Bool
     ) -> DeleteRangeResponse {
         let gone = living(at: revision + 1).filter { contains($0.key, request.key, request.rangeEnd) }
-        for pair in gone {
-            history.append(Record(main: revision + 1, sub: sub, key: pair.key, pair: nil))
+        for keyValue in gone {
+            history.append(Record(main: revision + 1, sub: sub, key: keyValue.key, keyValue: nil))
             sub += 1
         }
         return DeleteRangeResponse(
@@ -206,12 +206,12 @@ struct StoreModel {
     }
 
     private func holds(_ compare: Compare) -> Bool {
-        let pairs = living(at: revision).filter { contains($0.key, compare.key, compare.rangeEnd) }
-        if pairs.isEmpty { return compare.target == .value ? false : holds(compare, KeyValue()) }
-        return pairs.allSatisfy { holds(compare, $0) }
+        let keyValues = living(at: revision).filter { contains($0.key, compare.key, compare.rangeEnd) }
+        if keyValues.isEmpty { return compare.target == .value ? false : holds(compare, KeyValue()) }
+        return keyValues.allSatisfy { holds(compare, $0) }
     }
 
-    private func holds(_ compare: Compare, _ pair: KeyValue) -> Bool {
+    private func holds(_ compare: Compare, _ keyValue: KeyValue) -> Bool {
         var right: Int64 = 0
         var bytes = ByteSlice()
         var matching: Compare.CompareTarget?
@@ -226,11 +226,11 @@ struct StoreModel {
         if matching != compare.target { (right, bytes) = (0, ByteSlice()) }
         var left: Int64 = 0
         switch compare.target {
-        case .version: left = pair.version
-        case .create: left = pair.createRevision.rawValue
-        case .mod: left = pair.modRevision.rawValue
-        case .lease: left = pair.lease.rawValue
-        case .value: (left, right) = (Int64(pair.value.view.compare(bytes.view)), 0)
+        case .version: left = keyValue.version
+        case .create: left = keyValue.createRevision.rawValue
+        case .mod: left = keyValue.modRevision.rawValue
+        case .lease: left = keyValue.lease.rawValue
+        case .value: (left, right) = (Int64(keyValue.value.view.compare(bytes.view)), 0)
         default: left = right
         }
         return switch compare.result {
@@ -247,7 +247,7 @@ struct StoreModel {
         for operation in decided.operations {
             switch operation.request {
             case .requestPut(let put):
-                if put.ignoreValue || put.ignoreLease, newest(at: revision)[put.key]?.pair == nil {
+                if put.ignoreValue || put.ignoreLease, newest(at: revision)[put.key]?.keyValue == nil {
                     return .keyNotFound
                 }
                 if put.lease != .none, !leases.contains(put.lease.rawValue) { return .leaseNotFound }

@@ -212,7 +212,9 @@ private final class Trial {
         for (place, change) in fixture.changes.enumerated() {
             let record = model.history[model.history.count - fixture.changes.count + place]
             #expect(change.revision.main.rawValue == record.main && change.revision.sub == record.sub, "\(label)")
-            #expect(change.isDelete == (record.pair == nil) && change.lease == record.pair?.lease ?? .none, "\(label)")
+            #expect(
+                change.isDelete == (record.keyValue == nil) && change.lease == record.keyValue?.lease ?? .none,
+                "\(label)")
             #expect(fixture.store.key(of: change) == record.key.view, "\(label)")
         }
     }

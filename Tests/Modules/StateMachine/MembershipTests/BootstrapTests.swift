@@ -105,7 +105,7 @@ struct AnnouncementTests {
     }
 
     @Test("each version reads what it and its neighbours write")
-    func neighbours() throws {
+    func neighbors() throws {
         for (older, newer) in zip(Release.all, Release.all.dropFirst()) {
             #expect(newer.version == older.version.next && ClusterVersion(newer.text) == newer.version)
             for (reader, writer) in [(older, newer), (newer, older), (newer, newer)] {

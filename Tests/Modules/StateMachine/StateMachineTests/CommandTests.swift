@@ -86,8 +86,8 @@ struct CommandTests {
         #expect(try Command(Entry()).kind == .nothing)
         let later = Entry(data: [0xea, 0x07, 0x00])
         #expect(try Command(later).kind == .unrecognized)
-        for damage in [[0xFF], [0x22, 0x05, 0x0A]] as [ByteSlice] {
-            #expect(throws: StopReason.self) { try Command(Entry(index: 3, data: damage)) }
+        for corruption in [[0xFF], [0x22, 0x05, 0x0A]] as [ByteSlice] {
+            #expect(throws: StopReason.self) { try Command(Entry(index: 3, data: corruption)) }
         }
     }
 }

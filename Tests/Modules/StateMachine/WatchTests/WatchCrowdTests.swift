@@ -196,11 +196,11 @@ struct WatchCrowdTests {
         let stuck = rig.take(1)
         #expect(stuck.map(\.encodedSize).reduce(0, +) < 10_000 + 1100)
         #expect(rig.take(2).flatMap(\.events).count == 500)
-        #expect(rig.hub.laggingCount == 1 && !rig.hub.hasWork)
+        #expect(rig.hub.unsyncedCount == 1 && !rig.hub.hasWork)
         rig.unblock(1)
         var events = stuck.flatMap(\.events)
         // The client may stop reading repeatedly while it catches up.
-        while rig.hub.laggingCount > 0 {
+        while rig.hub.unsyncedCount > 0 {
             rig.blocked = [1]
             try rig.catchUp()
             events += rig.take(1).flatMap(\.events)
@@ -227,7 +227,7 @@ struct WatchCrowdTests {
         // 500 responses of 60 kB would be 30 MB.
         #expect(rig.sizes.reduce(0, +) <= 1 << 20 + 61_000)
         var rounds = 0
-        while rig.hub.laggingCount > 0, rounds < 1000 {
+        while rig.hub.unsyncedCount > 0, rounds < 1000 {
             for stream in streams { rig.hub.drained(stream) }
             try rig.catchUp()
             rounds += 1
@@ -326,7 +326,7 @@ struct WatchCrowdTests {
         try rig.write([.put("a", "v")], isQuiet: true)
         rig.hub.storeReplaced(rig.store)
         try rig.put("a")
-        #expect(rig.jobs == 1 && rig.hub.laggingCount == 1_000)
+        #expect(rig.jobs == 1 && rig.hub.unsyncedCount == 1_000)
         try rig.catchUp()
         #expect(rig.take().map(\.events.count) == Array(repeating: 2, count: 1_000))
     }

@@ -54,14 +54,14 @@ struct GoldenBackendTests {
         let text = try MemoryFile.golden("etcd-\(version)-expect.json")
         let expect = try JSONValue(parsing: text.view)
         let frozen = try file.version()
-        var hash = try WholeHash(of: frozen, .file)
+        var hash = try DatabaseHash(of: frozen, .file)
         try hash.finish()
         #expect(hash.hash == expect["status"]?["hash"]?.integer())
         #expect(hash.keyCount == expect["status"]?["totalKey"]?.integer())
         #expect(hash.revision.rawValue == expect["status"]?["revision"]?.integer())
         #expect(frozen.byteCount == expect["status"]?["totalSize"]?.integer())
         // The result does not depend on the number of steps.
-        var slow = try WholeHash(of: frozen, .server)
+        var slow = try DatabaseHash(of: frozen, .server)
         var slice = Budget(3)
         while try slow.runSlice(&slice) != .finished { slice = Budget(3) }
         #expect(slow.hash == expect["maintenanceHash"]?.integer())

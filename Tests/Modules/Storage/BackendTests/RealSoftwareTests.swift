@@ -98,7 +98,7 @@ struct RealSoftwareTests {
         let result = try runCommand([utility, "snapshot", "status", path.path, "-w", "json"]).checked()
         let output = ByteSlice(utf8: result.text)
         let status = try JSONValue(parsing: output.view)
-        var hash = try WholeHash(of: version, .file)
+        var hash = try DatabaseHash(of: version, .file)
         try hash.finish()
         #expect(status["hash"]?.integer() == hash.hash)
         #expect(status["revision"]?.integer() == hash.revision.rawValue)

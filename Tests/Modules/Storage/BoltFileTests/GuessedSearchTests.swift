@@ -86,7 +86,7 @@ struct GuessedSearchTests {
 
     @Test(
         "on damaged pages a search ends with a result or an error", arguments: [Shape.counted, .gaps, .high, .short])
-    func damaged(shape: Shape) throws {
+    func corrupt(shape: Shape) throws {
         let rounds = Int(ProcessInfo.processInfo.environment["ETCD_TEST_SEEDS"] ?? "") ?? 8
         let name: ByteSlice = "b"
         var errors = 0

@@ -143,7 +143,7 @@ struct GoldenLogTests {
     @Test(
         "a damaged log is accepted, repaired or rejected, as by a real etcd",
         arguments: try! Golden.table("damaged/verdicts.txt"))
-    func damaged(row: [String]) throws {
+    func corrupt(row: [String]) throws {
         let length = try #require(Int(row[1]))
         // etcd removes the bytes after a length of zero without a copy.
         let (starts, repaired) = (row[2] == "true", row[3] == "true" || row[0] == "garbage-after-end")
@@ -172,7 +172,7 @@ struct GoldenLogTests {
         } catch {
             #expect(!starts, "a real etcd accepts this log: \(error)")
             let reason = row[7...].joined(separator: " ")
-            guard case .damaged(let found, let place)? = error as? LogError else { throw error }
+            guard case .corrupt(let found, let place)? = error as? LogError else { throw error }
             #expect(found.name == (reason.contains("crc mismatch") ? "changed-bytes" : "absurd-length"))
             #expect(place.offset == end)
             #expect(try LogFixture.bytes(of: segments[0].description, on: disk) == before)

@@ -120,7 +120,7 @@ struct LogReaderTests {
         func rejection(
             _ start: LogPosition = LogPosition(), _ body: (inout WriteAheadLog<SimulatedDisk>) throws -> Void
         )
-            -> Disorder?
+            -> LogInconsistency?
         {
             do { _ = try read(from: start, body) } catch LogError.disordered(let disorder, _, _) {
                 return disorder

@@ -14,8 +14,8 @@ struct RecoveryTableTests {
     func total() {
         var used: Set<String> = []
         for finding in Finding.allCases {
-            for place in Place.allCases {
-                let rows = Recovery.table.filter { $0.findings.contains(finding) && $0.places.contains(place) }
+            for place in SegmentPosition.allCases {
+                let rows = Recovery.table.filter { $0.findings.contains(finding) && $0.positions.contains(place) }
                 #expect(rows.count == 1, "\(finding) in the \(place)")
                 used.formUnion(rows.map(\.name))
             }
@@ -23,12 +23,12 @@ struct RecoveryTableTests {
         #expect(used == Set(Recovery.table.map(\.name)))
         #expect(Set(Recovery.table.map(\.name)).count == Recovery.table.count)
         // WriteAheadLog-T2: only the newest file is ever repaired. If a log is rejected, the error says what to do.
-        #expect(Recovery.table.allSatisfy { $0.verdict != .repair || $0.places == [.newestFile] })
+        #expect(Recovery.table.allSatisfy { $0.verdict != .repair || $0.positions == [.newestFile] })
         #expect(Recovery.table.allSatisfy { $0.verdict != .reject || !$0.remedy.isEmpty })
     }
 
     /// Ways to damage a file. `last` is the start of its last record, `end` the end of that record.
-    enum Damage: String, CaseIterable {
+    enum Corruption: String, CaseIterable {
         case none, cutAfterLast, cutInWord, cutInRecord, missingSector, flippedBit, absurdLength, longLengthIntoZeros
         case unknownType, brokenChain, garbageAfterEnd, lengthWordLost
 
@@ -65,7 +65,7 @@ struct RecoveryTableTests {
     }
 
     /// The expected row for each kind of damage, in the newest file and in an earlier one.
-    static let cases: [(damage: Damage, newest: String, earlier: String)] = [
+    static let cases: [(corruption: Corruption, newest: String, earlier: String)] = [
         (.none, "end-of-records", "end-of-file"),
         (.cutAfterLast, "end-of-file", "end-of-file"),
         (.cutInWord, "cut-length", "hole-in-earlier-file"),
@@ -81,29 +81,29 @@ struct RecoveryTableTests {
     ]
 
     @Test("damage in the newest file", arguments: cases)
-    func newest(damage: Damage, row name: String, earlier: String) throws {
+    func newest(corruption: Corruption, row name: String, earlier: String) throws {
         let disk = try LogFixture.disk()
         // Two files, so that the newest one has a previous checksum to continue from.
         try twoFiles(on: disk)
         let file = "0000000000000001-0000000000000015.wal"
         var bytes = try LogFixture.bytes(of: file, on: disk)
-        let (last, end, records) = try places(in: file, on: disk)
-        damage.apply(to: &bytes, last: last, end: end)
+        let (last, end, records) = try positions(in: file, on: disk)
+        corruption.apply(to: &bytes, last: last, end: end)
         try LogFixture.replace(file, with: bytes, on: disk)
 
         let row = try #require(Recovery.table.first { $0.name == name })
         if row.verdict == .reject {
             let error = #expect(throws: LogError.self) { _ = try LogFixture.open(on: disk) }
-            guard case .damaged(let found, let place)? = error else { return #expect(Bool(false), "\(error!)") }
+            guard case .corrupt(let found, let place)? = error else { return #expect(Bool(false), "\(error!)") }
             #expect(found.name == name)
             #expect(place.file == file)
-            #expect(place.offset == (damage == .brokenChain ? 0 : last))
+            #expect(place.offset == (corruption == .brokenChain ? 0 : last))
             // The error explains the problem and the remedy, and the file is unchanged.
             #expect("\(error!)".contains(row.meaning) && "\(error!)".contains(row.remedy))
             #expect(try LogFixture.bytes(of: file, on: disk) == bytes)
             return
         }
-        let kept = [.none, .cutAfterLast, .garbageAfterEnd].contains(damage)
+        let kept = [.none, .cutAfterLast, .garbageAfterEnd].contains(corruption)
         let opened = try LogFixture.open(on: disk)
         #expect(opened.contents.end.row.name == name)
         #expect(opened.contents.end.offset == (kept ? end : last))
@@ -135,30 +135,30 @@ struct RecoveryTableTests {
     }
 
     @Test("damage in an earlier file", arguments: cases)
-    func earlier(damage: Damage, newest: String, row name: String) throws {
+    func earlier(corruption: Corruption, newest: String, row name: String) throws {
         let disk = try LogFixture.disk()
         try twoFiles(on: disk)
         let file = "0000000000000000-0000000000000000.wal"
         var bytes = try LogFixture.bytes(of: file, on: disk)
-        let (last, end, _) = try places(in: file, on: disk)
+        let (last, end, _) = try positions(in: file, on: disk)
         bytes += [UInt8](repeating: 0, count: 512)
-        if damage == .none { bytes.removeLast(512) }
-        damage.apply(to: &bytes, last: last, end: end)
+        if corruption == .none { bytes.removeLast(512) }
+        corruption.apply(to: &bytes, last: last, end: end)
         try LogFixture.replace(file, with: bytes, on: disk)
         let row = try #require(Recovery.table.first { $0.name == name })
         let result = Result { try LogFixture.open(on: disk).contents }
-        switch (damage, result) {
+        switch (corruption, result) {
         case (.none, .success(let contents)), (.cutAfterLast, .success(let contents)):
             #expect(contents.entries.count == 22)
-        case (.brokenChain, .failure(LogError.damaged(let found, let place))):
+        case (.brokenChain, .failure(LogError.corrupt(let found, let place))):
             // This is the first file that is read, so its first checksum is not compared. The next record does not
             // match it.
             #expect(found.name == "changed-bytes" && place.offset == 16)
-        case (_, .failure(LogError.damaged(let found, let place))):
+        case (_, .failure(LogError.corrupt(let found, let place))):
             #expect(row.verdict == .reject && found.name == name && place.file == file)
-            #expect(place.offset == (damage == .garbageAfterEnd ? end : last))
+            #expect(place.offset == (corruption == .garbageAfterEnd ? end : last))
             #expect(try LogFixture.bytes(of: file, on: disk) == bytes)
-        default: #expect(Bool(false), "\(damage): \(result)")
+        default: #expect(Bool(false), "\(corruption): \(result)")
         }
     }
 
@@ -177,7 +177,7 @@ struct RecoveryTableTests {
     }
 
     /// The start and end of the last record in a file, and the number of records in the whole log.
-    private func places(in name: String, on disk: SimulatedDisk) throws -> (last: Int, end: Int, records: Int) {
+    private func positions(in name: String, on disk: SimulatedDisk) throws -> (last: Int, end: Int, records: Int) {
         var last = 0
         var end = 0
         let all = try SegmentName.list(in: LogFixture.directory, on: disk)

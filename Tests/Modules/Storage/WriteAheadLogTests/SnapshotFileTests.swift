@@ -56,7 +56,7 @@ struct SnapshotFileTests {
     }
 
     @Test("the snapshot before a damaged one is used, and each damaged file is kept under a name of its own")
-    func damaged() throws {
+    func corrupt() throws {
         let disk = try LogFixture.disk()
         try SnapshotFiles.write(snapshot(5, term: 1), in: directory, on: disk)
         try SnapshotFiles.write(snapshot(9, term: 1), in: directory, on: disk)

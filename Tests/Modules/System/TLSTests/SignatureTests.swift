@@ -39,9 +39,9 @@ struct SignatureTests {
         #expect(!signer.isValid(signature.view.prefix(31), for: text.view))
         for place in 0..<signature.count {
             for bit in 0..<8 {
-                var damaged = signature.array
-                damaged[place] ^= 1 << bit
-                let changed = ByteSlice(damaged)
+                var corrupt = signature.array
+                corrupt[place] ^= 1 << bit
+                let changed = ByteSlice(corrupt)
                 #expect(!signer.isValid(changed.view, for: text.view))
             }
         }

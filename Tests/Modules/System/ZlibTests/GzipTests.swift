@@ -52,7 +52,7 @@ struct GzipTests {
     }
 
     @Test("truncated data and plain text are rejected, and damaged data never traps")
-    func damage() {
+    func corruption() {
         let whole = packed("some text that is long enough to be packed, packed, packed")
         for length in 0..<whole.count {
             var output = ByteBuffer()
@@ -61,9 +61,9 @@ struct GzipTests {
             }
         }
         for index in 0..<whole.count {
-            var damaged = whole.array
-            damaged[index] ^= 0x55
-            let bytes = ByteSlice(damaged)
+            var corrupt = whole.array
+            corrupt[index] ^= 0x55
+            let bytes = ByteSlice(corrupt)
             var output = ByteBuffer()
             try? Gzip.decompress(bytes.view, into: &output, limit: 1000)
             #expect(output.count <= 1001)

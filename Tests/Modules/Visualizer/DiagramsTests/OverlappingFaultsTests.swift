@@ -62,7 +62,7 @@ struct OverlappingFaultsTests {
     }
 
     @Test("a paused leader steps down in the picture, although another fault began during its pause")
-    func sequel() throws {
+    func followUp() throws {
         let run = try records("pause n1; tick 30; crash n5; tick 3; resume n1; tick 5", members: 5)
         let picture = try words(.election, run)
         #expect(picture.contains("n5 crashed") && picture.contains("n1 stepped down"))

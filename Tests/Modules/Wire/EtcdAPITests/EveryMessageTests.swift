@@ -52,7 +52,7 @@ struct EveryMessageTests {
     }
 
     @Test("truncated or damaged messages are decoded or rejected without a crash")
-    func damage() throws {
+    func corruption() throws {
         for (seed, schema) in EtcdAPISchema.messages.enumerated() {
             var maker = RandomMessages(seed: UInt64(seed) + 2000)
             let codec = try #require(EtcdAPISchema.codec(schema.name))
@@ -63,12 +63,12 @@ struct EveryMessageTests {
                 for _ in 0..<maker.random.roll(4) where !bytes.isEmpty {
                     bytes[maker.random.roll(bytes.count)] = UInt8(truncatingIfNeeded: maker.random.next())
                 }
-                let damaged = ByteSlice(bytes)
+                let corrupt = ByteSlice(bytes)
                 // A message that was decoded has a canonical encoding, which is decoded to the same message.
-                guard let canonical = try? codec.recode(damaged) else { continue }
+                guard let canonical = try? codec.recode(corrupt) else { continue }
                 #expect(try codec.recode(canonical) == canonical)
                 var text = ByteBuffer()
-                try GatewayJSON.api.write(damaged, as: schema.name, into: &text)
+                try GatewayJSON.api.write(corrupt, as: schema.name, into: &text)
             }
         }
     }

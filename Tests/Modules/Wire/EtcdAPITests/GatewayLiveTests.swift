@@ -82,7 +82,7 @@ struct GatewayLiveTests {
 
     /// Debian builds the reference with a newer library for the gateway, which has other messages than that of etcd itself.
     @Test("damaged JSON is accepted or rejected as by etcd, with the same message")
-    func damage() throws {
+    func corruption() throws {
         let etcd = try ServerProcess(InstalledEtcd.old.server)
         var maker = RandomMessages(seed: 9)
         let sound = [

@@ -59,7 +59,7 @@ import Simulation
         var count = 0
         for seed in seeds {
             feed(seed)
-            for _ in 0..<copies { feed(Self.damage(seed, among: seeds, &random)) }
+            for _ in 0..<copies { feed(Self.corruption(seed, among: seeds, &random)) }
             count += 1 + copies
         }
         return count
@@ -79,7 +79,7 @@ import Simulation
     }
 
     /// Returns a copy with one to four errors.
-    static func damage(_ seed: [UInt8], among seeds: [[UInt8]], _ random: inout RandomGenerator) -> [UInt8] {
+    static func corruption(_ seed: [UInt8], among seeds: [[UInt8]], _ random: inout RandomGenerator) -> [UInt8] {
         var bytes = seed
         for _ in 0...random.roll(4) where !bytes.isEmpty {
             let place = random.roll(bytes.count)

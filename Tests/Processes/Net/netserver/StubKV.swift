@@ -11,7 +11,7 @@ internal import Protobuf
 
 /// A dictionary that implements three methods of etcd's KV service.
 final class StubKV {
-    private var pairs: [ByteSlice: KeyValue] = [:]
+    private var keyValues: [ByteSlice: KeyValue] = [:]
     private var revision: Revision = 1
 
     /// Registers the methods.
@@ -50,29 +50,31 @@ final class StubKV {
     private func range(_ request: RangeRequest) -> RangeResponse {
         var response = RangeResponse()
         response.header = header
-        response.kvs = pairs.values.filter { matches($0.key, request.key, request.rangeEnd) }.sorted { $0.key < $1.key }
+        response.kvs = keyValues.values.filter { matches($0.key, request.key, request.rangeEnd) }.sorted {
+            $0.key < $1.key
+        }
         response.count = Int64(response.kvs.count)
         return response
     }
 
     private func put(_ request: PutRequest) -> PutResponse {
         revision = revision.next
-        var pair = pairs[request.key] ?? KeyValue()
-        if pair.version == 0 { pair.createRevision = revision }
-        pair.key = request.key
-        pair.value = request.value
-        pair.modRevision = revision
-        pair.version += 1
-        pairs[request.key] = pair
+        var keyValue = keyValues[request.key] ?? KeyValue()
+        if keyValue.version == 0 { keyValue.createRevision = revision }
+        keyValue.key = request.key
+        keyValue.value = request.value
+        keyValue.modRevision = revision
+        keyValue.version += 1
+        keyValues[request.key] = keyValue
         var response = PutResponse()
         response.header = header
         return response
     }
 
     private func delete(_ request: DeleteRangeRequest) -> DeleteRangeResponse {
-        let deleted = pairs.keys.filter { matches($0, request.key, request.rangeEnd) }
+        let deleted = keyValues.keys.filter { matches($0, request.key, request.rangeEnd) }
         if !deleted.isEmpty { revision = revision.next }
-        for key in deleted { pairs[key] = nil }
+        for key in deleted { keyValues[key] = nil }
         var response = DeleteRangeResponse()
         response.header = header
         response.deleted = Int64(deleted.count)

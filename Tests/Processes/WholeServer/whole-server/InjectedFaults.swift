@@ -97,7 +97,7 @@ extension Operator {
         kernel.kill(server.process)
         let (disk, folders) = (server.machine.disk, ["/data/member/wal", "/data/member/snap"])
         let undamaged = disk.afterCrash(.killed, random: &kernel.random)
-        guard try! server.log.lastSyncs.damage(logIn: folders[0], on: disk, random: &kernel.random) else { return }
+        guard try! server.log.lastSyncs.corruption(logIn: folders[0], on: disk, random: &kernel.random) else { return }
         let before = try! disk.files(in: folders)
         server.start()
         server.excusedExits = [1]

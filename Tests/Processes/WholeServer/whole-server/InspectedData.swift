@@ -140,7 +140,7 @@ extension Inspection {
             expect(PutRequest(key: "waste"))
         }
         expect(CompactionRequest(revision: model.keys.revision, physical: true), within: 10 * second)
-        let hasHistory = server.has { $0.isCompacting || !$0.isAway && $0.state.store.olderChangeCount > 0 }
+        let hasHistory = server.has { $0.isCompacting || !$0.isBusyWithJob && $0.state.store.olderChangeCount > 0 }
         require(!hasHistory, "a physical compaction has left old revisions")
         expect(DefragmentRequest(), within: 20 * second)
         let status = expect(StatusRequest())

@@ -73,7 +73,7 @@ extension Client {
         var request = RangeRequest(key: "k/", rangeEnd: "k0", limit: Int64(roll(1...2 + run.keyCount / 4)))
         for _ in 0..<6 {
             guard let page = call(request) else { return }
-            for pair in page.kvs { known[pair.key] = pair.modRevision }
+            for keyValue in page.kvs { known[keyValue.key] = keyValue.modRevision }
             guard page.more, let last = page.kvs.last else { return }
             request.key = ByteSlice(last.key.array + [0])
             if request.revision == .zero { request.revision = page.header?.revision ?? .zero }

@@ -35,7 +35,7 @@ extension Operator {
         RawClient(run: run, server: pick(servers)).requestPages(isLarge: run.hasLargeValues)
         checkGivingUp()
         let hasNoLeases = kernel.poll(upTo: 15 * second) {
-            servers.allSatisfy { $0.has { !$0.isAway && $0.state.leases.ids.isEmpty } }
+            servers.allSatisfy { $0.has { !$0.isBusyWithJob && $0.state.leases.ids.isEmpty } }
         }
         require(hasNoLeases, "leases do not expire")
         checkHashes()

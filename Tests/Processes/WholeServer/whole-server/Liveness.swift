@@ -132,7 +132,7 @@ struct Liveness {
         let requested = run.history.model.keys.compacted
         require(requested > .zero, "the test is too easy: no compaction was requested")
         let areFinished = kernel.poll(upTo: 3 * second) {
-            run.servers.allSatisfy { $0.has { !$0.isAway && $0.state.store.finishedCompaction >= requested } }
+            run.servers.allSatisfy { $0.has { !$0.isBusyWithJob && $0.state.store.finishedCompaction >= requested } }
         }
         if !areFinished { fail(.clusterRecovers, "the compaction at revision \(requested) doesn't finish") }
     }

@@ -12,13 +12,13 @@ struct ModelKeys {
     /// Each revision refers to the one before it, so all copies of the model share the history.
     final class Version {
         let revision: Revision
-        let pairs: Pairs
+        let keyValues: Pairs
         let events: [Event]
         let before: Version?
 
-        init(_ revision: Revision, _ pairs: Pairs, _ events: [Event], after before: Version?) {
+        init(_ revision: Revision, _ keyValues: Pairs, _ events: [Event], after before: Version?) {
             self.revision = revision
-            self.pairs = pairs
+            self.keyValues = keyValues
             self.events = events
             self.before = before
         }
@@ -27,7 +27,7 @@ struct ModelKeys {
     private(set) var newest = Version(Revision(rawValue: 1), [:], [], after: nil)
     private(set) var compacted = Revision.zero
     /// The keys and the events of the write in progress.
-    private var pairs = Pairs()
+    private var keyValues = Pairs()
     private var events: [Event] = []
 
     var revision: Revision { newest.revision }
@@ -38,7 +38,9 @@ struct ModelKeys {
         Array(sequence(first: newest, next: \.before).prefix { $0.revision >= first })
     }
 
-    func keys(of lease: LeaseID) -> [ByteSlice] { newest.pairs.values.filter { $0.lease == lease }.map(\.key).sorted() }
+    func keys(of lease: LeaseID) -> [ByteSlice] {
+        newest.keyValues.values.filter { $0.lease == lease }.map(\.key).sorted()
+    }
 
     // MARK: Commands
 
@@ -48,7 +50,7 @@ struct ModelKeys {
         for case .requestPut(let put) in chosen {
             let lacksLease = put.lease != .none && !leases.contains(put.lease)
             if lacksLease, case .requestPut = operation { throw .leaseNotFound }
-            if put.ignoreValue || put.ignoreLease, pairs[put.key] == nil { throw .keyNotFound }
+            if put.ignoreValue || put.ignoreLease, keyValues[put.key] == nil { throw .keyNotFound }
             if lacksLease { throw .leaseNotFound }
         }
         for case .requestRange(let range) in chosen where range.revision != .zero {
@@ -71,7 +73,7 @@ struct ModelKeys {
     }
 
     private mutating func endWrite() {
-        if !events.isEmpty { newest = Version(revision.next, pairs, events, after: newest) }
+        if !events.isEmpty { newest = Version(revision.next, keyValues, events, after: newest) }
         events = []
     }
 
@@ -84,8 +86,8 @@ struct ModelKeys {
             let old = write(put)
             return .responsePut(PutResponse(header: header, prevKV: put.prevKV ? old : nil))
         case .requestDeleteRange(let deletion):
-            let found = pairs.find(deletion.key, deletion.rangeEnd)
-            for pair in found { delete(pair.key) }
+            let found = keyValues.find(deletion.key, deletion.rangeEnd)
+            for keyValue in found { delete(keyValue.key) }
             return .responseDeleteRange(
                 DeleteRangeResponse(header: header, deleted: Int64(found.count), prevKVs: deletion.prevKV ? found : []))
         case .requestTxn(let txn):
@@ -99,30 +101,31 @@ struct ModelKeys {
     }
 
     private mutating func write(_ put: PutRequest) -> KeyValue? {
-        let old = pairs[put.key]
-        pairs[put.key] = KeyValue(
+        let old = keyValues[put.key]
+        keyValues[put.key] = KeyValue(
             key: put.key, createRevision: old?.createRevision ?? revision.next, modRevision: revision.next,
             version: (old?.version ?? 0) + 1, value: put.ignoreValue ? old!.value : put.value,
             lease: put.ignoreLease ? old!.lease : put.lease)
-        events.append(Event(type: .put, kv: pairs[put.key], prevKV: newest.pairs[put.key]))
+        events.append(Event(type: .put, kv: keyValues[put.key], prevKV: newest.keyValues[put.key]))
         return old
     }
 
     private mutating func delete(_ key: ByteSlice) {
-        pairs[key] = nil
+        keyValues[key] = nil
         events.append(
-            Event(type: .delete, kv: KeyValue(key: key, modRevision: revision.next), prevKV: newest.pairs[key]))
+            Event(type: .delete, kv: KeyValue(key: key, modRevision: revision.next), prevKV: newest.keyValues[key]))
     }
 
     private func read(_ range: RangeRequest) -> RangeResponse {
-        let all = (range.revision == .zero ? pairs : versions(from: range.revision).last!.pairs)
+        let all = (range.revision == .zero ? keyValues : versions(from: range.revision).last!.keyValues)
             .find(range.key, range.rangeEnd)
         var found = range.countOnly ? [] : all.filter(range.passes)
         // Swift's sort is stable, so equal pairs stay in the order of their keys.
         found.sort { range.sortOrder == .descend ? range.isBefore($1, $0) : range.isBefore($0, $1) }
-        var pairs = Array(found.prefix(range.limit > 0 ? Int(range.limit) : .max))
-        if range.keysOnly { for place in pairs.indices { pairs[place].value = ByteSlice() } }
-        return RangeResponse(header: header, kvs: pairs, more: pairs.count < found.count, count: Int64(all.count))
+        var keyValues = Array(found.prefix(range.limit > 0 ? Int(range.limit) : .max))
+        if range.keysOnly { for place in keyValues.indices { keyValues[place].value = ByteSlice() } }
+        return RangeResponse(
+            header: header, kvs: keyValues, more: keyValues.count < found.count, count: Int64(all.count))
     }
 
     // MARK: Comparisons
@@ -142,14 +145,14 @@ struct ModelKeys {
             default: actual < wanted
             }
         }
-        let found = newest.pairs.find(compare.key, compare.rangeEnd)
-        return (found.isEmpty ? [KeyValue()] : found).allSatisfy { pair in
+        let found = newest.keyValues.find(compare.key, compare.rangeEnd)
+        return (found.isEmpty ? [KeyValue()] : found).allSatisfy { keyValue in
             switch compare.targetUnion {
-            case .value(let value): !found.isEmpty && holds(pair.value, value)
-            case .version(let version): holds(pair.version, version)
-            case .createRevision(let revision): holds(pair.createRevision, revision)
-            case .modRevision(let revision): holds(pair.modRevision, revision)
-            case .lease(let lease): holds(pair.lease.rawValue, lease.rawValue)
+            case .value(let value): !found.isEmpty && holds(keyValue.value, value)
+            case .version(let version): holds(keyValue.version, version)
+            case .createRevision(let revision): holds(keyValue.createRevision, revision)
+            case .modRevision(let revision): holds(keyValue.modRevision, revision)
+            case .lease(let lease): holds(keyValue.lease.rawValue, lease.rawValue)
             case nil: true
             }
         }
@@ -171,10 +174,10 @@ extension ByteSlice {
 }
 
 extension RangeRequest {
-    fileprivate func passes(_ pair: KeyValue) -> Bool {
-        pair.modRevision >= minModRevision && (maxModRevision == .zero || pair.modRevision <= maxModRevision)
-            && pair.createRevision >= minCreateRevision
-            && (maxCreateRevision == .zero || pair.createRevision <= maxCreateRevision)
+    fileprivate func passes(_ keyValue: KeyValue) -> Bool {
+        keyValue.modRevision >= minModRevision && (maxModRevision == .zero || keyValue.modRevision <= maxModRevision)
+            && keyValue.createRevision >= minCreateRevision
+            && (maxCreateRevision == .zero || keyValue.createRevision <= maxCreateRevision)
     }
 
     fileprivate func isBefore(_ left: KeyValue, _ right: KeyValue) -> Bool {

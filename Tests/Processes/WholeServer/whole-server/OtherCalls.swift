@@ -78,10 +78,10 @@ extension Client {
     }
 
     private func checkIsFirst(_ key: ByteSlice, in queue: String) {
-        let keys = history.model.keys.newest.pairs
+        let keys = history.model.keys.newest.keyValues
         guard let own = keys[key] else { return }
-        let isEarlier = { (pair: KeyValue) in
-            pair.key.lossyText.hasPrefix(queue) && pair.createRevision < own.createRevision
+        let isEarlier = { (keyValue: KeyValue) in
+            keyValue.key.lossyText.hasPrefix(queue) && keyValue.createRevision < own.createRevision
         }
         if let earlier = keys.values.first(where: isEarlier) {
             fail(.locksHaveOneOwner, "\(key) has become the owner, although \(earlier.key) was first")

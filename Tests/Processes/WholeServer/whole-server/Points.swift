@@ -110,10 +110,10 @@ struct Point {
         }
         return [
             Point("SleepBeforeSendWatchResponse", .watch, sends(on: Server.clientPort) { $0.watchers.all > 0 }),
-            Point("SleepBeforeSyncWatchers", .slowWatch, turn { $0.watchers.lagging > 0 }),
+            Point("SleepBeforeSyncWatchers", .slowWatch, turn { $0.watchers.unsynced > 0 }),
             Point(
-                "SleepBeforeMoveVictims", .slowWatch, turn { $0.watchers.lagging > 0 },
-                turn { $0.watchers.lagging > 0 }),
+                "SleepBeforeMoveVictims", .slowWatch, turn { $0.watchers.unsynced > 0 },
+                turn { $0.watchers.unsynced > 0 }),
             Point("SleepBeforeProgressIfSync", .watch, turn { $0.watchers.all > 0 }, receives),
         ]
     }

@@ -75,11 +75,11 @@ extension Run {
     /// It compares with the current state of a key, so that "equal" is often true.
     private func someComparison() -> Compare {
         let (key, end) = someKeys()
-        let pair = history.model.keys.newest.pairs[chance(700) ? key : someKey()] ?? KeyValue()
+        let keyValue = history.model.keys.newest.keyValues[chance(700) ? key : someKey()] ?? KeyValue()
         let (target, value): (Compare.CompareTarget, Compare.TargetUnion) = pick([
-            (.version, .version(pair.version)), (.create, .createRevision(pair.createRevision)),
-            (.mod, .modRevision(pair.modRevision)), (.lease, .lease(pair.lease)),
-            (.value, .value(pair.value.prefix(min(pair.value.count, 300)))),
+            (.version, .version(keyValue.version)), (.create, .createRevision(keyValue.createRevision)),
+            (.mod, .modRevision(keyValue.modRevision)), (.lease, .lease(keyValue.lease)),
+            (.value, .value(keyValue.value.prefix(min(keyValue.value.count, 300)))),
         ])
         let result: Compare.CompareResult = pick([.equal, .notEqual, .greater, .less])
         return Compare(result: result, target: target, key: key, targetUnion: value, rangeEnd: end)

@@ -117,7 +117,7 @@ final class Server {
         guard case .start(let settings) = FlagReading.read(arguments: flags, environment: [], warnings: &warnings)
         else { fail("\(name) rejects its flags") }
         do {
-            let server = try EtcdServer.start(settings, log: ServerLog(), with: .withOldAPI)
+            let server = try EtcdServer.start(settings, log: ServerLog(), with: .withV2API)
             if server.member.lastEntry < durable {
                 fail(
                     .recoveryKeepsWhatWasSynced,
@@ -177,7 +177,7 @@ final class Server {
             of: member.raft, since: exchange(&raftBeforeTurn, with: DurabilityRules.Before(member.raft))!)
         if let broken = member.brokenRule { fail("\(name) has \(broken)") }
         let nextCheck = checkedIndex.map { $0 + run.entriesBetweenChecks } ?? .zero
-        if !member.isAway, case let applied = member.applied, applied >= nextCheck {
+        if !member.isBusyWithJob, case let applied = member.applied, applied >= nextCheck {
             run.history.check(member.state, of: name, since: exchange(&checkedIndex, with: applied))
             run.history.checkMembers(in: member.state, of: name, after: applied)
         }

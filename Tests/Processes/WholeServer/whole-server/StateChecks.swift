@@ -33,11 +33,11 @@ extension History {
         compare("in its index the error", state.store.check(), nil)
         compare("the revision", state.store.revision, model.keys.revision)
         compare("the compaction", max(state.store.compacted, .zero), model.keys.compacted)
-        compare("a key count of", state.store.existingKeyCount, model.keys.newest.pairs.count)
+        compare("a key count of", state.store.existingKeyCount, model.keys.newest.keyValues.count)
         var budget = Budget.unlimited
-        for (key, pair) in model.keys.newest.pairs {
+        for (key, keyValue) in model.keys.newest.keyValues {
             let stored = try? state.store.keyValue(key.view, at: model.keys.revision, in: state.backend, &budget)
-            compare("the pair", stored.flatMap { try? KeyValue(decoding: $0) }, pair)
+            compare("the pair", stored.flatMap { try? KeyValue(decoding: $0) }, keyValue)
         }
         compare("the leases", state.leases.ids, model.leases.keys.sorted())
         for (lease, ttl) in model.leases {

@@ -11,7 +11,7 @@ You can use:
     watchers[slot].next                        the first revision that it needs. Nothing updates it while the watcher is synced
     notified                                   the last revision that the synced watchers have received
     leaveList(slot)                            removes the watcher from the list of its state
-    becomeSynced(slot), becomeLagging(slot)    add a watcher that is in no list
+    becomeSynced(slot), becomeUnsynced(slot)    add a watcher that is in no list
 """
 CHAPTER, PLAYER, PICTURE = "watches.md", "MemberPlayer.swift", "mvcc"
 FUNCTIONS = {"fallBehind": ("Sources/StateMachine/Watch/WatchRecords.swift", ""),
@@ -45,6 +45,6 @@ drain => cancelled
 OTHER_STYLE = {"fallBehind": """
     watchers[slot].next = next
     leaveList(slot)
-    becomeLagging(slot)""",
-               "finishReading(_ slot:)": "if watchers[slot].next <= notified { becomeLagging(slot) } else { becomeSynced(slot) }"}
+    becomeUnsynced(slot)""",
+               "finishReading(_ slot:)": "if watchers[slot].next <= notified { becomeUnsynced(slot) } else { becomeSynced(slot) }"}
 MISTAKES = {"all old events": ("<= notified", "< notified"), "exactly once": ("watchers[slot].next = next", "")}

@@ -57,7 +57,7 @@ extension VotingSteps {
         let writes = excerpt.history.newestRequests([.put, .deleteRange], excerpt.filter, at: excerpt.members)
         let all: [(episode: ElectionEpisode, step: ElectionStep)] = episodes.flatMap { episode in
             let own = episode.steps(withWritesAmong: writes.reversed(), all: excerpt.selection != nil)
-            return (own + (episodes.count == 1 ? episode.sequel : [])).map { (episode: episode, step: $0) }
+            return (own + (episodes.count == 1 ? episode.followUp : [])).map { (episode: episode, step: $0) }
         }
         // The steps in between belong to the picture, too. A filter uses the causal order, which is not that of time.
         let lastTerm = excerpt.filter.terms?.upperBound ?? .max

@@ -27,7 +27,7 @@ struct VotingSteps {
         var drawing = VotingSteps(words: PlainWords(request), episode: episode)
         drawing.columns.groups = drawing.members.map { [$0] }
         var picture = drawing.frame
-        let steps = episode.steps(withWritesAmong: request.newest([.put, .deleteRange]).reversed()) + episode.sequel
+        let steps = episode.steps(withWritesAmong: request.newest([.put, .deleteRange]).reversed()) + episode.followUp
         let first = steps.first { drawing.importance(of: $0) != nil } ?? steps[0]
         let parts = [drawing.opening(before: steps[0])] + steps.flatMap { drawing.parts(of: $0, since: first) }
         let ranking = parts.indices.sorted { (parts[$0].importance, $0) > (parts[$1].importance, $1) }
@@ -177,7 +177,7 @@ struct VotingSteps {
 
     /// The members of the episode. Those that can reach each other are side by side.
     var members: [MemberID] {
-        let states = [episode.steps[0].before] + (episode.steps + episode.sequel).map(\.after)
+        let states = [episode.steps[0].before] + (episode.steps + episode.followUp).map(\.after)
         let members = names.members.filter { states[0][$0]?.isRemoved != true }.filter { member in
             states.contains { state in
                 let known = state.values.leader ?? state.values.max { $0.newestChange < $1.newestChange }

@@ -83,7 +83,7 @@ package struct Timeline {
             )
         }
         addNotes(about: all)
-        if isFromLogs { addLeaderlessSpells() }
+        if isFromLogs { addLeaderlessIntervals() }
         title = headline
     }
 
@@ -211,17 +211,18 @@ package struct Timeline {
     }
 
     /// Logs don't record faults, so a member that lacks a leader may be the only sign of trouble.
-    private mutating func addLeaderlessSpells() {
+    private mutating func addLeaderlessIntervals() {
         for member in members {
-            let spells = phases.joined { phase in
+            let leaderlessIntervals = phases.joined { phase in
                 phase.members[member].map { $0.isUp && $0.leader == .none }
             }
-            for spell in spells where spell.value && spell.length > 2_000_000_000 {
+            for interval in leaderlessIntervals where interval.value && interval.length > 2_000_000_000 {
                 notes.append(
                     Note(
-                        time: spell.start,
+                        time: interval.start,
                         text: "\(names[member]) has no leader "
-                            + (spell.end == range.upperBound ? "from here on" : "for \(Self.duration(spell.length))")))
+                            + (interval.end == range.upperBound
+                                ? "from here on" : "for \(Self.duration(interval.length))")))
             }
         }
     }

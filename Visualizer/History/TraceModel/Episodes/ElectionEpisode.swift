@@ -189,7 +189,7 @@ package struct ElectionEpisode {
     }
 
     /// If another disturbance came before the repair, the later steps up to the end of that repair. Empty if an election came first.
-    package var sequel: [ElectionStep] {
+    package var followUp: [ElectionStep] {
         let open = steps[steps.count - 1].faults.filter {
             $0.since >= start
         }

@@ -255,8 +255,8 @@ extension LogStates {
             if log.role == .leader { committed = max(committed, count) }
             guard matters else { return true }
             // One append causes both a truncation and new entries.
-            let isSequel = found.last?.moment.event == moment.event - 1
-            let isReceived = log.role != .leader && history.isAny(of: Self.changes, moment.event) && !isSequel
+            let isFollowUp = found.last?.moment.event == moment.event - 1
+            let isReceived = log.role != .leader && history.isAny(of: Self.changes, moment.event) && !isFollowUp
             found.append((moment, isReceived ? attempts(before: moment.event) : []))
             return true
         }

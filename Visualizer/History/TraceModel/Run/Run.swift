@@ -30,7 +30,7 @@ package struct Episode: Sendable {
     /// When the election was won or the request took effect.
     package var end: Int64
     /// For replication: since when the members were away.
-    package var awaySince: Int64?
+    package var jobStartedAt: Int64?
     /// For replication: whether they had to discard entries.
     package var discards = false
     /// The event at `start`. It lets us find the episode again in a history that has more detail.
@@ -100,10 +100,11 @@ package struct RunSummary {
         for member in history.members {
             // Being away only matters if another member's log grew in the meantime.
             let growth = data.growth.filter { $0.leader != member }.map(\.moment) + ofLoad
-            for away in timesAway(of: member) where growth.contains(where: { away.start <= $0 && $0 <= away.end }) {
+            for away in unavailableIntervals(of: member)
+            where growth.contains(where: { away.start <= $0 && $0 <= away.end }) {
                 let next = phases.first { $0.start == away.end }?.value.members[member]
                 let episode = Episode(
-                    kind: .replication, members: [member], start: away.end, end: away.end, awaySince: away.start)
+                    kind: .replication, members: [member], start: away.end, end: away.end, jobStartedAt: away.start)
                 if next?.presence == .running {
                     found.append(episode)
                 } else if away.end == phases.last?.end {
@@ -124,7 +125,7 @@ package struct RunSummary {
     }
 
     /// When a member couldn't receive or store the leader's entries.
-    private func timesAway(of member: MemberID) -> [Interval<Bool>] {
+    private func unavailableIntervals(of member: MemberID) -> [Interval<Bool>] {
         var leader = MemberID.none
         var isCut = false
         let founders = phases.first { $0.value.leader != nil }?.value.members ?? [:]

@@ -1,4 +1,4 @@
-// OwnCalls.swift: requests that the server itself makes to its member.
+// InternalCalls.swift: requests that the server itself makes to its member.
 //
 // A LocalCall belongs to the connection of a client. The v2 API also has work without a connection, such as following
 // the changes of its keys. These requests have a number from the same table as all calls (Calls.swift), and a closure
@@ -16,7 +16,7 @@ package import Member
 package import Protobuf
 
 /// An encoded message of the member. A long one stays in the member's buffers until another thread reads it.
-package enum OwnReply: Sendable {
+package enum InternalReply: Sendable {
     case whole(ByteSlice)
     case parts(Handover<ReplyParts>)
 
@@ -39,10 +39,10 @@ package enum OwnReply: Sendable {
     }
 }
 
-struct OwnCall {
+struct InternalCall {
     /// The request on whose account a long reply is collected.
     let exchange: HTTPExchange?
-    fileprivate let done: (Result<OwnReply, GRPCStatus>) -> Void
+    fileprivate let done: (Result<InternalReply, GRPCStatus>) -> Void
 }
 
 extension EtcdServer {
@@ -50,11 +50,11 @@ extension EtcdServer {
     @discardableResult
     package func ask(
         _ method: Member.Method, _ request: some WireMessage, as credentials: Credentials, for owner: AnyObject,
-        charging exchange: HTTPExchange? = nil, then done: @escaping (Result<OwnReply, GRPCStatus>) -> Void
+        charging exchange: HTTPExchange? = nil, then done: @escaping (Result<InternalReply, GRPCStatus>) -> Void
     ) -> RequestID {
         enter()
         let (id, message) = (calls.reserve(), request.encoded())
-        ownCalls[id] = OwnCall(exchange: exchange, done: done)
+        ownCalls[id] = InternalCall(exchange: exchange, done: done)
         let connection =
             (owner as? ConnectionInfo).map(ClientConnection.init)
             ?? ClientConnection(number: UInt64(UInt(bitPattern: ObjectIdentifier(owner))))
@@ -72,7 +72,7 @@ extension EtcdServer {
     }
 
     /// Does nothing if the number belongs to the call of a client that has disconnected.
-    func finishOwnCall(_ id: RequestID, _ result: @autoclosure () -> Result<OwnReply, GRPCStatus>) {
+    func finishOwnCall(_ id: RequestID, _ result: @autoclosure () -> Result<InternalReply, GRPCStatus>) {
         ownCalls.removeValue(forKey: id)?.done(result())
     }
 

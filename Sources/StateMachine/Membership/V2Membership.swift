@@ -1,4 +1,4 @@
-// OldTree.swift: the membership in the format of etcd's v2 store, which snapshot files contain.
+// V2Membership.swift: the membership in the format of etcd's v2 store, which snapshot files contain.
 //
 // etcd 2 kept its data in a tree of paths, like a file system, and saved it as JSON. etcd 3 stores keys elsewhere, but
 // its snapshot files still contain this JSON, and versions 3.4 and 3.5 read the members from it. They look for these
@@ -20,7 +20,7 @@
 // rejected with an error that names the path. If they were ignored, the next snapshot would delete them. The same
 // holds for /2.
 //
-// SHOWN BY  OldTreeTests (reads snapshots of etcd; etcd starts from ours)
+// SHOWN BY  V2MembershipTests (reads snapshots of etcd; etcd starts from ours)
 
 package import Bytes
 package import Identifiers
@@ -41,7 +41,7 @@ extension Membership {
     package init(clusterID: ClusterID, ownID: MemberID, snapshot data: ByteView) throws(MembershipError) {
         self.init(clusterID: clusterID, ownID: ownID)
         let root = try Self.root(of: data)
-        if let path = root.oldKey { throw .oldStore(found: "the snapshot has the v2 key \(path)") }
+        if let path = root.oldKey { throw .v2Store(found: "the snapshot has the v2 key \(path)") }
         guard let system = root.child("0") else { throw .unreadable(what: Self.what, why: "it has no /0") }
         for (name, node) in system.child("members")?.children ?? [] {
             peers.append(try Self.peer(named: name, node))
@@ -61,7 +61,7 @@ extension Membership {
     }
 
     /// What an operator can do with a directory that has keys or users in etcd's v2 store.
-    package static let oldStoreAdvice =
+    package static let v2StoreAdvice =
         "This server cannot read or import etcd's v2 store. While the original etcd runs, copy the keys that you need "
         + "with `ETCDCTL_API=2 etcdctl get` and `etcdctl put`; only v3 auth protects these copies. Then move the v3 "
         + "keys to a new cluster with `etcdctl snapshot save` and `etcdutl snapshot restore`."

@@ -1,4 +1,4 @@
-// DataChecks.swift: checks that every member has the same data.
+// CorruptionChecker.swift: checks that every member has the same data.
 //
 // All members apply the same entries, so their keys are equal. But a faulty disk, a bug, or an operator who copies
 // files can change the data of one member. Raft does not notice that: it compares logs, not the data. Clients would
@@ -19,7 +19,7 @@
 //                    the gate CompactHashCheck, --compact-hash-check-time
 //
 // A starting server can also compare its own data with that of the others before it serves clients
-// (EtcdServer/Cluster/CheckingData.swift).
+// (EtcdServer/Cluster/CorruptionChecks.swift).
 //
 // IN ETCD    server/etcdserver/corrupt.go: corruptionChecker.
 // READ NEXT  Lessor.swift
@@ -33,7 +33,7 @@ import Membership
 import StateMachine
 import Work
 
-struct DataChecks {
+struct CorruptionChecker {
     struct Schedule {
         /// In milliseconds; 0 if the check is off.
         let interval: Int64

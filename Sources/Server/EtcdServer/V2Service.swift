@@ -1,9 +1,9 @@
-// OldAPI.swift: where the layer Compatibility attaches to a server.
+// V2Service.swift: where the layer Compatibility attaches to a server.
 //
 // This module does not know etcd's old API, version 2. The program `etcd` passes it to `EtcdServer.start`, and it then
-// uses the member as a client would (OwnCalls.swift). A reader who is not interested in it can skip both files.
+// uses the member as a client would (InternalCalls.swift). A reader who is not interested in it can skip both files.
 //
-// READ NEXT  OwnCalls.swift
+// READ NEXT  InternalCalls.swift
 
 package import HTTP
 package import Identifiers
@@ -11,19 +11,19 @@ package import Watch
 
 package struct Compatibility {
     /// Called when the member is ready.
-    let startOldAPI: (EtcdServer) -> any OldAPI
+    let startV2Service: (EtcdServer) -> any V2Service
 
-    package init(startOldAPI: @escaping (EtcdServer) -> any OldAPI) { self.startOldAPI = startOldAPI }
+    package init(startV2Service: @escaping (EtcdServer) -> any V2Service) { self.startV2Service = startV2Service }
 }
 
-package protocol OldAPI: AnyObject {
+package protocol V2Service: AnyObject {
     /// Serves a request for a path below /v2, and adds `fields` to its response. False if there is no such path.
     func serve(_ exchange: HTTPExchange, of server: EtcdServer, fields: [(String, String)]) -> Bool
     /// Gets the messages of all watch streams, and takes those of its own.
-    func receive(_ message: @autoclosure () -> OwnReply, on stream: WatchStreamID)
+    func receive(_ message: @autoclosure () -> InternalReply, on stream: WatchStreamID)
     /// For its statistics.
     func count(_ event: PeerEvent)
-    var metrics: OldAPIMetrics { get }
+    var metrics: V2Metrics { get }
     /// The server shuts down.
     func endWatches()
 }
@@ -35,7 +35,7 @@ package enum PeerEvent {
 }
 
 /// The metrics that begin with etcd_debugging_store.
-package struct OldAPIMetrics {
+package struct V2Metrics {
     package var expiries = 0
     package var watchRequests = 0
     package var watchers = 0

@@ -1,4 +1,4 @@
-// OldTreeTests.swift: reading and writing the v2 store's JSON in snapshot files.
+// V2MembershipTests.swift: reading and writing the v2 store's JSON in snapshot files.
 
 import Bytes
 import Identifiers
@@ -19,7 +19,7 @@ private func golden(_ name: String) throws -> ByteSlice {
 }
 
 @Suite("The membership in snapshot files")
-struct OldTreeTests {
+struct V2MembershipTests {
     @Test(
         "the members are read from snapshots of real etcd members",
         arguments: [
@@ -94,7 +94,7 @@ struct OldTreeTests {
             #"{"Root":{"Children":{"0":{"Children":{"version":{"Value":"?"}}}}}}"#,
             #"{"Root":{"Children":{"0":{"Children":{"members":{"Children":{"a":{"Children":{"attributes":{"Value":"{"}}}}}}}}}}"#,
         ])
-    func damage(text: String) {
+    func corruption(text: String) {
         let data = ByteSlice(utf8: text)
         #expect(throws: MembershipError.self) { try Membership(clusterID: 1, ownID: 1, snapshot: data.view) }
     }

@@ -1,4 +1,4 @@
-// KeyWalk.swift: the keys of a range, as they were at one revision.
+// KeyCursor.swift: the keys of a range, as they were at one revision.
 //
 //     caller  next, next, next: paused      put, put, get      next, next, next: paused      put      next: nil
 //     finds   keys a...f                                       keys g...m                             keys n...z
@@ -15,7 +15,7 @@ package import Bytes
 package import Identifiers
 package import Work
 
-struct KeyWalk {
+struct KeyCursor {
     private let end: RangeEnd
     private let revision: Int64
     private let sub: Int64

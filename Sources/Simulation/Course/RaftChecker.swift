@@ -1,4 +1,4 @@
-// RaftJudge.swift: Raft's rules, checked from outside the members.
+// RaftChecker.swift: Raft's rules, checked from outside the members.
 //
 // The judge cannot look into a student's program. It knows what each member has sent, written and applied, and the
 // role and term that the member reports. A report is never enough: a leader must have received the votes, and a
@@ -37,7 +37,7 @@ struct Seat {
     func term(at index: Int) -> Int? { index == 0 ? 0 : index <= log.count ? log[index - 1].term : nil }
 }
 
-final class RaftJudge {
+final class RaftChecker {
     /// One answer, while its effects are executed.
     struct Turn {
         let id: Int
@@ -49,7 +49,7 @@ final class RaftJudge {
         let effects: [Answer.Effect]
     }
 
-    let clients: ClientJudge
+    let clients: ClientChecker
     /// All entries that any leader has committed, each with the term in which that happened.
     private(set) var committed: [(entry: StudentEntry, inTerm: Int)] = []
     let stage: Stage
@@ -72,7 +72,7 @@ final class RaftJudge {
         self.ids = ids
         firstVoters = voters
         self.trace = trace
-        clients = ClientJudge(stage, trace: trace)
+        clients = ClientChecker(stage, trace: trace)
         seats = ids.map { _ in Seat(snapshot: StudentSnapshot(members: voters)) }
     }
 

@@ -1,4 +1,4 @@
-// KeyFinder.swift: a hash table from keys to their rows.
+// KeyHashTable.swift: a hash table from keys to their rows.
 //
 // Gets and puts usually name a single key. KeyOrder.swift would need three or four steps down a tree to find it; a
 // hash table needs one. But an ordinary hash table grows by copying everything at once. With millions of keys, that
@@ -28,7 +28,7 @@ import Bytes
 import Containers
 import Work
 
-struct KeyFinder: ~Copyable {
+struct KeyHashTable: ~Copyable {
     private static let tableBits = threshold(10, atLeast: 4)
     private static let tableCount = 1 << tableBits
     private static let tableLimit = tableCount * 3 / 4

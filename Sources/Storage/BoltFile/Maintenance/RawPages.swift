@@ -1,4 +1,4 @@
-// LoosePages.swift: reading single pages of a file whose tree may be damaged.
+// RawPages.swift: reading single pages of a file whose tree may be damaged.
 //
 // A tree is read from its root, so one bad page hides all pages below it. But each node begins with its own page number
 // and its kind, and needs nothing else to be decoded. A tool can therefore read any page on its own, including a free
@@ -9,7 +9,7 @@
 package import Bytes
 
 /// The pages of a file, without any promise that they form a tree.
-package struct LoosePages {
+package struct RawPages {
     private let file: ByteView
     /// The intact meta pages, the newest first.
     package let metas: [Meta]
@@ -31,18 +31,18 @@ package struct LoosePages {
     package var count: Int { (file.count + pageSize - 1) / pageSize }
 
     /// The node that begins at this page, if the page looks like one. It ends with the file at the latest.
-    package func node(at page: Int) -> LooseNode? {
+    package func node(at page: Int) -> RawNode? {
         guard page >= 2, page < count, file.count - page * pageSize >= Node.headerBytes else { return nil }
         let rest = file.dropFirst(page * pageSize)
         guard [Node.leafFlag, Node.branchFlag].contains(rest.littleEndian(at: 8)) else { return nil }
         let length = (Int64(rest.littleEndian(at: 12, as: UInt32.self)) + 1) * Int64(pageSize)
         let bytes = rest.prefix(Int(min(Int64(rest.count), length)))
-        return LooseNode(node: Node(checked: bytes, page: rest.littleEndian(at: 0)))
+        return RawNode(node: Node(checked: bytes, page: rest.littleEndian(at: 0)))
     }
 }
 
 /// A node of which only the kind has been checked.
-package struct LooseNode {
+package struct RawNode {
     fileprivate let node: Node
 
     /// The page for which the node was written. It may lie elsewhere.
@@ -69,7 +69,7 @@ package struct LooseNode {
     /// Where the tree of a bucket begins.
     package enum BucketRoot {
         case page(UInt64)
-        case inline(LooseNode)
+        case inline(RawNode)
 
         /// `value` is the value of the bucket in its parent.
         package init?(_ value: ByteView) {
@@ -79,7 +79,7 @@ package struct LooseNode {
                 self = .page(page)
             } else {
                 guard let node = try? Node(inlineIn: value) else { return nil }
-                self = .inline(LooseNode(node: node))
+                self = .inline(RawNode(node: node))
             }
         }
     }

@@ -1,4 +1,4 @@
-// OldBackup.swift: `backup`, which copies a directory with its log, or only the keys of the old API.
+// V2Backup.swift: `backup`, which copies a directory with its log, or only the keys of the old API.
 //
 // In etcd, the old API has a store of its own, and `--with-v3=false` leaves out the database. Here, its keys are in the
 // database, below /_v2/, so the copy has everything, and its log ends with a transaction that deletes all other keys.
@@ -70,7 +70,7 @@ extension StoppedMember {
             if withV3 {
                 try copyFiles(to: target, log: log, to: targetLog)
             } else {
-                try attempt { try copyOldKeys(to: target, log: log, to: targetLog) }
+                try attempt { try copyV2Keys(to: target, log: log, to: targetLog) }
             }
         } catch {
             // A part of the files would look like a backup.
@@ -95,7 +95,7 @@ extension StoppedMember {
     }
 
     /// `target` and `targetLog` must be empty.
-    fileprivate func copyOldKeys(to target: String, log: String, to targetLog: String) throws {
+    fileprivate func copyV2Keys(to target: String, log: String, to targetLog: String) throws {
         let disk = FileSystem()
         for _ in 1...10 {
             let before = try metaPages()

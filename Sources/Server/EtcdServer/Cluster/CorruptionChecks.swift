@@ -1,4 +1,4 @@
-// CheckingData.swift: compares the data of a starting member with that of the others.
+// CorruptionChecks.swift: compares the data of a starting member with that of the others.
 //
 // The disk of a member may have been damaged while it was down, or an operator may have copied the wrong files. With
 // the gate `InitialCorruptCheck`, the server asks the other members for the hash of their keys at the revision
@@ -14,7 +14,7 @@
 // The reply of a member that has compacted its history at another revision does not count (MVCC/KeyspaceHash.swift).
 // etcd is stricter: it does not start if any other member has a different hash, as in the second row.
 //
-// While the cluster runs, its leader can make similar checks (Member/Maintenance/DataChecks.swift).
+// While the cluster runs, its leader can make similar checks (Member/Maintenance/CorruptionChecker.swift).
 //
 // READ NEXT  ../Pages/PeerPages.swift
 // SHOWN BY  Tests/Processes/Cluster/test_damaged_database.py

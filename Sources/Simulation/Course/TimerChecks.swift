@@ -1,4 +1,4 @@
-// TimerJudge.swift: what one input requires of the term and of the election timer (figure 2 of the paper).
+// TimerChecks.swift: what one input requires of the term and of the election timer (figure 2 of the paper).
 //
 // A mistake here loses no data. It causes needless elections, or prevents one that is needed, and only in an unlucky
 // order of timeouts. The answer itself is therefore judged, and only where all correct designs agree:
@@ -7,11 +7,11 @@
 //     must not reset the timer    a message of an earlier term; a refused candidate of this term; a client's request
 //     may do either               everything else, such as a new term, or a message of the program's own
 //
-// READ NEXT  ClientJudge.swift
+// READ NEXT  ClientChecker.swift
 
 import Raft
 
-extension RaftJudge {
+extension RaftChecker {
     /// Checks how an answer changes the term and the election timer. Call this before the answer changes the member's
     /// seat.
     func checkTermAndTimer(of id: Int, _ answer: Answer, cause: Mail?, isRequest: Bool) throws(BrokenRule) {

@@ -1,4 +1,4 @@
-// FileCare.swift: everything that a member does with its database file, apart from applying entries.
+// DatabaseMaintenance.swift: everything that a member does with its database file, apart from applying entries.
 //
 // Changed pages are written in batches, and most other work has to wait for one. This file connects the parts:
 //

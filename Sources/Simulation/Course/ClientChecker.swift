@@ -1,4 +1,4 @@
-// ClientJudge.swift: the requests of clients, and whether the replies are true.
+// ClientChecker.swift: the requests of clients, and whether the replies are true.
 //
 // As in Truth.swift, no search for a linearization is needed, because the committed log is the order of the writes.
 // Each put writes a value of its own, so a value tells which write a read has seen. A read is linearizable if that
@@ -12,7 +12,7 @@
 import JSON
 import Simulation
 
-final class ClientJudge {
+final class ClientChecker {
     struct Request {
         enum Kind: String { case put, get, watch, change }
 

@@ -1,4 +1,4 @@
-// OldStore.swift: `check v2store`, which looks for keys of etcd's old API, version 2.
+// V2StoreFiles.swift: `check v2store`, which looks for keys of etcd's old API, version 2.
 //
 // etcd 3.4 and 3.5 keep such keys in a store of their own (`--enable-v2`). This server and etcd 3.6 refuse a data
 // directory that has any there. This command finds that out before an upgrade. The keys are in two places:
@@ -6,7 +6,7 @@
 //     member/snap/*.snap    the whole old store at the time of the newest snapshot
 //     member/wal            all requests since then. The original command does not read them, so it misses new keys.
 //
-// READ NEXT  OldBackup.swift
+// READ NEXT  V2Backup.swift
 // SHOWN BY   Tests/Processes/Tools/test_etcdutl.py
 
 internal import Bytes
@@ -22,7 +22,7 @@ internal import RaftMessages
 internal import WriteAheadLog
 
 extension Command {
-    package static let checkOldStore = Command(
+    package static let checkV2Store = Command(
         "v2store", "Checks whether a data directory has keys of the old API, version 2",
         flags: [
             dataDirectory, Flag("wal-dir", .text, "the directory of its log, if it was started with this flag"),

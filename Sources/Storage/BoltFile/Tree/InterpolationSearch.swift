@@ -1,4 +1,4 @@
-// GuessedSearch.swift: interpolation search, which estimates where in a node a key is.
+// InterpolationSearch.swift: interpolation search, which estimates where in a node a key is.
 //
 // Binary search starts in the middle because it assumes nothing about the keys. But the keys of etcd's largest
 // bucket are revisions, which are numbered consecutively, so the position of a key can be estimated from its value.
@@ -22,7 +22,7 @@
 import Bytes
 
 /// The search for one key, on its way from the root to a leaf.
-struct GuessedSearch {
+struct InterpolationSearch {
     let key: ByteView
     /// The first eight bytes of the key as a big-endian number.
     private let number: UInt64

@@ -1,4 +1,4 @@
-// WholeHash.swift: one hash over the whole database.
+// DatabaseHash.swift: one hash over the whole database.
 //
 // With this hash one can check that two members have the same data, or that a saved file is complete. It is a
 // CRC-32C over the names of all buckets and all their keys and values, in key order. etcd defines two variants:
@@ -19,7 +19,7 @@ package import Identifiers
 package import Work
 
 /// Hashes all buckets of a version, in slices. The version must stay pinned until the end.
-package struct WholeHash {
+package struct DatabaseHash {
     package enum Kind: Hashable, Sendable {
         /// The hash that `Maintenance.Hash` returns.
         case server
