@@ -237,7 +237,7 @@ extension Raft {
         case send(Message, event: EventSequence)
         /// Send this message when the write with this ticket is durable. If the process stops before that, it must not
         /// be sent.
-        case promise(Message, after: Ticket, event: EventSequence)
+        case sendDeferred(Message, after: Ticket, event: EventSequence)
         /// Send this message with a snapshot of the state machine at `snapshot.metadata.index` or later (then update
         /// the metadata), and step `.snapshotReported`.
         case sendSnapshot(Message, event: EventSequence)
@@ -441,7 +441,7 @@ extension Raft {
         if mustWaitForDisk(type) {
             if hasUnwritten { writeChanges(into: &output) }
             let event = trace.emit(messageSent(message, after: writes.issued))
-            output.effects.append(.promise(message, after: writes.issued, event: event))
+            output.effects.append(.sendDeferred(message, after: writes.issued, event: event))
         } else {
             let event = trace.emit(messageSent(message))
             output.effects.append(.send(message, event: event))

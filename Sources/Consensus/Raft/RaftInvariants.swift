@@ -266,7 +266,7 @@ extension Raft {
                         .noReplyBeforeDurable, "a \(message.type) to \(message.to) did not wait for the disk")
                 }
                 if message.type == .readIndexResp { try checkRead() }
-            case .promise(let message, after: let ticket, _):
+            case .sendDeferred(let message, after: let ticket, _):
                 guard ticket < writes.issued else { continue }
                 throw Violation(
                     .noReplyBeforeDurable,

@@ -280,7 +280,7 @@ public struct RaftNode {
                 guard write.mustSync else { continue }
                 save(write.snapshot, write.entries)
                 steps.append(.input(.durable(write.ticket)))
-            case .send(let message, let event), .promise(let message, _, let event): send(message, event)
+            case .send(let message, let event), .sendDeferred(let message, _, let event): send(message, event)
             case .sendSnapshot(let message, let event): sendSnapshot(message, event)
             case .apply(let first, let last):
                 steps += raft.log.entries(from: first, through: last, limit: .max).map { .apply($0) }

@@ -167,7 +167,7 @@ struct ConsensusHalf {
         switch effect {
         case .persist(let write): output.effects.append(.persist(write))
         case .send(let message, let event): output.effects.append(.send(message, event: event))
-        case .deferred(let message, let ticket, let event):
+        case .sendDeferred(let message, let ticket, let event):
             if ticket <= durableTicket { return output.effects.append(.send(message, event: event)) }
             add(DeferredMessage(message: message, after: ticket, event: event))
         case .apply(_, let through): status.lastToApply = through

@@ -65,7 +65,7 @@ extension Member {
     /// The memory that it holds for clients: reads in slices, and watchers. Nil while the serving half is away.
     package var bytesForClients: Int? { isBusyWithJob ? nil : serving.longReads.heldBytes + serving.watchers.heldBytes }
 
-    /// Whether watchers wait because other clients have not read their events (Watch/WatchClients.swift).
+    /// Whether watchers wait because other clients have not read their events (Watch/Limits/WatchMemory.swift).
     package var watchersLackMemory: Bool { !isBusyWithJob && serving.watchers.lackMemory }
 
     /// Whether the shutdown that `stop` began is complete, so that the process may exit.

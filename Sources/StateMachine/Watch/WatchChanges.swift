@@ -31,9 +31,9 @@ struct WatchChange {
     let key: ByteView
     /// For a put: the encoded `KeyValue`.
     let value: ByteView
-    /// The encoded `KeyValue` before this revision. Empty until `lookBack` has found one.
+    /// The encoded `KeyValue` before this revision. Empty until `loadPrevious` has found one.
     private(set) var previous = ByteView()
-    private(set) var hasLookedBack = false
+    private(set) var hasLoadedPrevious = false
 
     /// The change that `history` is at.
     init(_ history: History) throws(StoreError) {
@@ -50,11 +50,11 @@ struct WatchChange {
     var byteCount: Int { value.count + previous.count }
 
     /// Looks up the previous value, once. Call it when a watcher needs it.
-    mutating func lookBack(
+    mutating func loadPrevious(
         _ store: borrowing Store, _ backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) {
-        guard !hasLookedBack else { return }
-        hasLookedBack = true
+        guard !hasLoadedPrevious else { return }
+        hasLoadedPrevious = true
         guard !isCreation, revision.previous >= store.compacted else { return }
         previous = try store.keyValue(key, at: revision.previous, in: backend, &budget) ?? ByteView()
     }
@@ -75,23 +75,33 @@ extension History {
     }
 }
 
+/// One event to send: a watcher, and an index into `EventBatch.changes`. They share a word, which makes sorting fast.
+struct EventMatch: Comparable {
+    private let bits: UInt64
+
+    init(_ watcher: WatcherRow, change: Int) { bits = UInt64(watcher.number) << 32 | UInt64(change) }
+
+    var watcher: WatcherRow { Row(number: UInt32(truncatingIfNeeded: bits >> 32)) }
+    var change: Int { Int(UInt32(truncatingIfNeeded: bits)) }
+
+    static func < (left: EventMatch, right: EventMatch) -> Bool { left.bits < right.bits }
+}
+
 /// Working memory that collects changes and pairs them with the watchers that receive them.
 struct EventBatch {
     /// The changes that at least one watcher receives.
     var changes: [WatchChange] = []
-    /// Pairs of watcher (or reader) and change: the number of the watcher in the upper 32 bits, the index of the
-    /// change in the lower ones. Sorting groups them by watcher, with the changes of each in order (Watch-W1).
-    var hits: [UInt64] = []
+    /// Which watcher receives which change. Sorting groups them by watcher, with each one's changes in order (Watch-W1).
+    var matches: [EventMatch] = []
     /// The ranges that contain the current key.
-    var found: [UInt32] = []
+    var ranges: [RangeRow] = []
 
-    static func hit(_ receiver: UInt32, change: Int) -> UInt64 { UInt64(receiver) << 32 | UInt64(change) }
-    static func receiver(_ hit: UInt64) -> UInt32 { UInt32(truncatingIfNeeded: hit >> 32) }
-    static func change(_ hit: UInt64) -> Int { Int(UInt32(truncatingIfNeeded: hit)) }
+    /// Records that a watcher receives the current change. Follow up with `keepIfMatched`.
+    mutating func addMatch(for watcher: WatcherRow) { matches.append(EventMatch(watcher, change: changes.count)) }
 
     /// Adds the change that the last hits refer to, if there are any.
-    mutating func keepIfHit(_ change: WatchChange) {
-        if let last = hits.last, Self.change(last) == changes.count { changes.append(change) }
+    mutating func keepIfMatched(_ change: WatchChange) {
+        if let last = matches.last, last.change == changes.count { changes.append(change) }
     }
 
     /// Moves the batch out of the hub. If both shared its arrays, the first change would copy them.
@@ -100,22 +110,32 @@ struct EventBatch {
     /// Prepares the batch for the next revision.
     mutating func removeChanges() {
         changes.removeAll(keepingCapacity: true)
-        hits.removeAll(keepingCapacity: true)
+        matches.removeAll(keepingCapacity: true)
     }
 
     private static let keptCapacity = threshold(100_000, atLeast: 0)
 
     /// Removes the changes, because they are views. Keeps the capacity, unless it is unusually large.
     mutating func emptied() -> EventBatch {
-        guard max(hits.capacity, found.capacity) < Self.keptCapacity else { return EventBatch() }
+        guard max(matches.capacity, ranges.capacity) < Self.keptCapacity else { return EventBatch() }
         removeChanges()
         return self
     }
 
-    /// The end of the group of hits that belong to the same watcher as the one at `start`.
-    func endOfGroup(from start: Int) -> Int {
-        var end = start + 1
-        while end < hits.count, Self.receiver(hits[end]) == Self.receiver(hits[start]) { end += 1 }
-        return end
+    /// The run of sorted matches that begins at `start` and belongs to this watcher. It may be empty.
+    func group(of watcher: WatcherRow, from start: Int) -> Range<Int> {
+        var end = start
+        while end < matches.count, matches[end].watcher == watcher { end += 1 }
+        return start..<end
+    }
+
+    /// Finds a watcher's run among the sorted matches by binary search.
+    func group(of watcher: WatcherRow) -> Range<Int> {
+        var (low, high) = (0, matches.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if matches[middle].watcher.number < watcher.number { low = middle + 1 } else { high = middle }
+        }
+        return group(of: watcher, from: low)
     }
 }

@@ -5,7 +5,7 @@
 //     sent:      w2 both events in one response; w4, w9 and w7 one event each         header: revision 17
 //
 // The ranges' lists contain only synced watchers, so every watcher found there has received all earlier events.
-// (Some may still wait for a start revision in the future.) If a watcher's stream is blocked, it becomes lagging,
+// (Some may still wait for a start revision in the future.) If a watcher's stream is blocked, it becomes unsynced,
 // with `next` set to this revision. It will read this event and all later ones from the history, so nothing is kept
 // in memory for it.
 //
@@ -18,7 +18,7 @@
 // COST     One comparison if there are no watchers. Otherwise a scan of the new changes, a lookup for each of them
 //          (WatchRanges.swift), and for each response a few dozen bytes and a copy of its events.
 // IN ETCD    server/storage/mvcc/watchable_store.go: notify.
-// READ NEXT  WatchCatchUp.swift: sending old events to lagging watchers.
+// READ NEXT  WatchCatchUp.swift: sending old events to unsynced watchers.
 
 package import Backend
 import Bytes
@@ -35,11 +35,11 @@ extension WatchHub {
         limit: Int
     ) throws(StoreError) -> Completion {
         if let revision = replacedAt {
-            guard watchers.count <= limit else { return .expensive }
+            guard watchers.allRows.count <= limit else { return .expensive }
             skip(to: revision)
         }
         // Without synced watchers, the new revisions need not be read.
-        if watcherCount == unsyncedCount { notified = store.revision }
+        if counts.watchers == counts.unsynced { notified = store.revision }
         guard notified < store.revision else { return .finished }
         var batch = self.batch.take()
         defer { self.batch = batch.emptied() }
@@ -48,7 +48,7 @@ extension WatchHub {
             if budget.isSpent { return .unfinished }
             let revision = history.stored.revision.main
             var cost = Budget(limit, timedBy: budget.stopwatch)
-            try findSynced(for: revision, &history, store, backend, &cost, into: &batch)
+            try matchSynced(for: revision, &history, store, backend, &cost, into: &batch)
             budget.spend(cost.spent)
             if cost.isSpent { return .expensive }
             sendToSynced(&batch, revision, header)
@@ -59,59 +59,65 @@ extension WatchHub {
     }
 
     /// Reads the changes of one revision, and finds the watchers that receive each. Gives up if `cost` is spent.
-    private mutating func findSynced(
+    private mutating func matchSynced(
         for revision: Revision, _ history: inout History, _ store: borrowing Store, _ backend: borrowing Backend,
         _ cost: inout Budget, into batch: inout EventBatch
     ) throws(StoreError) {
         batch.removeChanges()
         while !cost.isSpent, var change = try history.nextChange(upTo: revision) {
-            _ = ranges.gather(containing: change.key, limit: cost.left, into: &batch.found)
-            cost.spend(1 + batch.found.count, bytes: change.key.count)
-            for range in batch.found {
-                var next = ranges.rows[range].synced.first
-                while next != WatchList.none, !cost.isSpent {
-                    let slot = next
-                    let watcher = watchers[next]
-                    next = watcher.after
-                    cost.spend()
-                    guard revision >= watcher.next, !watcher.options.drops(isDelete: change.isDelete) else { continue }
-                    guard batch.hits.count < limits.eventsInBatch else {
-                        fallBehind(slot, next: revision)
-                        continue
-                    }
-                    batch.hits.append(EventBatch.hit(slot, change: batch.changes.count))
-                    if watcher.options.contains(.previous) { try change.lookBack(store, backend, &cost) }
-                    cost.spend(0, bytes: change.byteCount)
-                }
+            _ = ranges.gather(containing: change.key, limit: cost.left, into: &batch.ranges)
+            cost.spend(1 + batch.ranges.count, bytes: change.key.count)
+            for range in batch.ranges {
+                try match(&change, toSyncedWatchersOf: range, store, backend, &cost, into: &batch)
             }
-            batch.keepIfHit(change)
+            batch.keepIfMatched(change)
+        }
+    }
+
+    private mutating func match(
+        _ change: inout WatchChange, toSyncedWatchersOf range: RangeRow, _ store: borrowing Store,
+        _ backend: borrowing Backend, _ cost: inout Budget, into batch: inout EventBatch
+    ) throws(StoreError) {
+        var row = ranges.rows[range].synced.first
+        while row != .none, !cost.isSpent {
+            let watcher = watchers[row]
+            defer { row = watcher.after }
+            cost.spend()
+            guard change.revision >= watcher.next, !watcher.options.drops(isDelete: change.isDelete) else { continue }
+            if isFull(batch) {
+                fallBehind(row, next: change.revision)
+                continue
+            }
+            batch.addMatch(for: row)
+            if watcher.options.contains(.prevKV) { try change.loadPrevious(store, backend, &cost) }
+            cost.spend(0, bytes: change.byteCount)
         }
     }
 
     /// Sends each watcher in `batch` one response with its events.
     private mutating func sendToSynced(_ batch: inout EventBatch, _ revision: Revision, _ header: HeaderFields) {
         // If there is only one change, each watcher occurs only once, and there is nothing to group.
-        if batch.changes.count > 1 { batch.hits.sort() }
+        if batch.changes.count > 1 { batch.matches.sort() }
         var start = 0
-        while start < batch.hits.count {
-            let slot = EventBatch.receiver(batch.hits[start])
-            let hits = start..<batch.endOfGroup(from: start)
-            start = hits.upperBound
-            guard watchers[slot].state == .synced else { continue }
-            if hasCapacity(watchers[slot].stream) || isLittle(hits, of: batch, for: watchers[slot].stream) {
-                send(slot, hits, of: batch, revision, header)
+        while start < batch.matches.count {
+            let row = batch.matches[start].watcher
+            let matches = batch.group(of: row, from: start)
+            start = matches.upperBound
+            guard watchers[row].state == .synced else { continue }
+            if hasCapacity(watchers[row].stream, for: matches, of: batch) {
+                send(row, matches, of: batch, revision, header)
             } else {
-                fallBehind(slot, next: revision)
+                fallBehind(row, next: revision)
             }
         }
     }
 
-    /// Makes the synced watchers lagging after the store was replaced, because they have missed the events up to the
+    /// Makes the synced watchers unsynced after the store was replaced, because they have missed the events up to the
     /// new store's `revision`.
     private mutating func skip(to revision: Revision) {
-        for slot in 0..<UInt32(watchers.count) where watchers[slot].state == .synced {
-            let next = max(watchers[slot].next, notified.next)
-            if next <= revision { fallBehind(slot, next: next) }
+        for row in watchers.allRows where watchers[row].state == .synced {
+            let next = max(watchers[row].next, notified.next)
+            if next <= revision { fallBehind(row, next: next) }
         }
         notified = revision
         replacedAt = nil

@@ -16,7 +16,7 @@
 // A notification contains the revision `notified`. Only synced watchers receive one, and only if their start revision
 // is not in the future, which guarantees that all their later events have greater revisions (Watch-W4).
 //
-// READ NEXT  WatchClients.swift: how clients share the memory.
+// READ NEXT  WatchMemory.swift: how clients share the memory.
 
 import Bytes
 import Containers
@@ -26,15 +26,30 @@ package import MVCC
 import Trace
 package import Work
 
+struct ProgressTimer {
+    /// The latest time passed to `open` or `advance`, in milliseconds.
+    var now: Int64 = 0
+    /// When the next notifications are due.
+    fileprivate var nextDue: Int64?
+    /// Nil unless a round of notifications is being sent.
+    var cursor: ProgressCursor?
+}
+
 /// Where the sending of notifications continues.
-struct ProgressPosition {
+struct ProgressCursor {
     /// The streams that are left.
     fileprivate var streams: Range<Int>
     /// The next watcher of the current stream.
-    var slot = WatchList.none
+    var watcher = WatcherRow.none
 }
 
 extension WatchHub {
+    /// Whether to call `advance` again at once.
+    package var isSendingProgress: Bool { progress.cursor != nil }
+
+    /// When to call `advance`, if nothing else happens before.
+    package var nextWakeMilliseconds: Int64? { progress.nextDue }
+
     /// Looking at a watcher is much faster than looking up a key.
     private static var visitsPerUnit: Int { 16 }
 
@@ -48,7 +63,7 @@ extension WatchHub {
     /// Responds with the progress of the whole stream. Sends nothing if a watcher of it is not up to date.
     /// The watchers are visited only if one of them may start in the future. If the budget is not enough to visit all
     /// of them, nothing is sent.
-    mutating func sendProgress(on stream: UInt32, _ header: HeaderFields, _ budget: inout Budget) {
+    mutating func sendProgress(on stream: StreamRow, _ header: HeaderFields, _ budget: inout Budget) {
         guard streams[stream].activeCount > 0, streams[stream].syncedCount == streams[stream].activeCount else {
             return
         }
@@ -57,21 +72,21 @@ extension WatchHub {
         reply(
             WatchResponse(header: header.response(at: notified), watchID: -1), to: stream)
         trace.emit(
-            WatchProgressSent(stream: streams[stream].name.rawValue, watcher: -1, revision: notified))
+            WatchProgressSent(stream: streams[stream].id.rawValue, watcher: -1, revision: notified))
     }
 
     /// Computes `latestStart` again, because the watcher that has set it may have been cancelled.
-    private mutating func updateLatestStart(of stream: UInt32, _ budget: inout Budget) {
+    private mutating func updateLatestStart(of stream: StreamRow, _ budget: inout Budget) {
         var latest = Revision.zero
-        var slot = streams[stream].newest
+        var row = streams[stream].newest
         var visits = 0
-        while slot != WatchList.none {
+        while row != .none {
             if budget.isSpent { return }
             visits += 1
             if visits % Self.visitsPerUnit == 0 { budget.spend() }
-            let watcher = watchers[slot]
-            if watcher.state != .ended, !isUpToDate(watcher) { latest = max(latest, watcher.next) }
-            slot = watcher.older
+            let watcher = watchers[row]
+            if watcher.state != .compacted, !isUpToDate(watcher) { latest = max(latest, watcher.next) }
+            row = watcher.older
         }
         streams[stream].latestStart = latest
     }
@@ -79,32 +94,32 @@ extension WatchHub {
     // MARK: At intervals
 
     /// Call this for each new watcher that wants progress notifications.
-    mutating func expectProgress(on stream: UInt32) {
+    mutating func expectProgress(on stream: StreamRow) {
         if streams[stream].progressCount == 0 { schedule(stream) }
         streams[stream].progressCount += 1
     }
 
     /// Schedules the next notifications of a stream. The interval varies by up to a tenth. The variation is
     /// computed from the stream's number, because this module has no random generator.
-    private mutating func schedule(_ stream: UInt32) {
+    private mutating func schedule(_ stream: StreamRow) {
         let spread = UInt64(max(limits.progressMilliseconds / 10, 1))
-        let share = (streams[stream].name.rawValue &* 0x9E37_79B9_7F4A_7C15) >> 32
-        let next = now + limits.progressMilliseconds + Int64(share % spread)
+        let share = (streams[stream].id.rawValue &* 0x9E37_79B9_7F4A_7C15) >> 32
+        let next = progress.now + limits.progressMilliseconds + Int64(share % spread)
         streams[stream].nextProgress = next
-        nextProgress = min(nextProgress ?? next, next)
+        progress.nextDue = min(progress.nextDue ?? next, next)
     }
 
     /// Sends the next slice of the notifications that are due. Usually it only compares two numbers.
     package mutating func advance(toMilliseconds now: Int64, _ header: HeaderFields, _ budget: inout Budget)
         -> Completion
     {
-        self.now = max(self.now, now)
-        if progress == nil {
-            guard let due = nextProgress, due <= self.now else { return .finished }
-            nextProgress = nil
-            progress = ProgressPosition(streams: streams.indices)
+        progress.now = max(progress.now, now)
+        if progress.cursor == nil {
+            guard let due = progress.nextDue, due <= progress.now else { return .finished }
+            progress.nextDue = nil
+            progress.cursor = ProgressCursor(streams: streams.rows.indices)
         }
-        while progress != nil {
+        while progress.cursor != nil {
             if budget.isSpent { return .unfinished }
             let before = replies.count
             for _ in 0..<Self.visitsPerUnit { visitNext(header) }
@@ -115,32 +130,33 @@ extension WatchHub {
 
     /// Visits the next watcher of a stream whose notifications are due, or the next stream.
     private mutating func visitNext(_ header: HeaderFields) {
-        if let slot = progress?.slot, slot != WatchList.none {
-            progress?.slot = watchers[slot].older
-            return sendProgress(to: slot, header)
+        if let row = progress.cursor?.watcher, row != .none {
+            progress.cursor?.watcher = watchers[row].older
+            return sendProgress(to: row, header)
         }
-        guard let streamRow = progress?.streams.popFirst() else {
-            progress = nil
+        guard let index = progress.cursor?.streams.popFirst() else {
+            progress.cursor = nil
             return
         }
-        guard streams[streamRow].isOpen, streams[streamRow].progressCount > 0 else { return }
-        if streams[streamRow].nextProgress <= now {
-            progress?.slot = streams[streamRow].newest
-            schedule(UInt32(streamRow))
+        let stream = StreamRow(index)
+        guard streams[stream].isOpen, streams[stream].progressCount > 0 else { return }
+        if streams[stream].nextProgress <= progress.now {
+            progress.cursor?.watcher = streams[stream].newest
+            schedule(stream)
         } else {
-            nextProgress = min(nextProgress ?? .max, streams[streamRow].nextProgress)
+            progress.nextDue = min(progress.nextDue ?? .max, streams[stream].nextProgress)
         }
     }
 
-    private mutating func sendProgress(to slot: UInt32, _ header: HeaderFields) {
-        let watcher = watchers[slot]
-        guard watcher.options.contains(.progress), watcher.state != .ended else { return }
-        watchers[slot].options.remove(.hasResponse)
+    private mutating func sendProgress(to row: WatcherRow, _ header: HeaderFields) {
+        let watcher = watchers[row]
+        guard watcher.options.contains(.progress), watcher.state != .compacted else { return }
+        watchers[row].options.remove(.hasResponse)
         guard !watcher.options.contains(.hasResponse), isUpToDate(watcher), hasCapacity(watcher.stream) else { return }
         reply(
             WatchResponse(header: header.response(at: notified), watchID: watcher.id), to: watcher.stream)
         trace.emit(
             WatchProgressSent(
-                stream: streams[watcher.stream].name.rawValue, watcher: Int(watcher.id), revision: notified))
+                stream: streams[watcher.stream].id.rawValue, watcher: Int(watcher.id), revision: notified))
     }
 }

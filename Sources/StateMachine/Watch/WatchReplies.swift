@@ -18,13 +18,35 @@
 //
 // READ NEXT  WatchProgress.swift: responses without events.
 
-import Bytes
+package import Bytes
 import Containers
 import EtcdAPI
 import Identifiers
-import MVCC
+package import MVCC
 import Protobuf
 import Trace
+
+/// One encoded `WatchResponse` for one stream.
+package struct WatchReply {
+    package enum Message {
+        case short(ByteSlice)
+        case long(ReplyParts)
+
+        /// The message in one piece. A long one is empty afterwards.
+        package func takeWhole() -> ByteSlice {
+            switch self {
+            case .short(let message): return message
+            case .long(let parts):
+                var whole = ByteBuffer()
+                parts.takeAll(into: &whole)
+                return whole.slice()
+            }
+        }
+    }
+
+    package let stream: WatchStreamID
+    package let message: Message
+}
 
 /// One event in a response.
 private struct EncodedEvent: WireEncodable {
@@ -85,23 +107,23 @@ private struct EventsResponse: WireEncodable {
     let watchID: Int64
     let withPrevious: Bool
     let changes: [WatchChange]
-    /// The events, as in `EventBatch.hits`.
-    var hits: ArraySlice<UInt64>
+    /// The events, as in `EventBatch.matches`.
+    var matches: ArraySlice<EventMatch>
     var isFragment = false
 
     var head: ResponseHead { ResponseHead(header: header, watchID: watchID, isFragment: isFragment) }
 
-    private func event(_ hit: UInt64) -> EncodedEvent {
-        EncodedEvent(change: changes[EventBatch.change(hit)], withPrevious: withPrevious)
+    private func event(_ match: EventMatch) -> EncodedEvent {
+        EncodedEvent(change: changes[match.change], withPrevious: withPrevious)
     }
 
     func measure(into size: inout WireSize) {
         head.measure(into: &size)
-        for hit in hits { size.required(11, event(hit)) }
+        for match in matches { size.required(11, event(match)) }
     }
 
     func write(to writer: inout WireWriter) {
-        for hit in hits.reversed() { writer.required(11, event(hit)) }
+        for match in matches.reversed() { writer.required(11, event(match)) }
         head.write(to: &writer)
     }
 
@@ -109,8 +131,8 @@ private struct EventsResponse: WireEncodable {
     var parts: ReplyParts {
         let parts = ReplyParts()
         head.encode(into: &parts.bytes)
-        for hit in hits {
-            EventField(event: event(hit)).encode(into: &parts.bytes)
+        for match in matches {
+            EventField(event: event(match)).encode(into: &parts.bytes)
             parts.endPart()
         }
         return parts
@@ -120,18 +142,18 @@ private struct EventsResponse: WireEncodable {
     mutating func takeFragment(limit: Int) -> EventsResponse {
         var part = self
         part.isFragment = true
-        part.hits = hits.prefix(0)
+        part.matches = matches.prefix(0)
         var size = WireSize()
         part.measure(into: &size)
         var count = 0
-        for hit in hits {
-            size.required(11, event(hit))
+        for match in matches {
+            size.required(11, event(match))
             if count > 0, size.total >= limit { break }
             count += 1
         }
-        part.hits = hits.prefix(count)
-        part.isFragment = count < hits.count
-        hits = hits.dropFirst(count)
+        part.matches = matches.prefix(count)
+        part.isFragment = count < matches.count
+        matches = matches.dropFirst(count)
         return part
     }
 }
@@ -145,7 +167,7 @@ final class CollectedEvents {
 extension WatchHub {
     /// Encodes one more event, and returns its size.
     func add(_ change: WatchChange, to response: CollectedEvents, of watcher: Watcher, _ header: HeaderFields) -> Int {
-        let field = EventField(event: EncodedEvent(change: change, withPrevious: watcher.options.contains(.previous)))
+        let field = EventField(event: EncodedEvent(change: change, withPrevious: watcher.options.contains(.prevKV)))
         let head = ResponseHead(header: header.response(at: notified), watchID: watcher.id, isFragment: true)
         let size = field.encodedSize
         let limit = watcher.options.contains(.fragment) ? limits.fragmentBytes : .max
@@ -162,79 +184,75 @@ extension WatchHub {
     }
 
     /// Sends the collected events. Returns false if the watcher's stream cannot take the events now.
-    mutating func send(_ response: CollectedEvents, to slot: UInt32, _ header: HeaderFields) -> Bool {
-        guard response.messages.isEmpty || hasCapacity(watchers[slot].stream) else { return false }
+    mutating func send(_ response: CollectedEvents, to row: WatcherRow, _ header: HeaderFields) -> Bool {
+        guard response.messages.isEmpty || hasCapacity(watchers[row].stream) else { return false }
         for (index, (events, count)) in response.messages.enumerated() {
             let isFragment = index < response.messages.count - 1
             let head = ResponseHead(
-                header: header.response(at: notified), watchID: watchers[slot].id, isFragment: isFragment)
+                header: header.response(at: notified), watchID: watchers[row].id, isFragment: isFragment)
             events.prepend(head.encoded())
             let size = events.byteCount
             var whole = ByteBuffer()
             if size <= limits.longReplyBytes { events.takeAll(into: &whole) }
-            send(whole.isEmpty ? .long(events) : .short(whole.slice()), byteCount: size, events: count, head, to: slot)
+            send(whole.isEmpty ? .long(events) : .short(whole.slice()), byteCount: size, events: count, head, to: row)
         }
         return true
     }
 
-    /// Sends a watcher the changes in `hits`, in one response or in several fragments.
+    /// Sends a watcher the changes in `matches`, in one response or in several fragments.
     mutating func send(
-        _ slot: UInt32, _ hits: Range<Int>, of batch: EventBatch, _ revision: Revision,
+        _ row: WatcherRow, _ matches: Range<Int>, of batch: EventBatch, _ revision: Revision,
         _ header: HeaderFields
     ) {
-        let watcher = watchers[slot]
+        let watcher = watchers[row]
         var response = EventsResponse(
             header: header.response(at: revision), watchID: watcher.id,
-            withPrevious: watcher.options.contains(.previous), changes: batch.changes, hits: batch.hits[hits])
-        let maySplit = watcher.options.contains(.fragment) && hits.count > 1
+            withPrevious: watcher.options.contains(.prevKV), changes: batch.changes, matches: batch.matches[matches])
+        let maySplit = watcher.options.contains(.fragment) && matches.count > 1
         guard maySplit, response.encodedSize >= limits.fragmentBytes else {
-            return send(response, to: slot)
+            return send(response, to: row)
         }
-        while !response.hits.isEmpty {
-            send(response.takeFragment(limit: limits.fragmentBytes), to: slot)
+        while !response.matches.isEmpty {
+            send(response.takeFragment(limit: limits.fragmentBytes), to: row)
         }
     }
 
-    private mutating func send(_ response: EventsResponse, to slot: UInt32) {
+    private mutating func send(_ response: EventsResponse, to row: WatcherRow) {
         let size = response.encodedSize
         let message: WatchReply.Message =
             size > limits.longReplyBytes ? .long(response.parts) : .short(response.encoded())
-        send(message, byteCount: size, events: response.hits.count, response.head, to: slot)
+        send(message, byteCount: size, events: response.matches.count, response.head, to: row)
     }
 
     private mutating func send(
-        _ message: WatchReply.Message, byteCount: Int, events: Int, _ head: ResponseHead, to slot: UInt32
+        _ message: WatchReply.Message, byteCount: Int, events: Int, _ head: ResponseHead, to row: WatcherRow
     ) {
-        let stream = watchers[slot].stream
-        watchers[slot].options.insert(.hasResponse)
+        let stream = watchers[row].stream
+        watchers[row].options.insert(.hasResponse)
         add(message, byteCount, stream)
-        sentEvents += events
-        pendingEvents += events
-        streams[stream].outstandingEvents += events
-        eventBytes += byteCount
-        streams[stream].eventBytes += byteCount
-        streams[stream].client.eventBytes += byteCount
+        counts.sentEvents += events
+        charge(events: events, byteCount: byteCount, to: stream)
         trace.emit(
             WatchEventsSent(
-                stream: streams[stream].name.rawValue, watcher: Int(head.watchID), revision: head.header.revision,
+                stream: streams[stream].id.rawValue, watcher: Int(head.watchID), revision: head.header.revision,
                 events: events, sizeBytes: byteCount, fragment: head.isFragment))
     }
 
     /// Sends one response without events.
-    mutating func reply(_ response: WatchResponse, to stream: UInt32) {
+    mutating func reply(_ response: WatchResponse, to stream: StreamRow) {
         let message = response.encoded()
         add(.short(message), message.count, stream)
     }
 
     /// Adds a response to `replies`, and counts its bytes for flow control.
-    private mutating func add(_ message: WatchReply.Message, _ byteCount: Int, _ stream: UInt32) {
-        let wasBlocked = streams[stream].outstandingBytes > limits.streamBytes
+    private mutating func add(_ message: WatchReply.Message, _ byteCount: Int, _ stream: StreamRow) {
+        let wasBlocked = isBlocked(stream)
         streams[stream].outstandingBytes += byteCount
-        replies.append(WatchReply(stream: streams[stream].name, message: message))
-        if !wasBlocked, streams[stream].outstandingBytes > limits.streamBytes {
+        replies.append(WatchReply(stream: streams[stream].id, message: message))
+        if !wasBlocked, isBlocked(stream) {
             trace.emit(
                 WatchStreamBlocked(
-                    stream: streams[stream].name.rawValue, waitingBytes: streams[stream].outstandingBytes))
+                    stream: streams[stream].id.rawValue, waitingBytes: streams[stream].outstandingBytes))
         }
     }
 }

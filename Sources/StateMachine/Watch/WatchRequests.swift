@@ -32,18 +32,18 @@ extension WatchHub {
     /// Handles one request. A watcher is not created if there is an `error`, because the user may not read its keys.
     /// Throws if the message cannot be decoded; the stream must then be closed.
     package mutating func request(
-        _ message: ByteView, on stream: WatchStreamID, unless error: APIError? = nil, _ store: borrowing Store,
+        _ message: ByteView, on id: WatchStreamID, unless error: APIError? = nil, _ store: borrowing Store,
         _ header: HeaderFields, _ budget: inout Budget
     ) throws(WireError) {
-        guard let streamRow = streamRows[stream] else { return }
+        guard let stream = streams.find(id) else { return }
         switch try WatchRequest(decoding: message).requestUnion {
         case .createRequest(let request):
-            if let error { return refuse(error.watchText, on: streamRow, store, header) }
-            create(request, on: streamRow, store, header)
-            for slot in excessWatchers() { cancel(slot, because: .noMemory, store, header) }
+            if let error { return refuse(error.watchText, on: stream, store, header) }
+            create(request, on: stream, store, header)
+            for row in excessWatchers() { cancel(row, because: .noMemory, store, header) }
         case .cancelRequest(let request):
-            if let slot = watcher(request.watchID, on: streamRow) { cancel(slot, because: nil, store, header) }
-        case .progressRequest: sendProgress(on: streamRow, header, &budget)
+            if let row = watchers.find(request.watchID, on: stream) { cancel(row, because: nil, store, header) }
+        case .progressRequest: sendProgress(on: stream, header, &budget)
         case nil: break
         }
     }
@@ -60,7 +60,7 @@ extension WatchHub {
     }
 
     private mutating func create(
-        _ request: WatchCreateRequest, on stream: UInt32, _ store: borrowing Store, _ header: HeaderFields
+        _ request: WatchCreateRequest, on stream: StreamRow, _ store: borrowing Store, _ header: HeaderFields
     ) {
         let first: ByteSlice = request.key.isEmpty ? [0] : request.key
         let end = RangeEnd(request.rangeEnd.view)
@@ -80,16 +80,17 @@ extension WatchHub {
         watcher.next = isSynced ? max(request.startRevision, store.revision.next) : request.startRevision
         if request.startRevision > store.revision { watcher.options.insert(.startsInFuture) }
         withExtendedLifetime(request) {}
-        insert(watcher, isSynced: isSynced)
+        let row = add(watcher)
+        if isSynced { becomeSynced(row) } else { becomeUnsynced(row) }
         trace.emit(
             WatcherCreated(
-                stream: streams[stream].name.rawValue, watcher: Int(response.watchID),
+                stream: streams[stream].id.rawValue, watcher: Int(response.watchID),
                 key: TraceBytes(first.view), rangeEnd: TraceBytes(request.rangeEnd.view),
                 start: request.startRevision, synced: isSynced))
     }
 
     private mutating func refuse(
-        _ reason: String, on stream: UInt32, _ store: borrowing Store, _ header: HeaderFields
+        _ reason: String, on stream: StreamRow, _ store: borrowing Store, _ header: HeaderFields
     ) {
         reply(
             WatchResponse(
@@ -99,19 +100,19 @@ extension WatchHub {
     }
 
     private func rejection(
-        of request: WatchCreateRequest, _ first: ByteSlice, _ end: RangeEnd, on stream: UInt32
+        of request: WatchCreateRequest, _ first: ByteSlice, _ end: RangeEnd, on stream: StreamRow
     ) -> Rejection? {
         if request.startRevision < .zero { return .compacted }
         if max(first.count, request.rangeEnd.count) > KeyArena.maximumLength { return .tooLarge }
         if case .before(let end) = end, end <= first.view { return .emptyRange }
-        if request.watchID != 0, watcher(request.watchID, on: stream) != nil { return .duplicateID }
-        let bytes = Self.bytesOfWatcher + first.count + request.rangeEnd.count
+        if request.watchID != 0, watchers.find(request.watchID, on: stream) != nil { return .duplicateID }
+        let bytes = Self.bytesPerWatcher + first.count + request.rangeEnd.count
         return mayAddWatcher(ofBytes: bytes, to: stream) ? nil : .noMemory
     }
 
     private func options(of request: WatchCreateRequest) -> WatcherOptions {
         var options: WatcherOptions = []
-        if request.prevKV { options.insert(.previous) }
+        if request.prevKV { options.insert(.prevKV) }
         if request.fragment { options.insert(.fragment) }
         if request.progressNotify { options.insert(.progress) }
         for filter in request.filters {
@@ -123,34 +124,27 @@ extension WatchHub {
 
     /// The next ID that is not in use on the stream. If the client has chosen hundreds of the next ones itself, the
     /// search continues at an ID that the client cannot predict.
-    private mutating func freeID(on stream: UInt32) -> Int64 {
+    private mutating func freeID(on stream: StreamRow) -> Int64 {
         var attempts = 0
         var id = streams[stream].nextID
-        while watcher(id, on: stream) != nil {
+        while watchers.find(id, on: stream) != nil {
             attempts += 1
-            let distance = attempts % 256 == 0 ? Int64(Self.hash(id, stream, seed)) : 1
+            let distance = attempts % 256 == 0 ? Int64(WatcherTable.hash(id, stream, watchers.seed)) : 1
             id = (id + distance) % (1 << 62)
         }
         streams[stream].nextID = id + 1
         return id
     }
 
-    /// Adds a new watcher, as synced or lagging.
-    private mutating func insert(_ watcher: Watcher, isSynced: Bool) {
-        let slot = makeWatcher(watcher)
-        if watcher.options.contains(.progress) { expectProgress(on: watcher.stream) }
-        if isSynced { becomeSynced(slot) } else { becomeUnsynced(slot) }
-    }
-
     // MARK: Cancel
 
     /// Removes a watcher, and tells its client. `reason` is nil if the client has asked for it.
     private mutating func cancel(
-        _ slot: UInt32, because reason: Rejection?, _ store: borrowing Store, _ header: HeaderFields
+        _ row: WatcherRow, because reason: Rejection?, _ store: borrowing Store, _ header: HeaderFields
     ) {
-        let id = watchers[slot].id
-        let stream = watchers[slot].stream
-        remove(slot)
+        let id = watchers[row].id
+        let stream = watchers[row].stream
+        remove(row)
         reply(
             WatchResponse(
                 header: header.response(at: store.revision), watchID: id, canceled: true,
@@ -158,17 +152,18 @@ extension WatchHub {
             to: stream)
         trace.emit(
             WatcherCancelled(
-                stream: streams[stream].name.rawValue, watcher: Int(id),
+                stream: streams[stream].id.rawValue, watcher: Int(id),
                 why: reason == nil ? "the client asked for it" : "another client needs its memory"))
     }
 
-    /// Cancels a lagging watcher whose next revisions have been compacted (Watch-W5). As in etcd, the header's revision
+    /// Cancels an unsynced watcher whose next revisions have been compacted (Watch-W5). As in etcd, the header's revision
     /// is 0.
     mutating func cancelCompacted(
-        _ slot: UInt32, _ store: borrowing Store, _ header: HeaderFields
+        _ row: WatcherRow, _ store: borrowing Store, _ header: HeaderFields
     ) {
-        let watcher = watchers[slot]
-        end(slot)
+        let watcher = watchers[row]
+        deactivate(row)
+        watchers[row].state = .compacted
         reply(
             WatchResponse(
                 header: header.response(at: .zero), watchID: watcher.id, canceled: true,
@@ -176,7 +171,7 @@ extension WatchHub {
             to: watcher.stream)
         trace.emit(
             WatcherCancelled(
-                stream: streams[watcher.stream].name.rawValue, watcher: Int(watcher.id),
+                stream: streams[watcher.stream].id.rawValue, watcher: Int(watcher.id),
                 why: "the events that it has not received yet are compacted", compacted: store.compacted))
     }
 }

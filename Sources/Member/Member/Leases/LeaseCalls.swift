@@ -40,6 +40,11 @@ struct LeaseCall {
         case list
     }
 
+    enum Outcome {
+        case answered
+        case waits(for: LeaseQueue.Wait)
+    }
+
     enum LeaderResponse {
         case notFound
         /// A valid `LeaseInternalResponse`, and the leader's revision if it lists keys. etcd sends no revision.
@@ -59,7 +64,7 @@ struct LeaseCall {
     fileprivate var deadline: Int64
     /// Whether it is a renewal that has arrived in time (Member-L3).
     var keepsLeaseAlive = false
-    /// The leader's commit index and its next confirmation when it first examined the call (`knowsAllEntries`).
+    /// The leader's commit index and its next confirmation when it first examined the call (`readBarrier`).
     fileprivate var needed: (index: LogIndex, confirmation: Int)?
     /// The response to a forwarded question.
     fileprivate(set) var response: LeaderResponse?
@@ -77,10 +82,11 @@ struct LeaseCall {
             let request = try LeaseTimeToLiveRequest(decoding: message)
             lease = request.id
             kind = .timeToLive(listsKeys: request.keys)
-        default:
+        case .leaseLeases:
             _ = try LeaseLeasesRequest(decoding: message)
             lease = .none
             kind = .list
+        default: preconditionFailure("this is not a call for the lessor")
         }
         self.client = client
         self.credentials = credentials
@@ -93,104 +99,103 @@ struct LeaseCall {
 }
 
 extension Member {
-    /// Returns what the call has to wait for, or nil if it has its response.
-    mutating func serve(_ call: inout LeaseCall, _ facts: AppliedLeases, into output: inout Output) throws(APIError)
-        -> LeaseQueue.Wait?
+    /// Responds to the call, or returns what it has to wait for.
+    mutating func serve(_ call: inout LeaseCall, _ state: AppliedLeases, into output: inout Output) throws(APIError)
+        -> LeaseCall.Outcome
     {
         // The time of a job does not count for a renewal, because a timeout would let its lease expire.
         if call.kind == .renewal, isBusyWithJob, !call.awaitsLogin(after: committed) {
             call.deadline = now + options.requestMilliseconds
         }
         if now >= call.deadline {
-            if call.awaitsLogin(after: facts.applied) { throw .invalidAuthToken }
+            if call.awaitsLogin(after: state.applied) { throw .invalidAuthToken }
             throw leader == .none ? .noLeader : .timeout
         }
-        if let wait = try checkUser(of: &call, facts) { return wait }
-        if call.kind == .list || call.response != nil { return answer(call, facts, into: &output) }
+        if let wait = try checkUser(of: &call, state) { return .waits(for: wait) }
+        if call.kind == .list || call.response != nil { return answer(call, state, into: &output) }
         guard isLeader else {
-            if leader == .none { return .change }
-            return .connection(forRenewals: call.kind == .renewal)
+            if leader == .none { return .waits(for: .election) }
+            return .waits(for: .connection(forRenewals: call.kind == .renewal))
         }
-        guard lessor.expiry.isRunning(for: consensus.status) else { return .change }
-        if call.kind == .renewal { return try renew(&call, facts, into: &output) }
-        guard knowsAllEntries(before: &call, facts, into: &output) else { return .change }
-        return answer(call, facts, into: &output)
+        guard lessor.expiry.isRunning(for: consensus.status) else { return .waits(for: .leaseTakeover) }
+        if call.kind == .renewal { return try renew(&call, state, into: &output) }
+        if let wait = readBarrier(for: &call, state, into: &output) { return .waits(for: wait) }
+        return answer(call, state, into: &output)
     }
 
-    private mutating func checkUser(of call: inout LeaseCall, _ facts: AppliedLeases) throws(APIError) -> LeaseQueue
-        .Wait?
+    private mutating func checkUser(of call: inout LeaseCall, _ state: AppliedLeases) throws(APIError)
+        -> LeaseQueue.Wait?
     {
         guard let credentials = call.credentials else { return nil }
         let wasChecked = call.isForwarded && call.kind == .renewal
-        if facts.authRevision != nil, !wasChecked {
-            guard !isBusyWithJob else { return .change }
+        if state.authRevision != nil, !wasChecked {
+            guard !isBusyWithJob else { return .job }
             if let wait = try servingIfAvailable?.check(credentials, of: &call, &lessor.budget) { return wait }
         }
         // If the grant is not applied yet, the keys of the lease have to be checked in the next attempt.
-        if call.kind != .renewal || facts.leases.contains(call.lease) { call.credentials = nil }
+        if call.kind != .renewal || state.leases.contains(call.lease) { call.credentials = nil }
         return nil
     }
 
     /// Lets the serving half answer a question. It checks the user's permissions for the keys, and these must not be
     /// older than the leader's list of keys (Member-C3).
-    private mutating func answer(_ question: LeaseCall, _ facts: AppliedLeases, into output: inout Output) -> LeaseQueue
-        .Wait?
+    private mutating func answer(_ question: LeaseCall, _ state: AppliedLeases, into output: inout Output)
+        -> LeaseCall.Outcome
     {
-        guard !isBusy else { return .change }
-        if facts.authRevision != nil, case .found(_, let revision)? = question.response, revision > facts.revision {
-            return .change
+        guard !isBusy else { return .waits(for: .job) }
+        if state.authRevision != nil, case .found(_, let revision)? = question.response, revision > state.revision {
+            return .waits(for: .apply)
         }
         servingIfAvailable?.answer(question, lessor.expiry.clock, &lessor.budget, into: &output)
-        return nil
+        return .answered
     }
 
     // MARK: The leader
 
-    private mutating func renew(_ call: inout LeaseCall, _ facts: AppliedLeases, into output: inout Output)
-        throws(APIError) -> LeaseQueue.Wait?
+    private mutating func renew(_ call: inout LeaseCall, _ state: AppliedLeases, into output: inout Output)
+        throws(APIError) -> LeaseCall.Outcome
     {
-        let lease = facts.leases[call.lease]
+        let lease = state.leases[call.lease]
         // The TTL starts again even if the reply has to wait.
-        var mayReply = true
-        if let lease { mayReply = lessor.expiry.renew(call.lease, lease, at: now, applied: facts.applied) }
+        var wait: LeaseQueue.Wait?
+        if let lease, !lessor.expiry.renew(call.lease, lease, at: now, applied: state.applied) { wait = .revocation }
         if lease == nil || lessor.expiry.mayBeRevoked(call.lease, consensus.status) || !options.renewsBeforeApplying {
-            if !knowsAllEntries(before: &call, facts, into: &output) { mayReply = false }
+            wait = readBarrier(for: &call, state, into: &output) ?? wait
         }
         // A follower needs its connections for other renewals. It will try this one again.
-        if !mayReply, isBusyWithJob, call.isForwarded { throw .tooManyRequests }
-        guard mayReply, consensus.hasRecentMajority(into: &output) else { return .change }
+        if wait != nil, isBusyWithJob, call.isForwarded { throw .tooManyRequests }
+        if let wait { return .waits(for: wait) }
+        guard consensus.hasRecentMajority(into: &output) else { return .waits(for: .quorum) }
         if lease != nil {
             lessor.expiry.countRenewal()
             trace.emit(LeaseRenewed(lease: call.lease), because: call.client.arrival)
         }
-        reply(to: call, ttl: lease?.ttl ?? 0, facts, into: &output)
-        return nil
+        reply(to: call, ttl: lease?.ttl ?? 0, state, into: &output)
+        return .answered
     }
 
-    /// Whether this leader has applied every entry that was acknowledged before the call. Until then, it must neither
-    /// reply that the lease does not exist, nor list its keys.
-    private mutating func knowsAllEntries(
-        before call: inout LeaseCall, _ facts: AppliedLeases, into output: inout Output
-    )
-        -> Bool
+    /// Returns what the call must wait for until this leader has applied every entry that was acknowledged before the
+    /// call. Until then, it must neither reply that the lease does not exist, nor list its keys.
+    private mutating func readBarrier(for call: inout LeaseCall, _ state: AppliedLeases, into output: inout Output)
+        -> LeaseQueue.Wait?
     {
         let needed = call.needed ?? (committed, consensus.nextConfirmation)
         call.needed = needed
         guard consensus.status.isOnlyVoter || consensus.status.lastConfirmation >= needed.confirmation else {
             consensus.confirmLeadership(into: &output)
-            return false
+            return .quorum
         }
-        return facts.applied >= needed.index
+        return state.applied >= needed.index ? nil : .apply
     }
 
     /// A TTL of 0 means that the lease does not exist, which is not an error.
-    private func reply(to renewal: LeaseCall, ttl: Int64, _ facts: AppliedLeases, into output: inout Output) {
+    private func reply(to renewal: LeaseCall, ttl: Int64, _ state: AppliedLeases, into output: inout Output) {
         let start = output.bytes.count
-        let header = HeaderFields(cluster: cluster, member: id, term: term).response(at: facts.revision)
+        let header = HeaderFields(cluster: cluster, member: id, term: term).response(at: state.revision)
         LeaseKeepAliveResponse(header: header, id: renewal.lease, ttl: ttl).encode(into: &output.bytes)
         let size = output.bytes.count - start
         trace.emit(
-            RequestCompleted(request: renewal.client.arrival, revision: facts.revision, code: 0, sizeBytes: size),
+            RequestCompleted(request: renewal.client.arrival, revision: state.revision, code: 0, sizeBytes: size),
             because: renewal.client.arrival)
         output.reply(renewal.client.id, since: start)
     }
@@ -208,7 +213,7 @@ extension Member {
                 continue
             }
             output.effects.append(.forwardLease(call.client.id, isRenewal: call.kind == .renewal, body: call.forLeader))
-            lessor.queue.add(call, waitingFor: .leader)
+            lessor.queue.add(call, waitingFor: .leaderResponse)
         }
     }
 
@@ -222,7 +227,7 @@ extension Member {
             return reply(to: call, ttl: ttl, appliedLeases, into: &output)
         }
         call.response = call.answer(in: body, status: status)
-        lessor.queue.add(call, waitingFor: call.response == nil ? .change : .turn)
+        lessor.queue.add(call, waitingFor: call.response == nil ? .retry : .turn)
     }
 }
 

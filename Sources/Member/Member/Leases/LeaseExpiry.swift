@@ -84,26 +84,26 @@ struct LeaseExpiry {
 
     /// Discards the clock of a leader that was deposed, and starts that of a new leader.
     mutating func followLeadership(
-        _ facts: AppliedLeases, _ consensus: inout ConsensusHalf, _ budget: inout Budget, into output: inout Output
+        _ state: AppliedLeases, _ consensus: inout ConsensusHalf, _ budget: inout Budget, into output: inout Output
     ) {
         let now = consensus.now
         if clock.term != .zero, clock.term != consensus.status.term || !consensus.status.isLeader {
             if options.flaws.contains(.revokesWhenDeposed), clock.hasExpired(at: now, &budget) {
-                revoke(clock.takeExpired(at: now) { _ in false }, facts, &consensus, into: &output)
+                revoke(clock.takeExpired(at: now) { _ in false }, state, &consensus, into: &output)
             }
             discardClock()
         }
         // Only after an entry of its own term does a leader know all leases.
-        if clock.term == .zero, consensus.status.isLeader, consensus.isOfCurrentTerm(facts.applied) {
+        if clock.term == .zero, consensus.status.isLeader, consensus.isOfCurrentTerm(state.applied) {
             clock = LeaseClock(term: consensus.status.term, at: now, seed: options.raft.seed)
-            leasesToAdd = facts.leases.idsInParts
+            leasesToAdd = state.leases.idsInParts
             if options.checkpointsLeases { nextCheckpoint = now + Self.checkpointMilliseconds }
         }
         while leasesToAdd != nil, !budget.isSpent {
             for id in Self.next(of: &leasesToAdd) {
                 budget.spend()
                 // It may have been revoked, or granted again, since the election.
-                guard clock.deadline(of: id) == nil, let lease = facts.leases[id] else { continue }
+                guard clock.deadline(of: id) == nil, let lease = state.leases[id] else { continue }
                 let seconds = lease.remaining > 0 ? lease.remaining : lease.ttl
                 clock.add(id, until: now + seconds * 1000 + options.electionMilliseconds)
             }
@@ -185,7 +185,7 @@ struct LeaseExpiry {
     /// time therefore never forwards a revocation to another leader, and never keeps one for a later term: Raft commits
     /// it only if a majority still follows this leader. (Releases of etcd before 3.5.13 forward it: issue 15247.)
     mutating func revokeExpired(
-        sparing waiting: borrowing LeaseQueue, _ facts: AppliedLeases, _ consensus: inout ConsensusHalf,
+        sparing waiting: borrowing LeaseQueue, _ state: AppliedLeases, _ consensus: inout ConsensusHalf,
         _ budget: inout Budget,
         into output: inout Output
     ) {
@@ -195,14 +195,14 @@ struct LeaseExpiry {
         let expired = clock.takeExpired(at: consensus.now) { [revocations] in
             waiting.keepsAlive($0) || revocations[$0] != nil
         }
-        revoke(expired, facts, &consensus, into: &output)
+        revoke(expired, state, &consensus, into: &output)
     }
 
     private mutating func revoke(
-        _ leases: [LeaseID], _ facts: AppliedLeases, _ consensus: inout ConsensusHalf, into output: inout Output
+        _ leases: [LeaseID], _ state: AppliedLeases, _ consensus: inout ConsensusHalf, into output: inout Output
     ) {
         guard !leases.isEmpty else { return }
-        if propose(leases.map { .leaseRevoke(LeaseRevokeRequest(id: $0)) }, facts, &consensus, into: &output) {
+        if propose(leases.map { .leaseRevoke(LeaseRevokeRequest(id: $0)) }, state, &consensus, into: &output) {
             counts.expired += leases.count
         } else {
             clock.putBack(leases, at: consensus.now)
@@ -211,11 +211,11 @@ struct LeaseExpiry {
 
     /// Returns false if Raft rejects the commands, for example during a leadership transfer.
     private func propose(
-        _ commands: [InternalRaftRequest.Command], _ facts: AppliedLeases, _ consensus: inout ConsensusHalf,
+        _ commands: [InternalRaftRequest.Command], _ state: AppliedLeases, _ consensus: inout ConsensusHalf,
         into output: inout Output
     ) -> Bool {
         let ids = commands.map { _ in numbers.next() }
-        let entries = zip(commands, ids).map { Entry($0, number: $1, byRootAt: facts.authRevision) }
+        let entries = zip(commands, ids).map { Entry($0, number: $1, byRootAt: state.authRevision) }
         let first = consensus.status.last.next
         guard consensus.propose(entries, into: &output) else { return false }
         for position in entries.indices where consensus.status.isLeader {
@@ -236,12 +236,12 @@ struct LeaseExpiry {
     /// five minutes, and a new leader continues from there. A renewal of such a lease must first delete its checkpoint,
     /// because the next leader would otherwise continue from the time before the renewal. If Raft rejects the entry,
     /// the older checkpoints remain valid.
-    mutating func writeCheckpoints(_ facts: AppliedLeases, _ consensus: inout ConsensusHalf, into output: inout Output)
+    mutating func writeCheckpoints(_ state: AppliedLeases, _ consensus: inout ConsensusHalf, into output: inout Output)
     {
         guard isRunning(for: consensus.status) else { return }
         if consensus.now >= nextCheckpoint {
             nextCheckpoint = consensus.now + Self.checkpointMilliseconds
-            leasesToCheckpoint = facts.leases.idsInParts
+            leasesToCheckpoint = state.leases.idsInParts
         }
         guard leasesToCheckpoint != nil || !checkpointsToDelete.isEmpty else { return }
         var checkpoints: [LeaseCheckpoint] = []
@@ -254,17 +254,17 @@ struct LeaseExpiry {
         checkpoints += checkpointsToDelete.sorted().map { LeaseCheckpoint(id: $0) }
         checkpointsToDelete = []
         let request = LeaseCheckpointRequest(checkpoints: checkpoints)
-        if !checkpoints.isEmpty, propose([.leaseCheckpoint(request)], facts, &consensus, into: &output) {
+        if !checkpoints.isEmpty, propose([.leaseCheckpoint(request)], state, &consensus, into: &output) {
             lastCheckpoint = consensus.status.last
         }
     }
 
     /// For MemberInvariants.swift. Examines every lease.
-    func brokenRule(_ facts: AppliedLeases, _ consensus: borrowing ConsensusHalf) -> String? {
+    func brokenRule(_ state: AppliedLeases, _ consensus: borrowing ConsensusHalf) -> String? {
         guard isRunning(for: consensus.status) else { return nil }
-        if clock.count != facts.leases.count { return "\(clock.count) leases in its clock" }
-        for id in facts.leases.ids {
-            let latest = consensus.now + facts.leases[id]!.ttl * 1000 + 2 * options.electionMilliseconds
+        if clock.count != state.leases.count { return "\(clock.count) leases in its clock" }
+        for id in state.leases.ids {
+            let latest = consensus.now + state.leases[id]!.ttl * 1000 + 2 * options.electionMilliseconds
             if clock.deadline(of: id) ?? .max > latest { return "no deadline within the TTL of lease \(id)" }
         }
         return nil

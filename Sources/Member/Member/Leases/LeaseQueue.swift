@@ -21,11 +21,29 @@ import Work
 
 struct LeaseQueue {
     enum Wait {
-        case turn, change
+        /// The call could continue, but this turn's budget is spent or other calls are ahead of it.
+        case turn
+        /// No leader is known.
+        case election
+        /// This member was just elected, and hasn't taken over the lease timers yet.
+        case leaseTakeover
+        /// A quorum has to confirm that this member is still the leader.
+        case quorum
+        /// This member has yet to apply entries that the response depends on.
+        case apply
+        /// The client's token comes from a login that this member hasn't applied yet.
+        case login
+        /// The lease is being revoked.
+        case revocation
+        /// The serving half is busy with a background job, or with the inputs that queued up during one.
+        case job
+        /// Forwarding to the leader failed, and will be retried after a delay.
+        case retry
         /// A leader that's busy with a job responds to renewals, but keeps questions waiting. Renewals have their own
         /// connections, so that questions can't occupy all of them.
         case connection(forRenewals: Bool)
-        case leader
+        /// The call has been forwarded.
+        case leaderResponse
     }
 
     /// What a call can be blocked by.
@@ -35,8 +53,8 @@ struct LeaseQueue {
         private let confirmations: Int
         private let isBusy: Bool
 
-        init(_ facts: AppliedLeases, _ raft: RaftStatus, isBusy: Bool) {
-            applied = facts.applied
+        init(_ state: AppliedLeases, _ raft: RaftStatus, isBusy: Bool) {
+            applied = state.applied
             leader = raft.leader
             confirmations = raft.lastConfirmation
             self.isBusy = isBusy
@@ -122,10 +140,10 @@ struct LeaseQueue {
         count(call, +1)
         switch wait {
         case .turn: due.append(id, of: owner)
-        case .change: blocked.append(id)
+        case .election, .leaseTakeover, .quorum, .apply, .login, .revocation, .job, .retry: blocked.append(id)
         case .connection(forRenewals: true): forRenewals.waiting.append(id, of: owner)
         case .connection(forRenewals: false): forOthers.waiting.append(id, of: owner)
-        case .leader: break
+        case .leaderResponse: break
         }
     }
 

@@ -60,7 +60,7 @@ extension ServingHalf {
     {
         guard let user = Admission.identify(credentials, &shared) else {
             guard call.awaitsLogin(after: shared.applied) else { throw .invalidAuthToken }
-            return .change
+            return .login
         }
         if let error = shared.state.auth.rejectionUnlessUser(user.caller) { throw error }
         call.client.identity = user

@@ -79,50 +79,52 @@ extension Member {
 
     /// Serves a new call at once, unless earlier ones wait for their turn.
     mutating func begin(_ call: consuming LeaseCall, into output: inout Output) {
-        let facts = appliedLeases
-        if let error = facts.rejection { return call.client.reject(error, trace, into: &output) }
+        let state = appliedLeases
+        if let error = state.rejection { return call.client.reject(error, trace, into: &output) }
         if lessor.queue.isFull(for: call.client.connection) {
             return call.client.reject(.tooManyRequests, trace, into: &output)
         }
-        noteLeaseEntries(facts)
+        noteLeaseEntries(state)
         if call.kind == .renewal, !call.awaitsLogin(after: committed) {
             call.keepsLeaseAlive = !lessor.expiry.isOverdue(call.lease, at: now)
         }
         guard !lessor.queue.hasDueCalls, !lessor.budget.isSpent else {
             return lessor.queue.add(call, waitingFor: .turn)
         }
-        attempt(call, facts, into: &output)
+        attempt(call, state, into: &output)
     }
 
     /// Continues the waiting calls, and then revokes the leases that have expired. Returns the units of work.
     mutating func finishTurnOfLessor(into output: inout Output) -> Int {
-        let facts = appliedLeases
+        let state = appliedLeases
         var expiryBudget = options.work.budget(options.work.turn)
-        noteLeaseEntries(facts)
-        lessor.expiry.followLeadership(facts, &consensus, &expiryBudget, into: &output)
+        noteLeaseEntries(state)
+        lessor.expiry.followLeadership(state, &consensus, &expiryBudget, into: &output)
         if !lessor.queue.isEmpty {
-            let situation = LeaseQueue.Situation(facts, consensus.status, isBusy: isBusy)
+            let situation = LeaseQueue.Situation(state, consensus.status, isBusy: isBusy)
             lessor.queue.retryBlocked(in: situation, at: now, limit: options.work.turn)
-            while !lessor.budget.isSpent, let call = lessor.queue.takeDue() { attempt(call, facts, into: &output) }
+            while !lessor.budget.isSpent, let call = lessor.queue.takeDue() { attempt(call, state, into: &output) }
             forwardLeaseCalls(into: &output)
         }
-        lessor.expiry.revokeExpired(sparing: lessor.queue, facts, &consensus, &expiryBudget, into: &output)
-        lessor.expiry.writeCheckpoints(facts, &consensus, into: &output)
+        lessor.expiry.revokeExpired(sparing: lessor.queue, state, &consensus, &expiryBudget, into: &output)
+        lessor.expiry.writeCheckpoints(state, &consensus, into: &output)
         let work = lessor.budget.spent + expiryBudget.spent
         lessor.budget = options.work.budget(options.work.turn)
         return work
     }
 
     /// Tells the lessor about the grants and revocations that were applied, and about those that will be.
-    private mutating func noteLeaseEntries(_ facts: AppliedLeases) {
+    private mutating func noteLeaseEntries(_ state: AppliedLeases) {
         while let change = servingIfAvailable?.leaseChanges.popFirst() { lessor.expiry.note(change, at: now) }
-        lessor.expiry.searchRevocations(after: facts.applied, in: consensus)
+        lessor.expiry.searchRevocations(after: state.applied, in: consensus)
     }
 
-    private mutating func attempt(_ call: consuming LeaseCall, _ facts: AppliedLeases, into output: inout Output) {
+    private mutating func attempt(_ call: consuming LeaseCall, _ state: AppliedLeases, into output: inout Output) {
         lessor.budget.spend()
         do throws(APIError) {
-            if let wait = try serve(&call, facts, into: &output) { lessor.queue.add(call, waitingFor: wait) }
+            if case .waits(let wait) = try serve(&call, state, into: &output) {
+                lessor.queue.add(call, waitingFor: wait)
+            }
         } catch { call.client.reject(error, trace, into: &output) }
     }
 }

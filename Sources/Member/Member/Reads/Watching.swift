@@ -50,8 +50,9 @@ struct Watchers: ~Copyable {
     var closingCount: Int { closing.count }
     var counts: WatcherCounts {
         WatcherCounts(
-            all: hub.watcherCount, unsynced: hub.unsyncedCount + hub.readingCount, sentEvents: hub.sentEvents,
-            pendingEvents: hub.pendingEvents)
+            all: hub.counts.watchers, unsynced: hub.counts.unsynced + hub.readingCount,
+            sentEvents: hub.counts.sentEvents,
+            pendingEvents: hub.counts.pendingEvents)
     }
 
     func checkRules() { hub.checkRules() }

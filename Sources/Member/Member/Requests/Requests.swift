@@ -70,23 +70,39 @@ extension ServingHalf {
             }
         }
         do throws(WireError) {
-            switch method {
-            case .range, .rangeStream: try range(method, message, &call, isOwn: credentials.isServer, into: &output)
-            case .put: try put(message, &call, into: &output)
-            case .txn: try txn(message, &call, into: &output)
-            case .deleteRange: try deleteRange(message, &call, into: &output)
-            case .compact: try compact(message, &call, into: &output)
-            case .snapshot:
-                _ = try SnapshotRequest(decoding: message)
-                guard !isFileBusy(for: connection) else { return output.reject(id, .tooManyRequests) }
-                pages.wait(to: .copy(id), for: call, &shared)
-            case .command(let kind) where !kind.isSupported: output.effects.append(.unimplemented(id))
-            default:
-                shared.recordArrival(of: &call, method.traced, message)
-                try serveOther(method, message, call, isOwn: credentials.isServer, into: &output)
-            }
+            try dispatch(method, message, &call, isOwn: credentials.isServer, into: &output)
         } catch {
             output.effects.append(.malformed(id, error))
+        }
+    }
+
+    private mutating func dispatch(
+        _ method: Member.Method, _ message: ByteView, _ call: inout Call, isOwn: Bool, into output: inout Output
+    ) throws(WireError) {
+        switch method {
+        case .range, .rangeStream: try range(method, message, &call, isOwn: isOwn, into: &output)
+        case .put: try put(message, &call, into: &output)
+        case .txn: try txn(message, &call, into: &output)
+        case .deleteRange: try deleteRange(message, &call, into: &output)
+        case .compact: try compact(message, &call, into: &output)
+        case .snapshot:
+            _ = try SnapshotRequest(decoding: message)
+            guard !isFileBusy(for: call.connection) else { return output.reject(call.id, .tooManyRequests) }
+            pages.wait(to: .copy(call.id), for: call, &shared)
+        case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .moveLeader:
+            shared.recordArrival(of: &call, method.traced, message)
+            try leaderCalls.begin(method, message, call, &proposals, &shared, into: &output)
+        case .leaseGrant, .leaseRevoke:
+            shared.recordArrival(of: &call, method.traced, message)
+            try proposeLease(method, message, call, into: &output)
+        case .command(let kind):
+            guard kind.isSupported else { return output.effects.append(.unimplemented(call.id)) }
+            shared.recordArrival(of: &call, method.traced, message)
+            try command(kind, message, call, into: &output)
+        case .memberList, .status, .hash, .hashKV, .downgrade, .defragment, .alarm:
+            shared.recordArrival(of: &call, method.traced, message)
+            try maintain(method, message, call, isOwn: isOwn, into: &output)
+        case .leaseKeepAlive, .leaseTimeToLive, .leaseLeases: preconditionFailure("the lessor serves these calls")
         }
     }
 
@@ -248,8 +264,11 @@ extension ServingHalf {
             longReads.begin(response, for: call, because: cause, &shared, into: &output)
         case .downgrade:
             Downgrades.serve(try DowngradeRequest(decoding: message), call, &proposals, &shared, into: &output)
-        case .command: passwords.logIn(try AuthenticateRequest(decoding: message), for: call, &shared, into: &output)
-        default: shared.reply(to: call, with: MemberListResponse(shared), because: shared.trace.cause, into: &output)
+        case .command(.authenticate):
+            passwords.logIn(try AuthenticateRequest(decoding: message), for: call, &shared, into: &output)
+        case .memberList:
+            shared.reply(to: call, with: MemberListResponse(shared), because: shared.trace.cause, into: &output)
+        default: preconditionFailure("this call never waits for a ReadIndex")
         }
     }
 
@@ -264,13 +283,16 @@ extension ServingHalf {
         let header = shared.header
         var slice = shared.turn.firstSlice
         do throws(StoreError) {
-            let response =
+            let encoding: ResponseEncoding =
                 method == .rangeStream
-                ? try shared.state.store.stream(request, header)
+                ? .incremental(try shared.state.store.stream(request, header))
                 : try shared.state.store.range(request, header, from: shared.state.backend, &slice, into: &output.bytes)
             shared.turn.count(slice)
-            guard let response else { return shared.reply(to: call, since: start, because: cause, into: &output) }
-            longReads.begin(response, for: call, because: cause, &shared, into: &output)
+            switch encoding {
+            case .appended: shared.reply(to: call, since: start, because: cause, into: &output)
+            case .incremental(let response):
+                longReads.begin(response, for: call, because: cause, &shared, into: &output)
+            }
         } catch { shared.readFailed(error, for: call, into: &output) }
     }
 
@@ -317,25 +339,6 @@ extension ServingHalf {
 
     // MARK: Other calls
 
-    private mutating func serveOther(
-        _ method: Member.Method, _ message: ByteView, _ call: Call, isOwn: Bool, into output: inout Output
-    ) throws(WireError) {
-        switch method {
-        case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .moveLeader:
-            try leaderCalls.begin(method, message, call, &proposals, &shared, into: &output)
-        case .leaseGrant, .leaseRevoke: try proposeLease(method, message, call, into: &output)
-        case .command(let kind): try command(kind, message, call, into: &output)
-        default:
-            // Some of these requests have no fields. They must be valid messages all the same.
-            _ = try StatusRequest(decoding: message)
-            // The leader also compares the data of learners.
-            if let error = shared.rejection(isSerializable: method == .status || method == .hashKV && isOwn) {
-                return shared.reject(call, error, into: &output)
-            }
-            try maintain(method, message, call, into: &output)
-        }
-    }
-
     private mutating func command(
         _ kind: Command.Kind, _ message: ByteView, _ call: Call, into output: inout Output
     ) throws(WireError) {
@@ -357,8 +360,14 @@ extension ServingHalf {
     }
 
     private mutating func maintain(
-        _ method: Member.Method, _ message: ByteView, _ call: Call, into output: inout Output
+        _ method: Member.Method, _ message: ByteView, _ call: Call, isOwn: Bool, into output: inout Output
     ) throws(WireError) {
+        // Some of these requests have no fields. They must be valid messages all the same.
+        _ = try StatusRequest(decoding: message)
+        // The leader also compares the data of learners.
+        if let error = shared.rejection(isSerializable: method == .status || method == .hashKV && isOwn) {
+            return shared.reject(call, error, into: &output)
+        }
         switch method {
         case .memberList:
             let isSerializable = try !MemberListRequest(decoding: message).linearizable
@@ -380,9 +389,10 @@ extension ServingHalf {
             }
             try read(method, message, call, into: &output)
         case .defragment: defragmenting.begin(for: call, &shared)
-        default:
+        case .alarm:
             let error = AlarmCalls.rejection(of: try AlarmRequest(decoding: message), call, shared)
             try proposals.queueRequest(.alarm, message, of: call, unless: error, &shared, into: &output)
+        default: preconditionFailure("this is not a maintenance call")
         }
     }
 }

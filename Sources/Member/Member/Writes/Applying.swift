@@ -144,10 +144,12 @@ extension ServingHalf {
         }
         switch entry.purpose {
         case .client where error == nil:
-            guard let read = long ?? response(to: command, result, into: &output) else {
-                return shared.reply(to: call, since: start, because: event, into: &output)
+            if let long { return longReads.begin(long, for: call, because: event, &shared, into: &output) }
+            switch response(to: command, result, into: &output) {
+            case .appended: shared.reply(to: call, since: start, because: event, into: &output)
+            case .incremental(let response):
+                longReads.begin(response, for: call, because: event, &shared, into: &output)
             }
-            longReads.begin(read, for: call, because: event, &shared, into: &output)
         case .login(let login) where error == nil:
             passwords.finishLogin(login, since: start, because: event, &shared, into: &output)
         case .physicalCompaction where error == nil:
@@ -170,11 +172,14 @@ extension ServingHalf {
     ///
     /// A transaction without writes has no result yet. Nothing depends on its comparisons but this response, so the
     /// other members skip them, and this one evaluates them like those of any other read.
-    private func response(to command: Command, _ result: OperationResult?, into output: inout Output) -> (any LongRead)?
+    private func response(to command: Command, _ result: OperationResult?, into output: inout Output)
+        -> ResponseEncoding
     {
         if let result { return result.respond(shared.header, into: &output.bytes) }
-        guard command.kind == .txn, let txn = try? ReadOnlyTxn(command.body, in: shared.state.store) else { return nil }
-        return Response(to: txn, shared.header)
+        guard command.kind == .txn, let txn = try? ReadOnlyTxn(command.body, in: shared.state.store) else {
+            return .appended
+        }
+        return .incremental(Response(to: txn, shared.header))
     }
 
     // MARK: In a job

@@ -88,7 +88,7 @@ extension Store {
     package mutating func range(
         _ request: RangeRequest.View, _ header: HeaderFields, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
-    ) throws(StoreError) -> Response? {
+    ) throws(StoreError) -> ResponseEncoding {
         operations.countGet()
         let plan = try RangePlan(request, current: revision, compacted: compacted)
         if case .point = plan.end {
@@ -101,12 +101,12 @@ extension Store {
             }
             if completion == .finished, tally.isShort {
                 if trace.isOn { report(progress, plan) }
-                return nil
+                return .appended
             }
             // The value is long, or the budget is spent. Discard this attempt, and read the key again in slices.
             buffer.truncate(to: start)
         }
-        return Response(to: .range(at: revision, PlannedRange(plan)), header)
+        return .incremental(Response(to: .range(at: revision, PlannedRange(plan)), header))
     }
 
     /// The same for RangeStream, a call of etcd 3.7 whose response has several messages.

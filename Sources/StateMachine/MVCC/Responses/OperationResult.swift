@@ -48,6 +48,14 @@ package final class PlannedRange {
     var keyBytes: Int { key.count + (end?.count ?? 0) }
 }
 
+/// How a response gets encoded.
+package enum ResponseEncoding {
+    /// The whole response has been appended to the caller's buffer.
+    case appended
+    /// Nothing has been written yet. The response may be long, so the caller must run it one slice at a time.
+    case incremental(Response)
+}
+
 /// What an operation has done. `at` is the revision of the store after it.
 package enum OperationResult {
     case range(at: Revision, PlannedRange)
@@ -57,10 +65,10 @@ package enum OperationResult {
 
     /// Appends the response if it contains no range, like that of most writes. Otherwise returns one that reads them.
     @inline(__always)
-    package func respond(_ header: HeaderFields, into buffer: inout ByteBuffer) -> Response? {
-        if hasRanges { return Response(to: self, header) }
+    package func respond(_ header: HeaderFields, into buffer: inout ByteBuffer) -> ResponseEncoding {
+        if hasRanges { return .incremental(Response(to: self, header)) }
         write(header, into: &buffer) { _, _ in }
-        return nil
+        return .appended
     }
 
     private var hasRanges: Bool {

@@ -180,7 +180,9 @@ struct StoreBenchmarks {
             let start = cpuNanoseconds()
             let view = try RangeRequest.View(decoding: bytes.view)
             var slice = Budget(WorkLimits().slice)
-            if let response = try work.store.range(view, work.header, from: work.backend, &slice, into: &work.buffer) {
+            if case .incremental(let response) = try work.store.range(
+                view, work.header, from: work.backend, &slice, into: &work.buffer)
+            {
                 var output = SliceOutput.nothing
                 while !output.isLast {
                     let before = cpuNanoseconds()

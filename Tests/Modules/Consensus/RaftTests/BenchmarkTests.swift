@@ -79,7 +79,7 @@ private struct InstantCluster {
             swap(&inbox, &output)
             for effect in inbox.effects {
                 switch effect {
-                case .send(let message, _), .deferred(let message, after: _, _):
+                case .send(let message, _), .sendDeferred(let message, after: _, _):
                     messages += 1
                     let start = output.effects.count
                     let place = Int(message.to.rawValue) - 1

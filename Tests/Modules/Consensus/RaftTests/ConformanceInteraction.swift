@@ -235,7 +235,7 @@ final class ScriptedCluster {
             switch effect {
             case .persist(let write): node.pending.merge(write)
             case .send(let message, _), .sendSnapshot(let message, _): node.pending.messages.append(message)
-            case .deferred(let message, after: _, _):
+            case .sendDeferred(let message, after: _, _):
                 // The head of this file explains this difference.
                 if message.type == .vote {
                     node.pending.messages.append(message)

@@ -202,7 +202,7 @@ final class ScenarioRunner {
         case .send(let message, _):
             detail(TranscriptText.message(message))
             inFlight.append(message)
-        case .deferred(let message, after: let ticket, _):
+        case .sendDeferred(let message, after: let ticket, _):
             let isFree = ticket <= node.done
             detail(TranscriptText.message(message) + (isFree ? "" : "  [after #\(ticket.rawValue)]"))
             if isFree { inFlight.append(message) } else { node.messagesAfterAppend.append((message, ticket)) }

@@ -92,7 +92,8 @@ final class Fixture {
         var buffer = ByteBuffer()
         let view = try RangeRequest.View(decoding: bytes.view)
         var slice = Budget(budget)
-        guard let response = try store.range(view, header, from: backend, &slice, into: &buffer) else {
+        guard case .incremental(let response) = try store.range(view, header, from: backend, &slice, into: &buffer)
+        else {
             return try RangeResponse(decoding: buffer.slice())
         }
         return try RangeResponse(decoding: finish(Receiver(of: response), budget: budget))
@@ -121,9 +122,10 @@ final class Fixture {
         let bytes = request.encoded()
         var buffer = ByteBuffer()
         var slice = Budget(0)
-        let response = try store.range(
+        let encoding = try store.range(
             RangeRequest.View(decoding: bytes.view), header, from: backend, &slice, into: &buffer)
         withExtendedLifetime(bytes) {}
+        let response: Response? = if case .incremental(let response) = encoding { response } else { nil }
         return Receiver(of: try #require(response))
     }
 
@@ -180,7 +182,7 @@ final class Fixture {
     private func response(to result: OperationResult) throws -> ByteSlice {
         changes = store.changes
         var buffer = ByteBuffer()
-        guard let response = result.respond(header, into: &buffer) else { return buffer.slice() }
+        guard case .incremental(let response) = result.respond(header, into: &buffer) else { return buffer.slice() }
         return try finish(Receiver(of: response), budget: budget, between: whileResponding)
     }
 

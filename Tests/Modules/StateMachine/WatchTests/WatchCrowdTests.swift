@@ -37,7 +37,7 @@ struct WatchCrowdTests {
         for _ in 0..<20 { try rig.watch(watching(long, to: "b")) }
         #expect(rig.take().map(\.cancelReason).count { $0 == "etcdserver: too many requests" } == 15)
         try rig.watch(watching("a"), on: 2)
-        let count = rig.hub.watcherCount
+        let count = rig.hub.counts.watchers
         #expect(count == 6)
         rig.close(1)
         rig.close(2)
@@ -196,11 +196,11 @@ struct WatchCrowdTests {
         let stuck = rig.take(1)
         #expect(stuck.map(\.encodedSize).reduce(0, +) < 10_000 + 1100)
         #expect(rig.take(2).flatMap(\.events).count == 500)
-        #expect(rig.hub.unsyncedCount == 1 && !rig.hub.hasWork)
+        #expect(rig.hub.counts.unsynced == 1 && !rig.hub.hasWork)
         rig.unblock(1)
         var events = stuck.flatMap(\.events)
         // The client may stop reading repeatedly while it catches up.
-        while rig.hub.unsyncedCount > 0 {
+        while rig.hub.counts.unsynced > 0 {
             rig.blocked = [1]
             try rig.catchUp()
             events += rig.take(1).flatMap(\.events)
@@ -227,7 +227,7 @@ struct WatchCrowdTests {
         // 500 responses of 60 kB would be 30 MB.
         #expect(rig.sizes.reduce(0, +) <= 1 << 20 + 61_000)
         var rounds = 0
-        while rig.hub.unsyncedCount > 0, rounds < 1000 {
+        while rig.hub.counts.unsynced > 0, rounds < 1000 {
             for stream in streams { rig.hub.drained(stream) }
             try rig.catchUp()
             rounds += 1
@@ -326,7 +326,7 @@ struct WatchCrowdTests {
         try rig.write([.put("a", "v")], isQuiet: true)
         rig.hub.storeReplaced(rig.store)
         try rig.put("a")
-        #expect(rig.jobs == 1 && rig.hub.unsyncedCount == 1_000)
+        #expect(rig.jobs == 1 && rig.hub.counts.unsynced == 1_000)
         try rig.catchUp()
         #expect(rig.take().map(\.events.count) == Array(repeating: 2, count: 1_000))
     }
@@ -371,7 +371,7 @@ struct WatchCrowdTests {
             try #require(try send(.cancelRequest(WatchCancelRequest(watchID: id)))?.canceled == true)
         }
         rig.hub.checkRules()
-        #expect(rig.hub.watcherCount == 0)
+        #expect(rig.hub.counts.watchers == 0)
     }
 
     @Test("memory per watcher with 100,000 watchers, and the time to send a change to one of them")
@@ -389,7 +389,7 @@ struct WatchCrowdTests {
         }
         let resident = (residentBytes() - residentBefore) / count
         let each = rig.hub.memoryBytes / count
-        #expect(rig.hub.watcherCount == count)
+        #expect(rig.hub.counts.watchers == count)
         // etcd 3.5.1 needs 780 bytes per watcher (one stream, keys of 23 bytes). We promise a quarter of that. This
         // checks the allocated memory, because other tests in this process affect the resident memory.
         #expect((100..<195).contains(each), "\(each) bytes a watcher")
@@ -405,7 +405,7 @@ struct WatchCrowdTests {
         #expect(rig.hub.replies.count == puts)
         rig.hub.checkRules()
         let closed = cpuTime { rig.close(1) }
-        #expect(rig.hub.watcherCount == 0)
+        #expect(rig.hub.counts.watchers == 0)
         rig.hub.checkRules()
         guard WatchSettings.isBenchmark else { return }
         print(

@@ -290,7 +290,7 @@ private final class Model {
         tally.met["expensive revisions", default: 0] += rig.jobs
         tally.met["revisions in several calls", default: 0] += rig.largeRevisionCalls
         try checkResponses()
-        #expect(rig.hub.unsyncedCount == 0)
+        #expect(rig.hub.counts.unsynced == 0)
         for watcher in watchers {
             let wanted = history.filter { watcher.wants($0) }
             if watcher.isCancelled {

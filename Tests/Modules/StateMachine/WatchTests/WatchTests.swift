@@ -77,7 +77,7 @@ struct WatchTests {
         #expect(
             try rig.watch(watching("a", from: -1)).cancelReason
                 == "etcdserver: mvcc: required revision has been compacted")
-        #expect(rig.hub.watcherCount == 1)
+        #expect(rig.hub.counts.watchers == 1)
     }
 
     @Test("watch IDs count up from 0 on each stream and skip those in use")
@@ -94,9 +94,9 @@ struct WatchTests {
         #expect(try rig.watch(watching("a")).watchID == 4)
         #expect(try rig.watch(watching("a", id: -5)).watchID == -5)
         #expect(try rig.watch(watching("a"), on: 2).watchID == 0)
-        #expect(rig.hub.watcherCount == 6 && rig.hub.streamCount == 2)
+        #expect(rig.hub.counts.watchers == 6 && rig.hub.streamCount == 2)
         rig.close(1)
-        #expect(rig.hub.watcherCount == 1 && rig.hub.streamCount == 1)
+        #expect(rig.hub.counts.watchers == 1 && rig.hub.streamCount == 1)
         rig.hub.checkRules()
     }
 
@@ -179,7 +179,7 @@ struct WatchTests {
         rig.open(1)
         for value in 0..<5 { try rig.put("a", ByteSlice(utf8: "\(value)")) }
         try rig.watch(watching("a", from: 3))
-        #expect(rig.hub.unsyncedCount == 1 && rig.hub.hasWork)
+        #expect(rig.hub.counts.unsynced == 1 && rig.hub.hasWork)
         // A new event is not sent before the older ones.
         try rig.put("a", "5")
         try rig.catchUp()
@@ -188,7 +188,7 @@ struct WatchTests {
         #expect(responses.map { $0.events.map { $0.kv!.modRevision } } == [[3, 4, 5, 6, 7], [8]])
         // A watcher that reads history receives the store's current revision in the header.
         #expect(responses.map { $0.header?.revision } == [7, 8])
-        #expect(rig.hub.unsyncedCount == 0 && !rig.hub.hasWork)
+        #expect(rig.hub.counts.unsynced == 0 && !rig.hub.hasWork)
     }
 
     @Test("a watcher that starts in the future receives nothing before its start revision")
@@ -217,7 +217,7 @@ struct WatchTests {
                     header: ResponseHeader(clusterID: 0xC1, memberID: 0x3E, revision: 0, raftTerm: 5), canceled: true,
                     compactRevision: 5))
         #expect(responses.flatMap(\.events).map { $0.kv!.modRevision } == [5, 6, 7])
-        #expect(rig.hub.watcherCount == 1)
+        #expect(rig.hub.counts.watchers == 1)
         // The ID remains in use until the client cancels the watcher too, as in etcd.
         #expect(try rig.watch(watching("a", id: 1)).canceled)
         rig.received[1] = []
@@ -367,7 +367,7 @@ struct WatchProgressTests {
         for (isClosed, left) in [(false, 15), (false, 5), (true, 0)] {
             var slice = Budget(20)
             let result = rig.hub.close(1, &slice)
-            #expect((result == .finished) == isClosed && rig.hub.watcherCount == left)
+            #expect((result == .finished) == isClosed && rig.hub.counts.watchers == left)
             rig.hub.checkRules()
         }
     }

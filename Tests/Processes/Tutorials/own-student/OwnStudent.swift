@@ -106,7 +106,7 @@ struct OwnStudent {
                 emit("write", ["index": .init(first.index), "entries": .array(try write.entries.map { try $0.shown })])
             }
             return write.mustSync ? [.durable(write.ticket)] : []
-        case .send(let message, _), .promise(let message, _, _): try send(message)
+        case .send(let message, _), .sendDeferred(let message, _, _): try send(message)
         case .sendSnapshot(var message, _):
             message.snapshot?.data = state
             try send(message)

@@ -74,7 +74,7 @@ final class Player {
         if type == .heartbeat { return [] }
         return output.effects.compactMap { effect in
             switch effect {
-            case .send(let reply, _), .promise(let reply, _, _): reply.reject ? "refused" : "granted"
+            case .send(let reply, _), .sendDeferred(let reply, _, _): reply.reject ? "refused" : "granted"
             default: nil
             }
         }

@@ -19,7 +19,7 @@
 //
 // RULES    Watch-I1  The tree is sorted by first key, then by end. A range without end comes last.
 //          Watch-I2  The hash of a node is not smaller than those of its children.
-//          Watch-I3  `farthest` is the range that ends last among the node and its subtrees.
+//          Watch-I3  `maxEnd` is the range that ends last among the node and its subtrees.
 // COST     Finding k ranges among n takes at most O(k log n), usually much less, because they are close to each
 //          other.
 // READ NEXT  WatchRequests.swift: creating and cancelling watchers.
@@ -29,12 +29,12 @@ import Containers
 
 extension WatchRanges {
     /// Whether `left` comes before `right` in the tree (Watch-I1).
-    private func precedes(_ left: UInt32, _ right: UInt32) -> Bool {
+    private func precedes(_ left: RangeRow, _ right: RangeRow) -> Bool {
         let order = key(left).compare(key(right))
         return order != 0 ? order < 0 : endsBefore(left, right)
     }
 
-    private func endsBefore(_ left: UInt32, _ right: UInt32) -> Bool {
+    private func endsBefore(_ left: RangeRow, _ right: RangeRow) -> Bool {
         if rows[left].isOpen { return false }
         if rows[right].isOpen { return true }
         return end(left) < end(right)
@@ -42,32 +42,32 @@ extension WatchRanges {
 
     /// Whether a range ends after `key`.
     @inline(__always)
-    private func reaches(_ row: UInt32, _ key: ByteView) -> Bool {
+    private func reaches(_ row: RangeRow, _ key: ByteView) -> Bool {
         rows[row].isOpen || key < end(row)
     }
 
     /// Whether the range in a row contains `key`. False for a free row.
-    func contains(_ row: UInt32, _ key: ByteView) -> Bool {
-        guard rows[row].users > 0 else { return false }
+    func contains(_ row: RangeRow, _ key: ByteView) -> Bool {
+        guard rows[row].referenceCount > 0 else { return false }
         return rows[row].isPoint ? self.key(row) == key : self.key(row) <= key && reaches(row, key)
     }
 
     /// Finds the ranges below a node that contain `key`, in tree order, until `found` has more than `limit`.
-    func gatherIntervals(under node: UInt32, containing key: ByteView, limit: Int, into found: inout [UInt32]) {
-        guard node != WatchList.none, reaches(rows[node].farthest, key) else { return }
+    func gatherIntervals(under node: RangeRow, containing key: ByteView, limit: Int, into found: inout [RangeRow]) {
+        guard node != .none, reaches(rows[node].maxEnd, key) else { return }
         gatherIntervals(under: rows[node].left, containing: key, limit: limit, into: &found)
         guard found.count <= limit, self.key(node) <= key else { return }
         if reaches(node, key) { found.append(node) }
         gatherIntervals(under: rows[node].right, containing: key, limit: limit, into: &found)
     }
 
-    mutating func addInterval(_ row: UInt32) {
-        rows[row].farthest = row
+    mutating func addInterval(_ row: RangeRow) {
+        rows[row].maxEnd = row
         root = insert(row, under: root)
     }
 
-    private mutating func insert(_ row: UInt32, under node: UInt32) -> UInt32 {
-        guard node != WatchList.none else { return row }
+    private mutating func insert(_ row: RangeRow, under node: RangeRow) -> RangeRow {
+        guard node != .none else { return row }
         if rows[row].hash > rows[node].hash {
             // The new node has a larger hash, so it must be above this subtree (Watch-I2). Split the subtree into its
             // two children.
@@ -87,8 +87,8 @@ extension WatchRanges {
     }
 
     /// Splits a subtree into the ranges before and after `row`.
-    private mutating func split(_ node: UInt32, at row: UInt32) -> (left: UInt32, right: UInt32) {
-        guard node != WatchList.none else { return (node, node) }
+    private mutating func split(_ node: RangeRow, at row: RangeRow) -> (left: RangeRow, right: RangeRow) {
+        guard node != .none else { return (node, node) }
         if precedes(node, row) {
             let (left, right) = split(rows[node].right, at: row)
             rows[node].right = left
@@ -101,10 +101,10 @@ extension WatchRanges {
         return (left, node)
     }
 
-    mutating func removeInterval(_ row: UInt32) { root = remove(row, under: root) }
+    mutating func removeInterval(_ row: RangeRow) { root = remove(row, under: root) }
 
-    private mutating func remove(_ row: UInt32, under node: UInt32) -> UInt32 {
-        precondition(node != WatchList.none, "Watch-I1: range \(row) is not in the tree")
+    private mutating func remove(_ row: RangeRow, under node: RangeRow) -> RangeRow {
+        precondition(node != .none, "Watch-I1: range \(row.index) is not in the tree")
         if node == row { return merge(rows[row].left, rows[row].right) }
         if precedes(row, node) {
             rows[node].left = remove(row, under: rows[node].left)
@@ -116,9 +116,9 @@ extension WatchRanges {
     }
 
     /// Merges two trees. All ranges in `left` must come before those in `right`.
-    private mutating func merge(_ left: UInt32, _ right: UInt32) -> UInt32 {
-        if left == WatchList.none { return right }
-        if right == WatchList.none { return left }
+    private mutating func merge(_ left: RangeRow, _ right: RangeRow) -> RangeRow {
+        if left == .none { return right }
+        if right == .none { return left }
         if rows[left].hash >= rows[right].hash {
             rows[left].right = merge(rows[left].right, right)
             update(left)
@@ -129,34 +129,34 @@ extension WatchRanges {
         return right
     }
 
-    /// Recomputes `farthest` of a node from its children (Watch-I3).
-    private mutating func update(_ node: UInt32) {
-        var farthest = node
-        for child in [rows[node].left, rows[node].right] where child != WatchList.none {
-            let candidate = rows[child].farthest
-            if endsBefore(farthest, candidate) { farthest = candidate }
+    /// Recomputes `maxEnd` of a node from its children (Watch-I3).
+    private mutating func update(_ node: RangeRow) {
+        var maxEnd = node
+        for child in [rows[node].left, rows[node].right] where child != .none {
+            let candidate = rows[child].maxEnd
+            if endsBefore(maxEnd, candidate) { maxEnd = candidate }
         }
-        rows[node].farthest = farthest
+        rows[node].maxEnd = maxEnd
     }
 
     /// Checks the rules of the tree, for tests. Returns the number of ranges in it.
     func checkIntervals() -> Int {
-        var previous = WatchList.none
+        var previous = RangeRow.none
         return checkIntervals(under: root, after: &previous)
     }
 
-    private func checkIntervals(under node: UInt32, after previous: inout UInt32) -> Int {
-        guard node != WatchList.none else { return 0 }
+    private func checkIntervals(under node: RangeRow, after previous: inout RangeRow) -> Int {
+        guard node != .none else { return 0 }
         let range = rows[node]
         var count = checkIntervals(under: range.left, after: &previous)
-        precondition(previous == WatchList.none || precedes(previous, node), "Watch-I1: ranges out of order")
+        precondition(previous == .none || precedes(previous, node), "Watch-I1: ranges out of order")
         previous = node
         count += checkIntervals(under: range.right, after: &previous)
-        for child in [range.left, range.right] where child != WatchList.none {
+        for child in [range.left, range.right] where child != .none {
             precondition(rows[child].hash <= range.hash, "Watch-I2: a child above its parent")
-            precondition(!endsBefore(range.farthest, rows[child].farthest), "Watch-I3: a child ends later")
+            precondition(!endsBefore(range.maxEnd, rows[child].maxEnd), "Watch-I3: a child ends later")
         }
-        precondition(!endsBefore(range.farthest, node), "Watch-I3: the node itself ends later")
+        precondition(!endsBefore(range.maxEnd, node), "Watch-I3: the node itself ends later")
         return count + 1
     }
 }

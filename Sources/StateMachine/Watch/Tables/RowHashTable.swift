@@ -1,4 +1,4 @@
-// WatchTable.swift: a hash table that stores only row numbers.
+// RowHashTable.swift: a hash table that stores only row numbers.
 //
 // The hub finds watchers by stream and ID, and ranges by their keys. These are already stored in the rows of
 // `Watcher` and `WatchRange`, and a dictionary would store them a second time. This table uses open addressing with
@@ -24,39 +24,39 @@
 
 import Work
 
-struct WatchTable {
-    private var slots = Slots(size: 16)
-    private var old = Slots(size: 1)
+/// Enough to empty `old` before the next resizing is due.
+private let slotsPerStep = 32
+private let shrinksAbove = threshold(1024, atLeast: 16)
+
+struct RowHashTable<Record> {
+    private var slots = Slots<Record>(size: 16)
+    private var old = Slots<Record>(size: 1)
     /// A free slot of `old`. The row just before it moves next. No search needs to pass that row, because it would end
     /// at the free slot, so removing the row keeps Watch-H1.
     private var boundary = 0
 
-    /// Enough to empty `old` before the next resizing is due.
-    private static let slotsPerStep = 32
-    private static let shrinksAbove = threshold(1024, atLeast: 16)
-
     var count: Int { slots.count + old.count }
-    var memoryBytes: Int { (slots.places.capacity + old.places.capacity) * 4 }
+    var memoryBytes: Int { (slots.rows.capacity + old.rows.capacity) * 4 }
 
     /// Calls `matches` for each row that may have this hash, and returns the first one for which it is true. `matches`
     /// must compare the contents of the row, because a search also passes rows with other hashes.
     @inline(__always)
-    func find(_ hash: UInt32, where matches: (UInt32) -> Bool) -> UInt32? {
+    func find(_ hash: UInt32, where matches: (Row<Record>) -> Bool) -> Row<Record>? {
         slots.find(hash, where: matches) ?? old.find(hash, where: matches)
     }
 
     /// Adds a row. `hash` must return the hash of any row in the table.
-    mutating func insert(_ row: UInt32, hash: (UInt32) -> UInt32) {
+    mutating func insert(_ row: Row<Record>, hash: (Row<Record>) -> UInt32) {
         if (count + 1) * 4 > slots.size * 3 { resize(to: slots.size * 2) }
         slots.insert(row, hash(row))
         moveOldRows(hash)
     }
 
     /// Removes a row. It must be in the table.
-    mutating func remove(_ row: UInt32, hash: (UInt32) -> UInt32) {
+    mutating func remove(_ row: Row<Record>, hash: (Row<Record>) -> UInt32) {
         let wasFound = slots.remove(row, hash) || old.remove(row, hash)
-        precondition(wasFound, "Watch-H1: row \(row) is not in the table")
-        if slots.size > Self.shrinksAbove, count * 8 < slots.size { resize(to: slots.size / 2) }
+        precondition(wasFound, "Watch-H1: row \(row.index) is not in the table")
+        if slots.size > shrinksAbove, count * 8 < slots.size { resize(to: slots.size / 2) }
         moveOldRows(hash)
     }
 
@@ -64,12 +64,12 @@ struct WatchTable {
         precondition(old.count == 0, "Watch-H2: the last resizing has not ended")
         old = slots
         slots = Slots(size: size)
-        boundary = old.places.firstIndex(of: Slots.gap)!
+        boundary = old.rows.firstIndex(of: .none)!
     }
 
-    private mutating func moveOldRows(_ hash: (UInt32) -> UInt32) {
+    private mutating func moveOldRows(_ hash: (Row<Record>) -> UInt32) {
         guard old.size > 1 else { return }
-        for _ in 0..<Self.slotsPerStep {
+        for _ in 0..<slotsPerStep {
             boundary = (boundary - 1) & old.mask
             if let row = old.take(at: boundary) { slots.insert(row, hash(row)) }
         }
@@ -78,40 +78,39 @@ struct WatchTable {
 }
 
 /// A table of a fixed size, which is a power of two.
-private struct Slots {
-    /// Marks a free slot.
-    static let gap = UInt32.max
-    private(set) var places: [UInt32]
+private struct Slots<Record> {
+    /// A free slot holds `.none`.
+    private(set) var rows: [Row<Record>]
     private(set) var count = 0
 
-    init(size: Int) { places = [UInt32](repeating: Self.gap, count: size) }
+    init(size: Int) { rows = [Row<Record>](repeating: .none, count: size) }
 
-    var size: Int { places.count }
+    var size: Int { rows.count }
     var mask: Int { size - 1 }
 
     @inline(__always)
-    func find(_ hash: UInt32, where matches: (UInt32) -> Bool) -> UInt32? {
+    func find(_ hash: UInt32, where matches: (Row<Record>) -> Bool) -> Row<Record>? {
         var position = Int(truncatingIfNeeded: hash) & mask
-        while places[position] != Self.gap {
-            let row = places[position]
+        while rows[position] != .none {
+            let row = rows[position]
             if matches(row) { return row }
             position = (position + 1) & mask
         }
         return nil
     }
 
-    mutating func insert(_ row: UInt32, _ hash: UInt32) {
+    mutating func insert(_ row: Row<Record>, _ hash: UInt32) {
         var position = Int(truncatingIfNeeded: hash) & mask
-        while places[position] != Self.gap { position = (position + 1) & mask }
-        places[position] = row
+        while rows[position] != .none { position = (position + 1) & mask }
+        rows[position] = row
         count += 1
     }
 
     /// Returns false if the row is not here.
-    mutating func remove(_ row: UInt32, _ hash: (UInt32) -> UInt32) -> Bool {
+    mutating func remove(_ row: Row<Record>, _ hash: (Row<Record>) -> UInt32) -> Bool {
         var position = Int(truncatingIfNeeded: hash(row)) & mask
-        while places[position] != row {
-            if places[position] == Self.gap { return false }
+        while rows[position] != row {
+            if rows[position] == .none { return false }
             position = (position + 1) & mask
         }
         closeGap(at: position, hash)
@@ -120,29 +119,29 @@ private struct Slots {
     }
 
     /// Empties a slot. The one after it must be free.
-    mutating func take(at position: Int) -> UInt32? {
-        let row = places[position]
-        guard row != Self.gap else { return nil }
-        places[position] = Self.gap
+    mutating func take(at position: Int) -> Row<Record>? {
+        let row = rows[position]
+        guard row != .none else { return nil }
+        rows[position] = .none
         count -= 1
         return row
     }
 
     /// Moves later rows into the free slot if searches would no longer find them (Watch-H1).
-    private mutating func closeGap(at emptied: Int, _ hash: (UInt32) -> UInt32) {
+    private mutating func closeGap(at emptied: Int, _ hash: (Row<Record>) -> UInt32) {
         var gap = emptied
         var position = gap
         while true {
             position = (position + 1) & mask
-            let row = places[position]
-            guard row != Self.gap else { break }
+            let row = rows[position]
+            guard row != .none else { break }
             // The row may move if the free slot is between its preferred slot and its current one.
             let home = Int(truncatingIfNeeded: hash(row)) & mask
             if (position - home) & mask >= (position - gap) & mask {
-                places[gap] = row
+                rows[gap] = row
                 gap = position
             }
         }
-        places[gap] = Self.gap
+        rows[gap] = .none
     }
 }

@@ -26,10 +26,10 @@ struct LargeRevision {
     /// The store's last compaction at the beginning. A later one may remove these changes, or the pairs before them.
     fileprivate let compacted: Revision
 
-    init(_ revision: Revision, readers: Int, compacted: Revision) {
+    init(_ revision: Revision, readerCount: Int, compacted: Revision) {
         self.compacted = compacted
         next = KeyRevision(main: revision, sub: 0)
-        responses = (0..<readers).map { _ in CollectedEvents() }
+        responses = (0..<readerCount).map { _ in CollectedEvents() }
     }
 }
 
@@ -42,27 +42,37 @@ extension WatchHub {
         _ batch: inout EventBatch, _ store: borrowing Store, _ backend: borrowing Backend, _ header: HeaderFields,
         _ budget: inout Budget
     ) throws(StoreError) {
-        guard var large = largeRevision.take() else { return }
+        guard var large = scan.largeRevision.take() else { return }
         let revision = large.next.main
-        let isWanted = readers.contains { watchers[$0.watcher].state == .reading && !$0.isPostponed }
+        let isWanted = scan.readers.contains { watchers[$0.watcher].state == .reading && !$0.isPostponed }
         let isIntact = store.compacted < revision || store.compacted == large.compacted
         guard isWanted, isIntact else {
-            return dismissReaders(upTo: nil) { _, _ in false }
+            for reader in scan.readers where watchers[reader.watcher].state == .reading {
+                leaveScan(reader.watcher, next: watchers[reader.watcher].next)
+            }
+            return
         }
         var history = try History(of: backend, from: large.next)
         repeat {
             guard let change = try history.nextChange(upTo: revision) else { break }
             batch.removeChanges()
-            try findReaders(of: change, &batch, store, backend, &budget)
-            for hit in batch.hits { collect(batch.changes[0], for: Int(EventBatch.receiver(hit)), in: &large, header) }
+            try matchReaders(of: change, &batch, store, backend, &budget)
+            for match in batch.matches {
+                collect(batch.changes[0], for: Int(watchers[match.watcher].reader), in: &large, header)
+            }
         } while !budget.isSpent
         guard history.isValid, history.stored.revision.main == revision else {
-            return dismissReaders(upTo: revision.next) { hub, reader in
-                hub.send(large.responses[reader], to: hub.readers[reader].watcher, header)
-            }
+            return sendToReaders(large, header)
         }
         large.next = history.stored.revision
-        largeRevision = large
+        scan.largeRevision = large
+    }
+
+    private mutating func sendToReaders(_ large: LargeRevision, _ header: HeaderFields) {
+        for (reader, response) in zip(scan.readers, large.responses) where watchers[reader.watcher].state == .reading {
+            let wasSent = !reader.isPostponed && send(response, to: reader.watcher, header)
+            leaveScan(reader.watcher, next: wasSent ? large.next.main.next : watchers[reader.watcher].next)
+        }
     }
 
     /// Adds an event to the response of a reader, or postpones the reader if the responses take too much memory.
@@ -70,9 +80,9 @@ extension WatchHub {
         _ change: WatchChange, for reader: Int, in large: inout LargeRevision, _ header: HeaderFields
     ) {
         guard reader == 0 || large.byteCount < Self.collectedLimit else {
-            readers[reader].isPostponed = true
+            scan.readers[reader].isPostponed = true
             return
         }
-        large.byteCount += add(change, to: large.responses[reader], of: watchers[readers[reader].watcher], header)
+        large.byteCount += add(change, to: large.responses[reader], of: watchers[scan.readers[reader].watcher], header)
     }
 }

@@ -31,15 +31,15 @@ struct WatchRange {
     /// The hash of both keys.
     var hash: UInt32 = 0
     /// The number of watchers. The range is removed when this becomes 0.
-    var users: UInt32 = 0
+    var referenceCount: UInt32 = 0
     /// Its synced watchers, and those that are reading history.
     var synced = WatchList()
     var reading = WatchList()
     /// Its children in the interval tree.
-    var left = WatchList.none
-    var right = WatchList.none
+    var left = RangeRow.none
+    var right = RangeRow.none
     /// The range that ends last, among this one and all ranges below it in the tree.
-    var farthest = WatchList.none
+    var maxEnd = RangeRow.none
 
     static let noEnd: UInt64 = 0
     static let openEnd = UInt64.max
@@ -49,13 +49,13 @@ struct WatchRange {
 
 struct WatchRanges: ~Copyable {
     var rows = Slab<WatchRange>()
-    private var freeRows: [UInt32] = []
+    private var freeRows: [RangeRow] = []
     /// Finds a range by its keys.
-    private var table = WatchTable()
+    private var table = RowHashTable<WatchRange>()
     private var keys = KeyArena()
     private let seed: UInt64
     /// The root of the interval tree, which contains every range except single keys.
-    var root = WatchList.none
+    var root = RangeRow.none
     init(seed: UInt64) { self.seed = seed }
 
     var count: Int { table.count }
@@ -63,11 +63,11 @@ struct WatchRanges: ~Copyable {
 
     /// The first key of a range. Valid until the range is removed.
     @inline(__always)
-    func key(_ row: UInt32) -> ByteView { keys.view(rows[row].key) }
+    func key(_ row: RangeRow) -> ByteView { keys.view(rows[row].key) }
 
     /// The end key of a range; empty for single keys and ranges without end.
     @inline(__always)
-    func end(_ row: UInt32) -> ByteView {
+    func end(_ row: RangeRow) -> ByteView {
         rows[row].isPoint || rows[row].isOpen ? ByteView() : keys.view(rows[row].end)
     }
 
@@ -82,14 +82,14 @@ struct WatchRanges: ~Copyable {
 
     /// Returns the row of a range and adds the range if necessary. Balance each call with `release`. `key` must not be
     /// empty.
-    mutating func acquire(_ key: ByteView, _ end: RangeEnd) -> UInt32 {
+    mutating func acquire(_ key: ByteView, _ end: RangeEnd) -> RangeRow {
         let hash = self.hash(key, end)
         let row = find(key, end, hash) ?? add(key, end, hash)
-        rows[row].users += 1
+        rows[row].referenceCount += 1
         return row
     }
 
-    private func find(_ key: ByteView, _ end: RangeEnd, _ hash: UInt32) -> UInt32? {
+    private func find(_ key: ByteView, _ end: RangeEnd, _ hash: UInt32) -> RangeRow? {
         table.find(hash) { row in
             guard rows[row].hash == hash, self.key(row) == key else { return false }
             switch end {
@@ -100,14 +100,14 @@ struct WatchRanges: ~Copyable {
         }
     }
 
-    private mutating func add(_ key: ByteView, _ end: RangeEnd, _ hash: UInt32) -> UInt32 {
+    private mutating func add(_ key: ByteView, _ end: RangeEnd, _ hash: UInt32) -> RangeRow {
         var range = WatchRange(key: keys.insert(key), hash: hash)
         switch end {
         case .point: break
         case .before(let end): range.end = keys.insert(end)
         case .open: range.end = WatchRange.openEnd
         }
-        let row = freeRows.popLast() ?? UInt32(rows.append(range))
+        let row = freeRows.popLast() ?? Row(rows.append(range))
         rows[row] = range
         table.insert(row) { rows[$0].hash }
         if !range.isPoint { addInterval(row) }
@@ -115,10 +115,10 @@ struct WatchRanges: ~Copyable {
     }
 
     /// Call this when a watcher no longer uses the range. The last one removes it.
-    mutating func release(_ row: UInt32) {
-        rows[row].users -= 1
+    mutating func release(_ row: RangeRow) {
+        rows[row].referenceCount -= 1
         let range = rows[row]
-        guard range.users == 0 else { return }
+        guard range.referenceCount == 0 else { return }
         if !range.isPoint { removeInterval(row) }
         table.remove(row) { rows[$0].hash }
         keys.remove(range.key)
@@ -130,7 +130,7 @@ struct WatchRanges: ~Copyable {
     /// Finds all ranges that contain `key`: first the single key, then the others in the order of the tree. Returns
     /// false if they are more than `limit`; `found` is then incomplete.
     @inline(__always)
-    func gather(containing key: ByteView, limit: Int, into found: inout [UInt32]) -> Bool {
+    func gather(containing key: ByteView, limit: Int, into found: inout [RangeRow]) -> Bool {
         found.removeAll(keepingCapacity: true)
         if let point = find(key, .point, hash(key, .point)) { found.append(point) }
         gatherIntervals(under: root, containing: key, limit: limit, into: &found)

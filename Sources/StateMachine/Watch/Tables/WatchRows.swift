@@ -1,0 +1,141 @@
+// WatchRows.swift: the tables that store watchers and streams, and typed row numbers that refer to them.
+//
+// READ NEXT  RowHashTable.swift
+
+import Containers
+
+/// The index of a record in its table. It's half the size of a reference and needs no reference counting. The type
+/// parameter stores nothing: it only makes the compiler reject, say, a stream's row where a watcher's is expected.
+struct Row<Record>: Equatable, BitwiseCopyable {
+    let number: UInt32
+
+    /// Marks the end of a list. An optional would need a fifth byte.
+    static var none: Row { Row(number: .max) }
+
+    var index: Int { Int(number) }
+}
+
+extension Row {
+    init(_ index: Int) { number = UInt32(index) }
+}
+
+typealias WatcherRow = Row<Watcher>
+typealias StreamRow = Row<WatchStream>
+typealias RangeRow = Row<WatchRange>
+
+extension Slab {
+    subscript(row: Row<Element>) -> Element {
+        @inline(__always) get { self[row.number] }
+        @inline(__always) _modify { yield &self[row.number] }
+    }
+}
+
+/// The ends of a doubly linked list of watchers.
+struct WatchList {
+    var first = WatcherRow.none
+    var last = WatcherRow.none
+}
+
+/// Every watcher of the hub. Free rows are reused.
+struct WatcherTable: ~Copyable {
+    private var rows = Slab<Watcher>()
+    /// The free rows, linked through `after`.
+    private var firstFree = WatcherRow.none
+    private var byID = RowHashTable<Watcher>()
+    /// Clients don't know the seed, so they can't choose watch IDs whose hashes collide.
+    let seed: UInt64
+
+    init(seed: UInt64) { self.seed = seed }
+
+    /// Includes the free rows.
+    var allRows: some RandomAccessCollection<WatcherRow> { (0..<rows.count).lazy.map { Row($0) } }
+    var memoryBytes: Int { rows.byteCount + byID.memoryBytes }
+
+    subscript(row: WatcherRow) -> Watcher {
+        @inline(__always) get { rows[row.number] }
+        @inline(__always) _modify { yield &rows[row.number] }
+    }
+
+    func find(_ id: Int64, on stream: StreamRow) -> WatcherRow? {
+        byID.find(Self.hash(id, stream, seed)) { rows[$0].id == id && rows[$0].stream == stream }
+    }
+
+    /// Stores a watcher as the newest one on its stream.
+    mutating func insert(_ watcher: Watcher, into stream: inout WatchStream) -> WatcherRow {
+        var row = firstFree
+        if row == .none { row = Row(rows.append(watcher)) } else { firstFree = rows[row].after }
+        rows[row] = watcher
+        byID.insert(row) { Self.hash(rows[$0].id, rows[$0].stream, seed) }
+
+        rows[row].older = stream.newest
+        if stream.newest != .none { rows[stream.newest].newer = row }
+        stream.newest = row
+        return row
+    }
+
+    mutating func remove(_ row: WatcherRow, from stream: inout WatchStream) {
+        let watcher = rows[row]
+        if watcher.newer == .none { stream.newest = watcher.older } else { rows[watcher.newer].older = watcher.older }
+        if watcher.older != .none { rows[watcher.older].newer = watcher.newer }
+
+        byID.remove(row) { Self.hash(rows[$0].id, rows[$0].stream, seed) }
+        rows[row] = Watcher(after: firstFree)
+        firstFree = row
+    }
+
+    /// IDs are small consecutive numbers and repeat on every stream. Two multiplications distribute them.
+    static func hash(_ id: Int64, _ stream: StreamRow, _ seed: UInt64) -> UInt32 {
+        var mixed = (UInt64(bitPattern: id) ^ seed) &* 0x9E37_79B9_7F4A_7C15
+        mixed = (mixed ^ (mixed >> 29) ^ UInt64(stream.number)) &* 0xBF58_476D_1CE4_E5B9
+        return UInt32(truncatingIfNeeded: mixed >> 32)
+    }
+
+    /// Adds a watcher at the end of a list.
+    mutating func append(_ row: WatcherRow, to list: inout WatchList) {
+        rows[row].before = list.last
+        rows[row].after = WatcherRow.none
+        if list.last == .none { list.first = row } else { rows[list.last].after = row }
+        list.last = row
+    }
+
+    /// Removes a watcher from a list.
+    mutating func unlink(_ row: WatcherRow, from list: inout WatchList) {
+        let before = rows[row].before
+        let after = rows[row].after
+        if before == .none { list.first = after } else { rows[before].after = after }
+        if after == .none { list.last = before } else { rows[after].before = before }
+    }
+}
+
+/// Every stream of the hub. Free rows are reused.
+struct StreamTable {
+    /// Includes closed streams.
+    private(set) var rows: [WatchStream] = []
+    private var freeRows: [StreamRow] = []
+    private var byID = GradualDictionary<WatchStreamID, StreamRow>()
+
+    var openCount: Int { byID.count }
+
+    subscript(row: StreamRow) -> WatchStream {
+        @inline(__always) _read { yield rows[row.index] }
+        @inline(__always) _modify { yield &rows[row.index] }
+    }
+
+    /// Finds an open stream.
+    func find(_ id: WatchStreamID) -> StreamRow? { byID[id] }
+
+    mutating func insert(_ stream: WatchStream) {
+        precondition(byID[stream.id] == nil, "stream \(stream.id.rawValue) is open already")
+        let row = freeRows.popLast() ?? Row(rows.count)
+        if row.index == rows.count { rows.append(stream) } else { rows[row.index] = stream }
+        byID[stream.id] = row
+    }
+
+    /// The row stays reserved until `free`, because the catch-up queue may still refer to it.
+    mutating func close(_ row: StreamRow) {
+        byID[rows[row.index].id] = nil
+        rows[row.index].isOpen = false
+    }
+
+    mutating func free(_ row: StreamRow) { freeRows.append(row) }
+}
