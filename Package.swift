@@ -751,6 +751,9 @@ let withoutAccessChecks = [
     "EtcdServer", "SimulatedKernel",
 ]
 
+/// The modules that have line numbers and variables in the debug build.
+let debuggable = (consensus + storage + stateMachine + member).map(\.name) + ["Simulation"]
+
 /// A newer compiler may add warnings. They should fail our CI, but not a user's build.
 let isCI = !Context.environment["CI", default: ""].isEmpty
 
@@ -767,8 +770,14 @@ for target in package.targets where target.type != .system && !cTargets.contains
     if withoutAccessChecks.contains(target.name) {
         settings.append(.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)))
     }
-    // Debug information costs up to a seventh of the time of a build. Backtraces still name functions.
-    if !isSanitized { settings.append(.unsafeFlags(["-Xfrontend", "-gnone"], .when(platforms: [.linux]))) }
+    // Debug information for every module would slow the build by up to a seventh, so only the core gets it, and only
+    // in the debug build (Tutorials/source/debugging.md). Backtraces still name the other modules' functions.
+    if !isSanitized {
+        let isCore = debuggable.contains(target.name)
+        let condition: BuildSettingCondition =
+            isCore ? .when(platforms: [.linux], configuration: .release) : .when(platforms: [.linux])
+        settings.append(.unsafeFlags(["-Xfrontend", "-gnone"], condition))
+    }
     if let fuzzing { settings.append(.unsafeFlags([fuzzing])) }
     target.swiftSettings = settings
     if target.type == .executable, isSanitized {

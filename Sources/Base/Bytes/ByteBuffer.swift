@@ -49,7 +49,17 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
 
     // SAFETY: the buffer is the only owner, and its views are invalid from here on (Bytes-V1). With capacity 0 nothing
     // was allocated.
-    deinit { if capacity > 0 { unsafe base.deallocate() } }
+    deinit {
+        unsafe Poison.fill(base + head, count: tail - head)
+        if capacity > 0 { unsafe base.deallocate() }
+    }
+
+    /// In tests, marks the bytes between two offsets as expired (Poison.swift).
+    @inlinable
+    func poison(from start: Int, to end: Int) {
+        // SAFETY: callers only pass offsets between `head` and `tail` (Bytes-B1).
+        unsafe Poison.fill(base + start, count: end &- start)
+    }
 
     /// The number of readable bytes.
     @inlinable public var count: Int { tail - head }
@@ -76,6 +86,7 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
     @inlinable
     public mutating func consume(_ length: Int) {
         precondition(length >= 0 && length <= count, "Bytes-B1: consuming \(length) of \(count) bytes")
+        poison(from: head, to: head + length)
         head += length
         if head == tail { removeAll() }
     }
@@ -83,6 +94,7 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
     /// Empties the buffer but keeps its capacity.
     @inlinable
     public mutating func removeAll() {
+        poison(from: head, to: tail)
         head = 0
         tail = 0
     }
@@ -91,6 +103,7 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
     @inlinable
     public mutating func truncate(to length: Int) {
         precondition(length >= 0 && length <= count, "Bytes-B1: truncating \(count) bytes to \(length)")
+        poison(from: head + length, to: tail)
         tail = head + length
     }
 
@@ -114,6 +127,7 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
         if head >= length, capacity - length >= extra {
             // SAFETY: both ranges are in the block, and they do not overlap because head >= length.
             unsafe base.copyMemory(from: base + head, byteCount: length)
+            poison(from: head, to: tail)
             (head, tail) = (0, length)
         } else {
             reallocate(max(capacity * 2, length + extra, 16))
@@ -125,6 +139,7 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
         let block = UnsafeMutableRawPointer.allocate(byteCount: size, alignment: 16)
         // SAFETY: the new block has space for all readable bytes. The old block, if any, is not used again.
         unsafe block.copyMemory(from: base + head, byteCount: count)
+        poison(from: head, to: tail)
         if capacity > 0 { unsafe base.deallocate() }
         unsafe base = block
         capacity = size
@@ -150,6 +165,7 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
     @inlinable
     public mutating func append(_ view: ByteView) {
         reserve(view.count)
+        Poison.check(view)
         if view.count > 0 {
             // SAFETY: reserve made space, and the view is of other memory, so the ranges do not overlap.
             unsafe (base + tail).copyMemory(from: view.start, byteCount: view.count)

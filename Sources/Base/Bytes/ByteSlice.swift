@@ -21,7 +21,14 @@
 
 /// The memory of slices: a ManagedBuffer without a header, so block and bytes are one allocation.
 @usableFromInline
-final class ByteBlock: ManagedBuffer<Void, UInt8> {}
+final class ByteBlock: ManagedBuffer<Void, UInt8> {
+    #if !hasFeature(Embedded)
+        deinit {
+            // SAFETY: the block has `capacity` bytes, and no slice refers to it anymore.
+            if Poison.isOn { unsafe withUnsafeMutablePointerToElements { unsafe Poison.fill($0, count: capacity) } }
+        }
+    #endif
+}
 
 /// Immutable bytes in a shared block.
 ///

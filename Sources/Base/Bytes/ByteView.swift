@@ -26,8 +26,8 @@
 
 /// Borrowed, read-only bytes: an address and a length. Copying a view neither copies nor retains the bytes.
 ///
-/// If a view does not have to be stored, use a `Span`: the compiler checks its lifetime. The sanitizer runs of
-/// Tests/long.sh look for violations of the rules above.
+/// If a view does not have to be stored, use a `Span`: the compiler checks its lifetime. Tests catch violations of the
+/// rules above by poisoning expired bytes (Poison.swift).
 ///
 /// SAFETY (`@safe`): every access is checked against `count`. The `unsafe` initializer requires its caller to guarantee
 /// the lifetime (Bytes-V1).
@@ -96,7 +96,8 @@ public struct ByteView: @unchecked Sendable {
     public func withUnsafeBytes<Result, Failure: Error>(
         _ body: (UnsafeRawBufferPointer) throws(Failure) -> Result
     ) throws(Failure) -> Result {
-        try unsafe body(UnsafeRawBufferPointer(start: count == 0 ? nil : start, count: count))
+        Poison.check(self)
+        return try unsafe body(UnsafeRawBufferPointer(start: count == 0 ? nil : start, count: count))
     }
 }
 

@@ -8,5 +8,9 @@ internal import CChecksum
 /// `memcmp`: negative, zero or positive, in the order of unsigned bytes.
 @usableFromInline @unsafe
 func compareMemory(_ left: UnsafeRawPointer, _ right: UnsafeRawPointer, _ count: Int) -> Int32 {
-    unsafe memcmp(left, right, count)
+    if Poison.isOn {
+        unsafe Poison.trapIfPoisoned(ByteView(unsafeStart: left, count: count))
+        unsafe Poison.trapIfPoisoned(ByteView(unsafeStart: right, count: count))
+    }
+    return unsafe memcmp(left, right, count)
 }

@@ -20,7 +20,7 @@
 //          Bytes-M2  A `lookup` is valid until the next `make` or `drop`. The view of a page is valid until that page
 //              is dropped.
 //
-// READ NEXT  RecordCursor.swift, for writing trace records.
+// READ NEXT  Poison.swift, which catches stale views in tests.
 
 internal import CChecksum
 
@@ -100,7 +100,7 @@ public struct PageMemory: ~Copyable {
         return unsafe WritableView(unsafeStart: block, count: byteCount(of: block) + slack)
     }
 
-    /// A block for `pages` consecutive pages, the first of which is `page`. It contains zeroes or an old page. The page
+    /// A block for `pages` consecutive pages, the first of which is `page`. It contains zeroes or leftovers. The page
     /// must not have a block yet.
     public mutating func make(_ page: UInt64, pages: Int = 1) -> WritableView {
         precondition(pages >= 1 && page < UInt64(Int32.max), "a block of \(pages) pages at page \(page)")
@@ -158,6 +158,7 @@ public struct PageMemory: ~Copyable {
     private mutating func release(_ block: UnsafeMutableRawPointer) {
         // SAFETY: `block` was allocated by `takeBlock`, and a page is large enough for an address.
         let bytes = unsafe byteCount(of: block)
+        unsafe Poison.fill(block, count: bytes + slack)
         if bytes == pageSize, spareCount < spareLimit {
             unsafe block.storeBytes(of: spares, as: UnsafeMutableRawPointer?.self)
             unsafe spares = block
@@ -223,6 +224,7 @@ public struct PageLookup {
 public struct ScratchMemory: ~Copyable {
     private var block: UnsafeMutableRawPointer
     private var capacity: Int
+    private var used = 0
 
     public init(_ bytes: Int) {
         capacity = max(bytes, 64)
@@ -233,6 +235,9 @@ public struct ScratchMemory: ~Copyable {
 
     /// A copy of `bytes`, valid until the next call.
     public mutating func copy(_ bytes: ByteView) -> ByteView {
+        // SAFETY: the block is ours, and the previous copy expires here.
+        unsafe Poison.fill(block, count: used)
+        used = bytes.count
         if bytes.count > capacity {
             unsafe block.deallocate()
             capacity = bytes.count

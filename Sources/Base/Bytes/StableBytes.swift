@@ -58,6 +58,12 @@ public final class StableBytes {
 
     public func zero(_ range: Range<Int>) { bytes.clear(from: range.lowerBound, count: range.count) }
 
+    /// In tests, marks these bytes as expired (Poison.swift).
+    public func poison(_ range: Range<Int>) {
+        // SAFETY: the subscript checks the range (Bytes-T1).
+        unsafe Poison.fill(bytes.start + range.lowerBound, count: self[range].count)
+    }
+
     /// A cursor that writes a record into `range`, which must be longer than `RecordCursor.slackBytes`. Until the
     /// record is complete, the caller must not write to this range in any other way, and it must keep this object alive
     /// (Bytes-R2 in RecordCursor.swift).

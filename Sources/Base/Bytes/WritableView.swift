@@ -64,6 +64,7 @@ public struct WritableView {
     @inlinable
     public func copy(_ source: ByteView, to offset: Int) {
         precondition(offset >= 0 && count - offset >= source.count, "Bytes-W1: copy outside the view")
+        Poison.check(source)
         // SAFETY: the target range was checked above.
         if source.count > 0 { unsafe (start + offset).copyMemory(from: source.start, byteCount: source.count) }
     }

@@ -102,6 +102,8 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
     public mutating func remove(_ handle: UInt64) {
         let unit = handle >> Self.lengthBits
         let units = (Int(handle & ((1 << Self.lengthBits) - 1)) + 7) >> 3
+        // SAFETY: these are the units that `insert` reserved for this key.
+        if Poison.isOn { unsafe Poison.fill(address(unit), count: units << 3) }
         if units > Self.smallUnits {
             let index = Int(unit) >> (Self.shift - 3)
             precondition(index < chunkCount, "Containers-A1: no such chunk")

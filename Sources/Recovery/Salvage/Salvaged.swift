@@ -36,6 +36,8 @@ package struct Findings {
 
     package struct Key {
         package let name: ByteSlice
+        /// Points into the mapped source files, which must outlive the findings. Every key may be in doubt, so copies
+        /// could take as much memory as the whole database.
         package var value: ByteView?
         package var revision = Revision.zero
 

@@ -58,7 +58,7 @@ package final class MemoryDisks {
     }
 
     package func openDatabase(_ limits: Backend.Limits = Backend.Limits()) throws -> Backend {
-        try Backend(BoltFile(mapping: image.view, fileLength: length), limits: limits)
+        try Backend(BoltFile(simulated: image, fileLength: length), limits: limits)
     }
 
     /// Returns the memory of the old database, which the member reads until it has adopted the new one.

@@ -190,7 +190,7 @@ package final class SimulatedMember {
         let found = try storing(ignoringSyncsOf: unsynced) { () throws(StorageError) in
             try onDisk(directory.prepare())
             var storage = try directory.open(directory.openUnusedDatabase(), beginningWith: first)
-            let backend = try storage.database.backend(Self.limits)
+            let backend = try storage.database.backend(Self.limits, simulatedBy: storage.database.mapping.bytes)
             if exchange(&forcesNewCluster, with: false) { try Self.force(&storage, at: backend.applied) }
             let applied = backend.applied
             let membership = try Self.membership(in: storage, announces: !options.clientURLs.isEmpty)
@@ -349,7 +349,7 @@ package final class SimulatedMember {
             try storing { () throws(StorageError) in
                 let new = try directory.restoreDatabase(of: snapshot.metadata.index)
                 replacement = new
-                let backend = try new.backend(Self.limits)
+                let backend = try new.backend(Self.limits, simulatedBy: new.mapping.bytes)
                 do throws(StopReason) { restored = try member.restorer.restore(backend, snapshot) } catch {
                     throw StorageError(error.description)
                 }

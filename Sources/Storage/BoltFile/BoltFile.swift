@@ -82,6 +82,8 @@ package struct BoltFile: ~Copyable {
     var shortensTooEarly = false
     /// The error that made the current transaction unusable. A partial change is never committed.
     var failure: BoltError?
+    /// The heap memory behind `mapping` if the file is simulated, so that tests can poison its free pages.
+    package var simulatedFile: StableBytes?
 
     /// Opens a file for writing. `mapping` must cover the whole address range that the file may ever grow into. It
     /// must stay readable up to the file's length and show what was written to the file.
@@ -102,6 +104,12 @@ package struct BoltFile: ~Copyable {
         scratch = ScratchMemory(meta.pageSize)
         erasing = Erasing(pageSize: meta.pageSize)
         buckets = [BucketState(parent: 0, root: meta.root, sequence: meta.sequence)]
+    }
+
+    /// Opens a simulated file, which is just a block of memory.
+    package init(simulated file: StableBytes, fileLength: Int) throws(BoltError) {
+        try self.init(mapping: file.view, fileLength: fileLength)
+        simulatedFile = file
     }
 
     /// The pages that the tree does not use. Some of them may contain a stored freelist. If etcd opens the file, it

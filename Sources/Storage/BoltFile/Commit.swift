@@ -148,6 +148,13 @@ extension BoltFile {
     mutating func releasePages() {
         var limit = durable.transaction
         for pin in pins { limit = min(limit, pin.transaction) }
+        if Poison.isOn, let simulatedFile {
+            // Any view of these pages is now stale (Poison.swift). We spare the page headers, because a backup
+            // legitimately copies free pages along with the rest of the file.
+            freePages.forEachPending(upTo: limit) { page in
+                simulatedFile.poison(Int(page) * pageSize + Node.headerBytes..<Int(page + 1) * pageSize)
+            }
+        }
         freePages.release(upTo: limit)
     }
 }

@@ -17,7 +17,7 @@
 
 package import Backend
 package import BoltFile
-internal import Bytes
+package import Bytes
 package import Disk
 
 /// One open, locked and mapped B+tree file.
@@ -63,11 +63,14 @@ package struct DatabaseFile<Store: Disk> {
     }
 
     /// Reads the database. This object must exist as long as the result.
-    package func backend(_ limits: Backend.Limits = Backend.Limits()) throws(StorageError) -> Backend {
-        let tree: BoltFile
+    package func backend(_ limits: Backend.Limits = Backend.Limits(), simulatedBy memory: StableBytes? = nil)
+        throws(StorageError) -> Backend
+    {
+        var tree: BoltFile
         do { tree = try BoltFile(mapping: mapping.reserved, fileLength: mapping.count) } catch {
             throw StorageError("\(error)", fault: .databaseCorrupt)
         }
+        tree.simulatedFile = memory
         do { return try Backend(tree, limits: limits) } catch {
             throw StorageError("\(error)", fault: .databaseCorrupt)
         }

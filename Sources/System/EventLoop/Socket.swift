@@ -306,6 +306,7 @@ package final class Socket: HandleOwner {
             // returns (EventLoop-K1).
             let bytes = unsafe ByteView(unsafeStart: loop.readBuffer, count: count)
             handler?.socket(self, received: bytes)
+            unsafe Poison.fill(loop.readBuffer, count: count)
         } else if count == Int(SystemError.endOfFile) {
             pauseReading()
             if sentEnd { close() } else if !isFinishing { handler?.socketReachedEnd(self) }

@@ -54,6 +54,8 @@ package final class HeaderList {
 
     /// Empties the list but keeps its capacity.
     package func removeAll() {
+        // SAFETY: `base` holds `used` bytes, whose views expire here.
+        unsafe Poison.fill(base, count: used)
         used = 0
         count = 0
         verdict = nil

@@ -10,7 +10,7 @@ import Diagrams
 
 struct SpaceUse {
     struct Prefix {
-        let name: ByteView
+        let name: ByteSlice
         var keys = 0
         var currentBytes = 0
         /// Including the tombstones.
@@ -23,7 +23,7 @@ struct SpaceUse {
     let prefixes: [Prefix]
 
     init(_ tree: TreeMap) {
-        var (seen, prefixes) = (Set<ByteView>(), [ByteView: Prefix]())
+        var (seen, prefixes) = (Set<ByteSlice>(), [ByteSlice: Prefix]())
         var (current, old, tombstones) = (0, 0, 0)
         for row in tree.rows.reversed() {
             let (name, isCurrent) = (Self.prefix(of: row.key), seen.insert(row.key).inserted && !row.isTombstone)
@@ -57,7 +57,7 @@ struct SpaceUse {
     }
 
     /// The first two folders of a key, such as `/registry/pods/`. Without a folder, what comes before the first digit.
-    private static func prefix(of key: ByteView) -> ByteView {
+    private static func prefix(of key: ByteSlice) -> ByteSlice {
         var (end, folders) = (0, 0)
         for place in 1..<key.count where folders < 2 && key[place] == UInt8(ascii: "/") {
             (end, folders) = (place + 1, folders + 1)

@@ -66,7 +66,7 @@ extension StorageMap {
 
     /// A title, and rows of two columns.
     private func keys(of tree: TreeMap, _ space: SpaceUse) -> (title: String, rows: [(String, String)]) {
-        var index: [ByteView: [StoredRow]] = [:]
+        var index: [ByteSlice: [StoredRow]] = [:]
         for row in tree.rows where index.count <= Self.mostRows { index[row.key, default: []].append(row) }
         guard index.count > Self.mostRows else {
             let rows = index.sorted { $0.key < $1.key }.map { key, rows in

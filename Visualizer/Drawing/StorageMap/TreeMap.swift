@@ -5,7 +5,7 @@
 //
 // The walk skips a page that cannot be read, so the pages below it look like free pages.
 //
-// COST     Reads every page of the tree twice. Needs about 60 bytes for each revision.
+// COST     Reads every page of the tree twice. Needs about 100 bytes for each revision, plus its key.
 // READ NEXT  NamedBytes.swift
 
 import BoltFile
@@ -18,7 +18,7 @@ import Protobuf
 
 /// One revision of a key in a leaf.
 package struct StoredRow {
-    package let key: ByteView
+    package let key: ByteSlice
     fileprivate let stored: StoredKey
     /// What it takes in its page.
     package let bytes: Int
@@ -68,7 +68,8 @@ package struct PageContent {
         else {
             return
         }
-        rows.append(StoredRow(key: keyValue.key, stored: stored, bytes: 16 + key.count + value.count))
+        rows.append(
+            StoredRow(key: ByteSlice(copying: keyValue.key), stored: stored, bytes: 16 + key.count + value.count))
     }
 }
 

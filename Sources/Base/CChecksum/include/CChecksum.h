@@ -1,4 +1,4 @@
-// CChecksum.h: all that the pure layers need from C: an instruction for CRC-32C, and four functions for memory.
+// CChecksum.h: all that the pure layers need from C: an instruction for CRC-32C, and five functions of the C library.
 //
 // Checksum.swift in module Bytes explains the algorithm, and contains a version without the instruction.
 
@@ -18,6 +18,7 @@ uint32_t checksum_crc32c_by_instruction(uint32_t reg, const uint8_t *bytes, size
 // browser. With these declarations, Bytes calls them directly and imports no such module.
 void *calloc(size_t count, size_t size);
 void free(void *memory);
+char *getenv(const char *name);  // Only for the test switch in Poison.swift.
 int memcmp(const void *one, const void *other, size_t count);
 void *memset(void *memory, int byte, size_t count);
 

@@ -169,7 +169,7 @@ package final class SimulatedFile: DiskFile {
 /// The mapping of a simulated file.
 package final class SimulatedMapping: FileMapping {
     private let image: FileImage
-    private let bytes: StableBytes
+    let bytes: StableBytes
     private let path: String
     /// The size of the reserved address range.
     package let reservation: Int

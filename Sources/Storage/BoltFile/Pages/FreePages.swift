@@ -111,9 +111,9 @@ struct FreePages {
         }
     }
 
-    /// Calls `body` for each page that cannot be reused yet. For `check`.
-    func forEachPending(_ body: (UInt64) -> Void) {
-        for (_, runs) in pending {
+    /// Calls `body` for each page that is still pending from transactions up to `limit`.
+    func forEachPending(upTo limit: UInt64 = .max, _ body: (UInt64) -> Void) {
+        for (transaction, runs) in pending where transaction <= limit {
             for run in runs { for offset in 0..<UInt64(run.count) { body(run.page + offset) } }
         }
     }

@@ -53,7 +53,7 @@ private final class Workload {
         let empty = BoltFile.newFile(pageSize: 4096)
         image.write(empty.view, at: 0)
         length = empty.count
-        let backend = try Backend(try BoltFile(mapping: image.view, fileLength: length))
+        let backend = try Backend(try BoltFile(simulated: image, fileLength: length))
         store = try Store(restoring: backend, seed: 1)
         self.backend = backend
     }

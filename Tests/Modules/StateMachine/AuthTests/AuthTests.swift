@@ -19,7 +19,7 @@ final class AuthRig {
         let file = BoltFile.newFile(pageSize: 4096)
         image = StableBytes(zeros: 1 << 20)
         image.write(file.view, at: 0)
-        backend = try Backend(try BoltFile(mapping: image.view, fileLength: file.count))
+        backend = try Backend(try BoltFile(simulated: image, fileLength: file.count))
         auth = try #require(try Auth(restoring: backend, trace: .off))
         try auth.prepare(&backend)
     }

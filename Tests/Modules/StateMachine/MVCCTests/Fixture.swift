@@ -22,7 +22,7 @@ final class MemoryFile {
         length = bytes.count
     }
 
-    func open() throws -> Backend { try Backend(try BoltFile(mapping: image.view, fileLength: length)) }
+    func open() throws -> Backend { try Backend(try BoltFile(simulated: image, fileLength: length)) }
 
     func execute(_ batch: PageBatch) {
         if let fileLength = batch.fileLength { length = fileLength }

@@ -65,7 +65,7 @@ final class WatchRig {
         let file = BoltFile.newFile(pageSize: 4096)
         image.write(file.view, at: 0)
         fileLength = file.count
-        let backend = try Backend(try BoltFile(mapping: image.view, fileLength: file.count))
+        let backend = try Backend(try BoltFile(simulated: image, fileLength: file.count))
         store = try Store(restoring: backend, seed: 1)
         self.backend = backend
         hub = WatchHub(notified: store.revision, limits: limits, seed: 1)

@@ -21,7 +21,7 @@ final class MemoryFile {
         length = bytes.count
     }
 
-    func open() throws -> Backend { try Backend(try BoltFile(mapping: image.view, fileLength: length)) }
+    func open() throws -> Backend { try Backend(try BoltFile(simulated: image, fileLength: length)) }
     func version() throws -> FrozenVersion { try FrozenVersion(mapping: image.view, fileLength: length) }
 
     func execute(_ batch: PageBatch) {

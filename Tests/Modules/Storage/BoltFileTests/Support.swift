@@ -28,7 +28,7 @@ final class MemoryFile {
 
     var mapping: ByteView { image.view }
 
-    func open() throws -> BoltFile { try BoltFile(mapping: mapping, fileLength: length) }
+    func open() throws -> BoltFile { try BoltFile(simulated: image, fileLength: length) }
     func version() throws -> FrozenVersion { try FrozenVersion(mapping: mapping, fileLength: length) }
 
     /// Executes steps 1 to 5 of a batch (PageBatch.swift).
