@@ -1,50 +1,48 @@
-// ConfigurationChanges.swift: from one configuration to the next, without two independent majorities.
+// ConfigurationChanges.swift: computing the next configuration without risking a split brain.
 //
-// Members switch to a new configuration at different times. If a majority of the old voters and a majority of the new
-// ones had no member in common, each could elect a leader. There are two ways to prevent this (thesis 4.1 and 4.3):
+// Members can't all switch to a new configuration at the same instant. Suppose we went straight from voters (1 2 3) to
+// (1 4 5). Members 2 and 3 could elect a leader under the old configuration while 4 and 5 elect another under the new
+// one. Raft has two ways to make sure that old and new quorums overlap (thesis 4.1 and 4.3):
 //
-//   SIMPLE   Change at most one voter at a time. A majority of n members and a majority of n+1 members always share a
-//            member, so it does not matter when each member switches.
+//   SIMPLE   Add or remove at most one voter at a time.
 //
-//   JOINT    Go through a configuration in which both sets must agree. Any number of members can change at once:
+//   JOINT    Change any number of voters, by way of a configuration in which both sets have to agree:
 //
 //            (1 2 3)  --enter-->  (1 4 5)&&(1 2 3)  --leave-->  (1 4 5)
 //            old majority          majority of BOTH             new majority
 //
-//            Entering and leaving are entries of the log, so all members do both in the same order.
+//            Entering and leaving are both Raft log entries, so every member goes through them in the same order.
 //
-// A CHANGE TAKES EFFECT WHEN IT IS APPLIED. (In the thesis it takes effect when it is appended; this is etcd's rule.)
-// That is safe because a leader accepts no second change until the first is applied (ConfigurationEntries.swift), and a
-// member does not campaign while a committed change is not applied (Elections.swift).
+// As in etcd, a change takes effect when a member applies it. This differs from the thesis, where it takes effect as
+// soon as it's appended. Two rules make that safe: the leader doesn't accept a second change until it has applied the
+// first (ConfigurationEntries.swift), and a member doesn't campaign while it has a committed change left to apply
+// (Elections.swift).
 //
-// A VOTER THAT BECOMES A LEARNER in a joint change still votes in the outgoing half. Until the joint configuration
-// ends, it is in the list `learnersNext`; then it becomes a learner.
-//
-// IN ETCD    confchange/confchange.go in the library raft: Changer.
+// IN ETCD    confchange/confchange.go in the raft library: Changer.
 // READ NEXT  ConfigurationEntries.swift
 
 package import Identifiers
 package import RaftMessages
 
 extension Raft {
-    /// Why a configuration cannot be changed.
+    /// The reason a membership change is invalid.
     package enum ChangeError: Error, Hashable, Sendable, CustomStringConvertible {
-        /// The configuration is joint, so it cannot enter another joint one.
+        /// The change enters a joint configuration, but the cluster is already in one.
         case alreadyJoint
-        /// The configuration is not joint, so there is nothing to leave.
+        /// The change leaves a joint configuration, but the cluster isn't in one.
         case notJoint
-        /// The configuration is joint, so it cannot take a simple change.
+        /// Simple changes aren't allowed in a joint configuration.
         case simpleWhileJoint
-        /// The configuration has no voters.
+        /// A configuration without voters can't become joint.
         case noVoters
         /// No voter would remain.
         case removesAllVoters
-        /// A simple change may change one voter, not several.
+        /// A simple change would add or remove this many voters, but only one is allowed.
         case changesSeveralVoters(Int)
-        /// The result would violate rule Raft-C1.
+        /// The result would contradict itself, for example by making a member both a voter and a learner (Raft-C1).
         case inconsistent(String)
 
-        /// What happened, and what to do. The beginnings are etcd's own messages.
+        /// The error message. Where etcd has an equivalent, ours starts with the same words.
         package var description: String {
             switch self {
             case .alreadyJoint: "config is already joint: leave it before entering another"
@@ -59,16 +57,16 @@ extension Raft {
         }
     }
 
-    /// A configuration with the progress of each member. Both change together.
+    /// A configuration and each member's replication progress, kept together so they always list the same members.
     package struct ProgressTracker: Sendable {
         package private(set) var configuration: Configuration
-        /// What the leader knows of each member, in ascending order of their IDs. For three to seven members, searching
-        /// an array is faster than hashing.
+        /// What the leader knows about each member's log, sorted by member ID. With three to seven members, a linear
+        /// search is faster than hashing.
         package internal(set) var progress: [Progress] = []
-        /// The value of `Progress.inflights` for a new member: no messages, but the limits for them.
+        /// The initial `Progress.inflights` for every member: empty, but with the flow control limits set.
         private let noInflights: Inflights
 
-        /// Tracks the members of a configuration. Nothing is known of their logs yet.
+        /// Starts tracking a configuration's members, knowing nothing about their logs yet.
         package init(_ state: ConfState, next: LogIndex, noInflights: Inflights) throws(ChangeError) {
             configuration = Configuration(state)
             self.noInflights = noInflights
@@ -76,27 +74,33 @@ extension Raft {
             if !state.voters.isEmpty { try validate() }
         }
 
-        /// Resets the progress of every member. A leader begins to probe their logs at `next`.
+        /// Resets every member's progress. The leader will start probing their logs at `next`.
         mutating func reset(next: LogIndex) {
             progress = configuration.allMembers.map { Progress(member: $0, next: next, inflights: noInflights) }
         }
 
-        /// The position of a member in `progress`.
+        /// Returns a member's index in `progress`, or nil if it isn't in the configuration.
         @inline(__always)
         func position(of member: MemberID) -> Int? {
             for position in progress.indices where progress[position].member == member { return position }
             return nil
         }
 
-        /// The index up to which a member has acknowledged the leader's log.
+        /// Returns a member's match index, the last of the leader's entries it has acknowledged. Zero for a non-member.
         @inline(__always)
         package func match(of member: MemberID) -> LogIndex { position(of: member).map { progress[$0].match } ?? .zero }
 
-        /// Changes at most one voter. `last` is the end of this member's log.
+        /// Applies changes that add or remove at most one voter. `last` is the last index in this member's log.
         package mutating func applySimple(_ changes: [ConfChangeSingle], last: LogIndex) throws(ChangeError) {
             guard !configuration.voters.isJoint else { throw .simpleWhileJoint }
+
+            // Work on a copy, so that an invalid change has no effect.
             var changed = self
             try changed.apply(changes, last: last)
+
+            // If the voters differ by only one, old and new majorities always overlap, so it doesn't matter when each
+            // member switches. Going from three voters to four, separate majorities would take 2 + 3 members, and there
+            // are only four. Replacing a voter counts as two differences.
             let before = Set(configuration.voters.incoming.members)
             let difference = before.symmetricDifference(changed.configuration.voters.incoming.members).count
             guard difference <= 1 else { throw .changesSeveralVoters(difference) }
@@ -104,12 +108,15 @@ extension Raft {
             self = changed
         }
 
-        /// Makes the current voters the outgoing half, and applies the changes to the incoming half.
+        /// Enters a joint configuration, which can change any number of voters. Has no effect if it throws.
         package mutating func enterJoint(
             _ changes: [ConfChangeSingle], autoLeave: Bool, last: LogIndex
         ) throws(ChangeError) {
             guard !configuration.voters.isJoint else { throw .alreadyJoint }
             guard !configuration.voters.incoming.isEmpty else { throw .noVoters }
+
+            // Both halves start out as the current voters, and only the incoming one is changed. Every quorum still
+            // includes a majority of the old voters, so members that haven't switched yet can't form a separate one.
             var changed = self
             changed.configuration.voters.outgoing = configuration.voters.incoming
             try changed.apply(changes, last: last)
@@ -118,9 +125,12 @@ extension Raft {
             self = changed
         }
 
-        /// Removes the outgoing half, and the members that were only in it.
+        /// Leaves the joint configuration. From now on, the incoming voters decide alone.
         package mutating func leaveJoint() throws(ChangeError) {
             guard configuration.voters.isJoint else { throw .notJoint }
+
+            // The outgoing voters are no longer needed. Those being demoted can finally become learners, and any others
+            // that aren't in the incoming half drop out of the cluster.
             configuration.learners = Majority(configuration.learners.members + configuration.learnersNext.members)
             configuration.learnersNext = Majority()
             configuration.voters.outgoing = Majority()
@@ -129,18 +139,22 @@ extension Raft {
             try validate()
         }
 
-        /// Changes the incoming voters and the learners, and then tracks the progress of exactly the resulting members.
+        /// Applies changes to the incoming voters and the learners, and updates `progress` to match.
         private mutating func apply(_ changes: [ConfChangeSingle], last: LogIndex) throws(ChangeError) {
-            // The state machine rejects a committed change by replacing its members by `.none`.
+            // Apply the changes in order, skipping those for member `.none`. A committed change can't be taken out of
+            // the log, so that's how the state machine rejects one.
             for change in changes where change.nodeID != .none {
                 let member = change.nodeID
                 switch change.type {
                 case .addNode:
+                    // Adding an existing learner promotes it, and it keeps its replication progress.
                     remove(member)
                     configuration.voters.incoming.insert(member)
                 case .addLearnerNode where !configuration.learners.contains(member):
                     remove(member)
-                    // A voter of the outgoing half keeps its vote until the joint configuration ends.
+
+                    // An outgoing voter keeps its vote as long as the configuration is joint. It can't be a learner at
+                    // the same time (Raft-C1), so it waits in `learnersNext` until `leaveJoint`.
                     if configuration.voters.outgoing.contains(member) {
                         configuration.learnersNext.insert(member)
                     } else {
@@ -151,27 +165,32 @@ extension Raft {
                 }
             }
             guard !configuration.voters.incoming.isEmpty else { throw .removesAllVoters }
+
+            // Stop tracking the members that are gone, and start tracking the new ones.
             forgetRemoved()
             for member in configuration.allMembers where position(of: member) == nil {
-                // A new member is probed at the end of the log. It rejects the probe with the end of its own log.
+                // The leader doesn't know what a new member has, so it probes from the end of its own log. If the
+                // member is behind, its rejection says where its log ends. It starts out active so that `checkQuorum`
+                // doesn't count it as down before it has had a chance to reply.
                 var new = Progress(member: member, next: max(last, 1), inflights: noInflights)
                 new.isActive = true
                 progress.insert(new, at: progress.firstIndex { $0.member > member } ?? progress.count)
             }
         }
 
-        /// Removes a member from everything but the outgoing half, where it still votes and acknowledges entries.
+        /// Removes a member from every set except the outgoing half, where it still counts toward the quorum.
         private mutating func remove(_ member: MemberID) {
             configuration.voters.incoming.remove(member)
             configuration.learners.remove(member)
             configuration.learnersNext.remove(member)
         }
 
+        /// Drops the progress of members that are no longer in the configuration.
         private mutating func forgetRemoved() {
             progress = progress.filter { configuration.contains($0.member) }
         }
 
-        /// Checks rule Raft-C1.
+        /// Checks that the configuration has a voter, doesn't contradict itself and matches `progress` (Raft-C1).
         package func validate() throws(ChangeError) {
             let voters = configuration.voters
             let learners = configuration.learners

@@ -1,22 +1,22 @@
-// ConfigurationEntries.swift: how a membership change travels through the log.
+// ConfigurationEntries.swift: how a membership change goes through the Raft log.
 //
-// A change is an entry like any other. It is proposed, committed by the members of the old configuration, and takes
-// effect on each member when that member applies it.
+// The members have to agree on who is in the cluster, and they already have a way to agree on things: the Raft log. So
+// a membership change is a log entry. It's proposed, committed by a quorum of the old configuration, and takes effect
+// on each member when that member applies it. There are two entry types:
 //
-//     ConfChange      one change, in the form that every etcd understands
-//     ConfChangeV2    any number of changes, and how to make them:
-//         auto            one change: simple; several: joint, and the leader ends the joint configuration
-//         jointImplicit   joint, and the leader ends it
-//         jointExplicit   joint, and a client has to end it
-//         (no changes)    ends the joint configuration
+//     ConfChange      a single change, in the format that every etcd version understands
+//     ConfChangeV2    any number of changes, plus a transition that says how to make them:
+//         auto            a simple change if there's only one, otherwise the same as jointImplicit
+//         jointImplicit   enter a joint configuration, which the leader then leaves automatically
+//         jointExplicit   enter a joint configuration, and stay in it until a client asks to leave
+//         (no changes)    leave the joint configuration
 //
-// ONE CHANGE AT A TIME. The leader accepts a change only when all earlier ones are applied. To check this, it stores
-// the index of the last change in `pendingChange` and compares it with the applied index. A new leader does not search
-// its log for changes. It assumes that the last entry of its log is one (`lastInheritedChange`). If a change comes too
-// early, the leader appends an empty entry in its place, as etcd does, and the client receives the reason.
+// Besides being replicated like any other entry, a change goes through these steps:
 //
-// ENDING A JOINT CONFIGURATION is the leader's task, except after `jointExplicit`. After applying the entry that began
-// it, the leader proposes the end. If it fails before that is committed, the next leader proposes it again.
+//     1  screenChanges        Before appending it, the leader makes sure no other change is in progress.
+//     2  apply                Once it's committed, each member switches to the new configuration.
+//     3  adoptConfiguration   The leader adjusts to the new quorum, or prepares to step down if it was removed.
+//     4  leaveJointIfDue      After an automatic joint change, the leader proposes the entry that completes it.
 //
 // READ NEXT  SnapshotTransfer.swift
 
@@ -26,14 +26,14 @@ package import RaftMessages
 import Trace
 
 extension Raft {
-    /// A membership change as a client proposes it.
+    /// A proposed membership change, in either of the two entry formats.
     package enum Change: Hashable, Sendable {
         /// One change.
         case single(ConfChange)
         /// Any number of changes.
         case several(ConfChangeV2)
 
-        /// The change in an entry; nil if the entry is not a readable change.
+        /// Decodes the change in an entry. Returns nil if the entry isn't a membership change or can't be decoded.
         package init?(_ entry: Entry) {
             switch entry.type {
             case .confChange:
@@ -46,7 +46,7 @@ extension Raft {
             }
         }
 
-        /// The entry for this change.
+        /// This change, encoded as a log entry.
         package var entry: Entry {
             switch self {
             case .single(let change): Entry(type: .confChange, data: change.encoded())
@@ -54,7 +54,7 @@ extension Raft {
             }
         }
 
-        /// The same change as a `ConfChangeV2`.
+        /// The equivalent `ConfChangeV2`, so that callers only have to handle one format.
         package var meaning: ConfChangeV2 {
             switch self {
             case .several(let change): change
@@ -67,9 +67,10 @@ extension Raft {
 
     // MARK: - The leader
 
-    /// Replaces each change that the leader cannot accept now by an empty entry.
+    /// Checks the membership changes in a batch that the leader is about to append, and replaces any it can't accept
+    /// with empty entries. `from` is the member that forwarded the batch, if any.
     mutating func screenChanges(in entries: inout [Entry], from: MemberID?, into output: inout Output) {
-        // Most proposals contain no change. Return early for them, because the loop would copy the array.
+        // Fast path: most batches have no membership change, and the loop below would copy the array.
         guard let first = entries.firstIndex(where: { if case .normal = $0.type { false } else { true } }) else {
             return
         }
@@ -77,30 +78,49 @@ extension Raft {
             if case .normal = entries[position].type { continue }
             let change = Change(entries[position])?.meaning
             if let rejection = rejection(of: change) {
+                // Like etcd, append an empty entry instead and let the rest of the batch go ahead. The client is told
+                // why, unless another member forwarded the proposal.
                 reject([entries[position]], rejection, from: from, into: &output)
                 entries[position] = Entry()
             } else {
+                // Remember the index this entry is about to get. Until it's applied, the leader rejects other changes,
+                // including later ones in this batch.
                 pendingChange = log.last.index + (position + 1)
                 trace.emit(changeProposed(change ?? ConfChangeV2()))
             }
         }
     }
 
-    /// Why the leader cannot accept this change now, or nil. `change` is nil if the entry could not be decoded.
+    /// Returns why the leader can't accept a change now, or nil if it can. `change` is nil if it couldn't be decoded.
     private func rejection(of change: ConfChangeV2?) -> Rejection? {
         guard let change else { return .unreadableChange }
         guard options.validatesChanges else { return nil }
+
+        // Allow one change at a time (Raft-C2), because quorums are only sure to overlap between consecutive
+        // configurations. Adding both 4 and 5 to (1 2 3) would allow the separate majorities (1 2) and (3 4 5). A new
+        // leader may have inherited an unapplied change. Rather than search its log, it assumes that the last entry is
+        // one (`lastInheritedChange`).
         if isChangePending { return .changePending(at: pendingChange) }
+
+        // An empty change means "leave the joint configuration". It's the only change allowed in a joint configuration,
+        // and makes no sense outside one.
         let endsJoint = change.changes.isEmpty
         if configuration.voters.isJoint { return endsJoint ? nil : .mustLeaveJointFirst }
         return endsJoint ? .notJoint : nil
     }
 
-    /// Proposes the end of a joint configuration, if that is the leader's task.
+    /// Proposes leaving the joint configuration, if this member is the leader and is supposed to do so automatically.
     mutating func leaveJointIfDue(into output: inout Output) {
+        // This runs whenever entries are applied, and `pendingChange` keeps the leader from proposing twice. If the
+        // leader crashes and its proposal is lost, `autoLeave` is still set, so the next leader proposes it again.
         guard role == .leader, configuration.autoLeave, log.applied >= pendingChange else { return }
-        // During a transfer the next leader does it, or this one after the transfer has failed.
+
+        // The leader appends nothing during a leadership transfer. Its successor will take care of this, or it will do
+        // so itself if the transfer fails.
         guard transferee == .none, tracker.position(of: id) != nil else { return }
+
+        // An entry without data decodes as an empty change. The joint configuration is still in effect, so it takes a
+        // majority of both halves to commit it.
         pendingChange = log.last.index.next
         trace.emit(changeProposed(ConfChangeV2()))
         appendOwn([Entry(type: .confChangeV2)])
@@ -109,7 +129,7 @@ extension Raft {
 
     // MARK: - Every member
 
-    /// Switches to the next configuration, because the state machine has applied the change at `index`.
+    /// Switches to the next configuration. Called when the state machine has applied the change at `index`.
     mutating func apply(_ change: ConfChangeV2, at index: LogIndex, into output: inout Output) {
         advanceApplied(through: index)
         do {
@@ -121,7 +141,8 @@ extension Raft {
                 try tracker.applySimple(change.changes, last: log.last.index)
             }
         } catch {
-            // All members find the same error at the same entry, so they stay equal if each skips it.
+            // The entry is invalid, but it's already committed. Every member applies it to the same configuration and
+            // gets the same error, so they all skip it and stay consistent.
             output.effects.append(.alarm(.badChange(error, at: index)))
             return
         }
@@ -130,27 +151,34 @@ extension Raft {
         leaveJointIfDue(into: &output)
     }
 
-    /// Whether this leader is no longer a voter.
+    /// Whether this leader is no longer a voter. It counts as one until it has applied its own removal.
     ///
-    /// A leader that is removed counts as a voter until it has applied its removal. Then it continues to lead for at
-    /// least one more election timeout, but rejects proposals. (In thesis 4.2.2 it steps down at once.) In this time,
-    /// its heartbeats inform the other members that the removal is committed. Without them, the other member of a
-    /// cluster of two would still need the vote of the removed one to win an election, and could wait for it forever.
-    /// It therefore leads until a voter has responded that it knows, even if the network is down for an hour. A member
-    /// that runs etcd does not say what it knows; then any response during the last election timeout is enough. (etcd's
-    /// server also waits before it stops, but only for a moment.)
+    /// In thesis 4.2.2, a removed leader steps down right away. Ours rejects proposals but keeps leading for at least
+    /// one more election timeout, so its heartbeats can tell the others that the removal is committed. Otherwise the
+    /// remaining member of a two-member cluster would still think it needs the removed member's vote, and could wait
+    /// for it forever.
+    ///
+    /// The leader therefore stays until a voter confirms that it knows (`noteRemovalKnown`), even if the network is
+    /// down for an hour. etcd's server also waits before it stops, but only briefly.
     var wasRemoved: Bool { !configuration.voters.contains(id) }
 
-    /// Receives a response after the removal of this leader. `committed` is zero if the voter runs etcd.
+    /// Checks whether a heartbeat response shows that a voter knows about this leader's removal. `committed` is the
+    /// voter's commit index, or zero if it runs etcd.
     mutating func noteRemovalKnown(by voter: Progress, committed: LogIndex) {
         guard configuration.voters.contains(voter.member) else { return }
+
+        // A voter knows once its commit index reaches the removal entry. An etcd member doesn't report its commit
+        // index, so the leader settles for any response that arrives after it has sent that member a high enough one.
         let probablyKnows = committed == .zero && voter.sentCommit >= removal
         if committed >= removal || probablyKnows { removalIsKnown = true }
     }
 
-    /// Adapts the leader's work to a new configuration.
+    /// Updates the leader's state after a configuration change. Does nothing on other members.
     private mutating func adoptConfiguration(into output: inout Output) {
         guard role == .leader else { return }
+
+        // If the leader itself was removed, restart its timer so it has a full election timeout to tell the others (see
+        // `wasRemoved`).
         if wasRemoved {
             electionElapsed = 0
             removal = log.applied
@@ -158,26 +186,35 @@ extension Raft {
             if options.stepsDownOnRemoval { becomeFollower(in: term, of: .none) }
             return
         }
-        // With fewer voters, a quorum is smaller, so entries that lacked one copy may now be committed.
+
+        // Removing a voter can shrink the quorum. An entry with two copies isn't committed among four voters, but it is
+        // among three. If there's no new commit index to announce, still send any outstanding entries, so a new member
+        // doesn't have to wait for a heartbeat to start catching up.
         if !advanceCommit(into: &output) {
             for position in tracker.progress.indices where tracker.progress[position].member != id {
                 sendAppend(to: position, evenIfEmpty: false, into: &output)
             }
         }
+
+        // Only a voter can take over as leader.
         if !configuration.voters.contains(transferee) { abortTransfer() }
+
+        // A ReadIndex round may have been waiting only for the removed member. No further reply would complete it, so
+        // recount now.
         finishRoundIfConfirmed(into: &output)
     }
 }
 
 extension ConfChangeV2 {
-    /// Whether this ends a joint configuration.
+    /// Whether this change leaves a joint configuration.
     var leavesJoint: Bool { transition == .auto && changes.isEmpty }
 
-    /// Nil for a simple change. For a joint one, whether the leader ends the joint configuration.
+    /// Nil for a simple change. For a joint change, whether the leader leaves the joint configuration automatically.
     var entersJoint: Bool? {
         switch transition {
         case .auto: changes.count > 1 ? true : nil
-        // A transition of a later version: a joint configuration is always safe.
+
+        // An unrecognized transition comes from a newer version. Treat it as joint, which is safe for any change.
         case .jointImplicit, .unrecognized: true
         case .jointExplicit: false
         }

@@ -1,28 +1,29 @@
-// Durability.swift: what must be on disk before another member may learn of it.
+// Durability.swift: what has to be on disk before other members can hear about it.
 //
-// Raft is safe only if a member never forgets its promises to others, such as a vote (thesis 3.8). But a sync takes a
-// hundred microseconds or more, and a leader should not wait for it. Writing and sending are therefore separate
-// effects, and there are two kinds of sending:
+// Raft is only safe if a member never forgets a vote it has cast or an entry it has acknowledged, even after a crash
+// (thesis 3.8). So both go into the write-ahead log (WAL) first. But an fsync takes a hundred microseconds or more, and
+// a leader shouldn't sit idle for that long. We therefore make writing and sending separate effects (requests to the
+// caller), number each write with a ticket, and defer only the messages that depend on a write:
 //
-//     .persist(write)                 write this to the log on disk; step `.durable(ticket)` after the sync
-//     .send(message)                  may leave at once, while the disk is still busy
-//     .promise(message, after:)       must not leave before the write with that ticket is durable
+//     .persist(write)                 append this to the WAL, and step `.durable(ticket)` after the fsync
+//     .send(message)                  can go out right away, while the disk is still busy
+//     .promise(message, after:)       deferred until the write with that ticket is durable
 //
 //     writes      1 ------- 2 ------- 3 ------->     in order: if a write is durable, all earlier ones are too
-//     promises         |after 1   |after 2, after 2
+//     deferred         |after 1   |after 2, after 2
 //
-// One sync may cover any number of writes (group commit). A crash loses the last writes together with the promises that
-// wait for them, so a member never forgets anything that it has promised.
+// One fsync can cover any number of writes (group commit). A crash may lose the last few writes, but the messages
+// waiting on them are lost too, so no other member has relied on them being on this disk.
 //
-//     message               effect     reason
-//     MsgApp, MsgHeartbeat  send       any quorum of copies is enough, with or without the leader's own
-//     MsgAppResp            promise    the leader commits entries because of this acknowledgement
-//     MsgVoteResp           promise    a member that forgets its vote can vote twice
-//     MsgVote               promise    a restarted candidate could reuse the votes (`startElection`)
-//     MsgPreVote and reply  send       not binding: a real election follows
-//     MsgHeartbeatResp      send       only confirms that this member knows no later term
+//     message               sent       reason
+//     MsgApp, MsgHeartbeat  at once    any quorum of copies will do, with or without the leader's own
+//     MsgAppResp            deferred   the leader commits entries based on this acknowledgment
+//     MsgVoteResp           deferred   a member that forgot its vote could vote twice
+//     MsgVote               deferred   a restarted candidate could reuse the votes (`startElection`)
+//     MsgPreVote and reply  at once    not binding, since a real election follows
+//     MsgHeartbeatResp      at once    confirms that the follower knows no later term, but acknowledges no entries
 //
-// IN ETCD    raft.go in the library raft: msgsAfterAppend.
+// IN ETCD    raft.go in the raft library: msgsAfterAppend.
 // READ NEXT  Elections.swift
 
 import Bytes
@@ -31,36 +32,34 @@ package import RaftMessages
 import Trace
 
 extension Raft {
-    /// The number of a write. Later writes have larger ones.
+    /// The sequence number of a WAL write.
     package struct Ticket: RawRepresentable, Hashable, Comparable, Sendable {
         package var rawValue: UInt64
         package init(rawValue: UInt64) { self.rawValue = rawValue }
-        /// Before the first write.
+        /// The ticket that comes before the first write.
         package static var zero: Ticket { Ticket(rawValue: 0) }
         package var next: Ticket { Ticket(rawValue: rawValue + 1) }
         package static func < (left: Ticket, right: Ticket) -> Bool { left.rawValue < right.rawValue }
     }
 
-    /// What one `persist` writes to the log.
+    /// The data that one `persist` effect appends to the WAL.
     package struct Write: Hashable, Sendable {
-        /// Step `.durable` with this ticket after the sync. A write that needs no sync repeats the previous ticket.
+        /// Step `.durable` with this ticket after the fsync. A write that needs no fsync reuses the previous ticket.
         package var ticket: Ticket
-        /// Term, vote and commit index, if one of them has changed.
+        /// The term, vote and commit index, or nil if none of them has changed.
         package var hardState: HardState?
-        /// A snapshot that replaces the log. It comes before the entries.
+        /// A snapshot that replaces the Raft log. Write it before the entries.
         package var snapshot: Snapshot?
-        /// Entries to append. The first one also replaces all entries from its index on.
+        /// Entries to append. They replace any existing entries at or after the first one's index.
         package var entries: [Entry] = []
-        /// Whether the write must be synced. A commit index alone need not: a restarted member learns it again.
+        /// Whether the write needs an fsync. It doesn't if only the commit index has changed.
         package var mustSync: Bool
     }
 
-    /// The writes in progress.
-    ///
-    /// An entry that is replaced while its write is in progress must not count as durable when that write completes. To
-    /// prevent this, each write stores how far the log will be durable afterwards, and a truncation lowers that index
-    /// in all writes in progress. This costs three integers per write, and there are rarely more than two.
+    /// Tracks the writes that are waiting for an fsync, so we can tell how much of the log is durable when one
+    /// completes. This takes three integers per write, and there are rarely more than two writes in flight.
     package struct Writes: Sendable {
+        /// Oldest first. The log will be durable through `last` once the write completes, and `issuedAt` is in ticks.
         private var inProgress: [(ticket: Ticket, last: LogIndex, begin: Int)] = []
         /// The last ticket that was issued.
         package private(set) var issued = Ticket.zero
@@ -70,26 +69,28 @@ extension Raft {
         package init() {}
 
         package var isIdle: Bool { inProgress.isEmpty }
-        /// For how many ticks the oldest write has been in progress; 0 without one.
+        /// How many ticks the oldest write has been in flight, or 0 if there isn't one.
         package var age: Int { inProgress.isEmpty ? 0 : now - inProgress[0].begin }
 
         mutating func tick() { now += 1 }
 
-        /// Issues the ticket of a write after which the log will be durable up to `last`.
+        /// Registers a write that will make the log durable through `last`, and returns its ticket.
         package mutating func issue(last: LogIndex) -> Ticket {
             issued = issued.next
             inProgress.append((issued, last, now))
             return issued
         }
 
-        /// Entries from `index` on are replaced, so the writes in progress do not make them durable.
+        /// Records that the entries from `index` on are being replaced, so writes in flight no longer cover them.
         package mutating func truncate(from index: LogIndex) {
+            // Suppose a write of entries 5 to 7 is in flight when a new leader overwrites 6 and 7. When that write
+            // completes, the disk holds the old 6 and 7, so the log we have now is only durable through 5.
             for position in inProgress.indices where inProgress[position].last >= index {
                 inProgress[position].last = index.previous
             }
         }
 
-        /// All writes up to `ticket` are durable. Returns how far the log is durable because of them.
+        /// Completes every write up to `ticket`. Returns the highest index they made durable, or zero if there's none.
         package mutating func finish(through ticket: Ticket) -> LogIndex {
             precondition(ticket <= issued, "Raft-D1: write \(ticket.rawValue) is durable, but was never issued")
             var last = LogIndex.zero
@@ -105,7 +106,7 @@ extension Raft {
 
     // MARK: - The end of every step
 
-    /// Turns everything that a step has changed into effects.
+    /// Ends a step by turning the changes it made into effects, then checking the invariants.
     mutating func finish(into output: inout Output) {
         if hasUnwritten { writeChanges(into: &output) }
         if log.committed > log.applying { applyCommitted(into: &output) }
@@ -120,19 +121,25 @@ extension Raft {
         checkStep()
     }
 
-    /// Whether the term, the vote, the commit index or the entries have changed since the last write.
+    /// Whether the hard state (term, vote and commit index) or the log has changed since the last write.
     var hasUnwritten: Bool {
         @inline(__always) get {
             !unwritten.isEmpty || log.committed != persisted.commit || term != persisted.term || vote != persisted.vote
         }
     }
 
-    /// Creates one write with everything that has changed since the last one.
+    /// Issues a single WAL write containing everything that has changed since the previous one.
     mutating func writeChanges(into output: inout Output) {
         let isBinding = term != persisted.term || vote != persisted.vote
-        // A received snapshot is written once, by the write whose ticket was reserved for it.
+
+        // A snapshot from the leader reserves the next ticket when it arrives. If that ticket hasn't been issued yet,
+        // this is its write. Later writes leave it out, even if it's still being restored.
         var snapshot: Snapshot?
         if let restoring, restoring.ticket > writes.issued { snapshot = restoring.snapshot }
+
+        // Other members will rely on our term, vote and log, so changes to those need an fsync and a new ticket for
+        // messages to wait on. The commit index doesn't. If a crash loses it, the entries are still committed, and
+        // we'll find that out again after the restart.
         let mustSync = isBinding || !unwritten.isEmpty || snapshot != nil
         let ticket = mustSync ? writes.issue(last: log.last.index) : writes.issued
         var write = Write(ticket: ticket, snapshot: snapshot, mustSync: mustSync)
@@ -145,17 +152,22 @@ extension Raft {
         output.effects.append(.persist(write))
     }
 
-    /// Gives the state machine the committed entries, up to `maxApplyingBytes`. This member's own disk may not have
-    /// them yet: a quorum has, so they cannot be lost.
+    /// Hands newly committed entries to the state machine, keeping its backlog within `maxApplyingBytes`.
     private mutating func applyCommitted(into output: inout Output) {
+        // Entries that come after a snapshot can't be applied until the state machine has restored it.
         guard restoring == nil else { return }
+
+        // We can go all the way to the commit index, even if our own disk hasn't caught up. Committed entries are on a
+        // quorum of disks, so they can't be lost.
         let end = log.committed
         guard applyingBytes < options.maxApplyingBytes else { return }
         let from = log.applying.next
         var through = log.applying
         while through < end {
             let size = log.size(at: through.next) + Raft.entryOverhead
-            // The first entry is always included, even if it exceeds the limit alone.
+
+            // Always take the first entry, or one that's larger than the limit would never be applied. Whatever doesn't
+            // fit is picked up by a later step, once the state machine has made room.
             if through >= from, applyingBytes + size > options.maxApplyingBytes { break }
             applyingBytes += size
             through = through.next
@@ -167,19 +179,26 @@ extension Raft {
 
     // MARK: - A write is durable
 
-    /// Continues what has waited for the writes up to `ticket`: a follower restores its snapshot, a candidate counts
-    /// its own vote, and a leader counts its own copy of the entries.
+    /// Records that every write up to `ticket` has been fsynced, and resumes whatever was waiting for that.
     mutating func becameDurable(_ ticket: Ticket, into output: inout Output) {
         log.markDurable(through: writes.finish(through: ticket))
         trace.emit(WriteDurable(ticket: ticket.rawValue, index: log.durable))
+
+        // A follower can restore the leader's snapshot now that it's durable. Any earlier, and a crash could have left
+        // the state machine at a snapshot that the WAL knows nothing about.
         if let restoring, restoring.ticket <= ticket, restoring.index > log.applying {
             log.markApplying(through: restoring.index)
             output.effects.append(.restore(restoring.snapshot))
         }
+
+        // A candidate can no longer forget that it voted for itself, so that vote now counts.
         if let own = ownVoteAfter, own <= ticket {
             ownVoteAfter = nil
             countVote(from: id, granted: true, into: &output)
         }
+
+        // A leader writes entries to its own disk in parallel with replicating them (thesis 10.2.1). That's safe
+        // because it treats its disk like one more follower: its copy only counts toward a quorum from here on.
         if role == .leader, let own = tracker.position(of: id) {
             tracker.progress[own].isActive = true
             acknowledge(own, through: log.durable, into: &output)

@@ -1,27 +1,27 @@
 // Elections.swift: how a cluster chooses a leader, and why a term never has two.
 //
-// A leader sends heartbeats to all members. A follower that receives nothing from a leader for its election timeout
-// becomes a candidate: it starts the next term, votes for itself and asks the others for their votes (paper, 5.2). A
-// candidate with a majority of the votes becomes the leader of this term.
+// When the leader fails, the other members have to notice and agree on a replacement by themselves. A follower that
+// hasn't heard from a leader for an election timeout becomes a candidate: it starts the next term, votes for itself and
+// asks the others for their votes. If it gets a majority, it's the leader for that term (paper, 5.2).
 //
-// ONE LEADER PER TERM. Each member votes once per term, and writes its vote to disk before it replies. Two majorities
-// always share a member, which cannot have voted for both candidates. If the votes are split, the term has no leader,
-// and the next timeout starts another election. Timeouts are random, so that this is rare (`drawTimeout`).
+//     1  tickAsFollower       The election timeout expires.
+//     2  campaign             The member runs a pre-vote, a dry run to find out whether it could win.
+//     3  startElection        It starts a new term and requests real votes.
+//     4  receiveVoteRequest   Each voter decides, and fsyncs its vote before replying.
+//     5  countVote            With a majority, the candidate becomes the leader.
 //
-// EVERY LEADER HAS EVERY COMMITTED ENTRY (5.4.1; proof: 5.4.3). A member votes only for candidates whose log is at
-// least as recent as its own: the last entry has a higher term, or the same term and at least the same index. Since
-// every majority includes a member that has the committed entry, a candidate without it cannot win.
+// Elections guarantee that a term has at most one leader, and that this leader has every committed entry (paper, 5.4.1,
+// proved in 5.4.3). Both follow from the fact that any two majorities overlap, as `countVote` explains.
 //
-// AN OLD LEADER that is cut off does not notice the election, so for a while there are two leaders, of different terms.
-// To commit a write, or to answer a linearizable read (Reads.swift), the old leader needs replies from a majority. But
-// a majority has voted in the later term, and rejects everything that the old leader sends after that. Replies from
-// before the vote can still commit an entry. This is safe: the voters compared logs, so the new leader has that entry
-// too.
+// A partitioned leader won't notice that it's been replaced, so for a while there can be two leaders in different
+// terms. The old one is harmless. To commit a write or serve a linearizable read (Reads.swift) it needs replies from a
+// majority, but a majority has voted in the newer term and now rejects its messages. Replies sent before those votes
+// can still commit an entry. That's safe too, because the voters compared logs, so the new leader also has it.
 //
-// Two more rules protect a healthy leader from needless elections: a member asks for a PRE-VOTE before it raises its
-// term (`becomePreCandidate`), and it ignores candidates while it hears from its leader (`adoptTerm`).
+// Two refinements protect a healthy leader from needless elections: the pre-vote, and ignoring candidates while the
+// leader is still in touch (`adoptTerm`). You can skip both on a first read.
 //
-// IN ETCD    raft.go in the library raft: campaign, tickElection, stepCandidate.
+// IN ETCD    raft.go in the raft library: campaign, tickElection, stepCandidate.
 // READ NEXT  Log.swift
 
 package import Bytes
@@ -31,30 +31,39 @@ import RandomGenerator
 import Trace
 
 extension Raft {
-    /// The context of vote requests in an election that the current leader has started.
+    /// The context that marks a vote request as part of a leadership transfer, which the leader itself asked for.
     package static let campaignTransfer = ByteSlice(utf8: "CampaignTransfer")
 
     // MARK: - Time
 
-    /// Counts one tick at any member that does not lead, and campaigns when the election timeout has passed.
+    /// Advances the election timer on a follower, pre-candidate or candidate, and campaigns if it expires.
     mutating func tickAsFollower(into output: inout Output) {
         electionElapsed += 1
         guard mayLead else { return }
-        // If the leader is known to have failed, only the random part of the timeout remains (`forgetLeader`).
+
+        // Hearing from the leader resets the timer (`follow`), so it only expires if the leader has gone quiet or an
+        // election has produced no winner. There are two shortcuts, which you can skip on a first read. First, if the
+        // leader has been reported as failed (`forgetLeader`), we only wait for the random part of the timeout.
         let timeout = leaderHasFailed ? electionTimeout - options.electionTicks : electionTimeout
-        // A sole voter campaigns at once, because no other member can lead. But as a candidate it waits for the timeout
-        // like any other: its own vote counts only when it is on disk, and a new term with every tick would not help.
+
+        // Second, a sole voter campaigns immediately, since nobody else could be the leader. Once it's a candidate,
+        // though, it waits as usual. Its own vote only counts after the fsync, and starting a new term on every tick
+        // would keep throwing that vote away.
         guard electionElapsed >= timeout || (configuration.isOnlyVoter(id) && role == .follower) else { return }
-        // After an early attempt, the time continues to count until the full timeout.
+
+        // Restart the timer, so we'll try again if this campaign goes nowhere. After an early attempt we leave it
+        // running instead, and the retry comes when the normal timeout would have expired.
         if leaderHasFailed { leaderHasFailed = false } else { electionElapsed = 0 }
         trace.emit(TimeoutFired(term: term))
         campaign(into: &output)
     }
 
-    /// Counts one tick at a leader: checks whether it should still lead, and sends heartbeats when they are due.
+    /// Advances a leader's timers. The leader checks that it should stay in charge, and sends heartbeats when due.
     mutating func tickAsLeader(into output: inout Output) {
         heartbeatElapsed += 1
         electionElapsed += 1
+
+        // A leader never campaigns, so it uses the election timer for a periodic check on whether to step down.
         if electionElapsed >= options.electionTicks {
             electionElapsed = 0
             if wasRemoved {
@@ -62,35 +71,41 @@ extension Raft {
             } else if options.checkQuorum {
                 checkQuorum()
             }
-            // The transferee had an election timeout to take over (thesis 3.10).
+
+            // Give up on a leadership transfer that hasn't finished within an election timeout (thesis 3.10). The
+            // leader rejects proposals during a transfer, so a dead transferee would otherwise block writes forever.
             if role == .leader { abortTransfer() }
         }
         if role == .leader { yieldIfDiskHangs(into: &output) }
+
+        // If it's still the leader after those checks, it sends heartbeats to keep the followers from campaigning.
         guard role == .leader, heartbeatElapsed >= options.heartbeatTicks else { return }
         heartbeatElapsed = 0
         for position in tracker.progress.indices { tracker.progress[position].unansweredHeartbeats += 1 }
         broadcastHeartbeats(into: &output)
     }
 
-    /// Draws a random election timeout. The generator computes its numbers from the seed and the member's ID, so a
-    /// run with the same seed draws the same timeouts again.
-    ///
-    /// If all members timed out together, all would vote for themselves, again and again. With a random timeout from T
-    /// to 2T, where T is the option `electionTicks`, one of them usually campaigns first and wins.
+    /// Picks a new random election timeout. The sequence depends only on the seed and the member's ID, so runs are
+    /// reproducible.
     mutating func drawTimeout() {
+        // If all members timed out together, each would vote for itself and nobody would win, term after term.
+        // Spreading the timeouts between T and 2T, where T is `electionTicks`, makes such split votes rare. One member
+        // usually campaigns first and wins before the others time out (paper, 5.2).
         electionTimeout = options.electionTicks + Int(random.nextSplitMix64() % UInt64(options.electionTicks))
         trace.emit(TimeoutDrawn(ticks: electionTimeout))
     }
 
-    /// Ends the leadership of a removed leader. `wasRemoved` in ConfigurationEntries.swift explains why it waits.
+    /// Makes a removed leader step down once another voter knows about the removal. `wasRemoved` in
+    /// ConfigurationEntries.swift explains why it waits.
     private mutating func stepDownIfRemovalIsKnown() {
         if removalIsKnown || !options.preventsElectionDeadlocks { becomeFollower(in: term, of: .none) }
     }
 
-    /// Steps down if no quorum has replied since the last check: another member may lead by now (thesis 6.2). Besides,
-    /// followers that hear from a leader ignore candidates (`adoptTerm`), so a leader that can send messages but
-    /// receives none would prevent every election.
+    /// Makes the leader step down unless it has heard from a quorum since the last check (thesis 6.2).
     private mutating func checkQuorum() {
+        // A leader that can't reach a quorum can't commit anything, and may already have been replaced. It can also
+        // stand in the way of a replacement. If it can send but not receive, its heartbeats keep the followers from
+        // campaigning and make them ignore candidates (`adoptTerm`), so the cluster is stuck until it steps down.
         let replied = quorumResult { member in
             member == id || tracker.progress.contains { $0.member == member && $0.isActive }
         }
@@ -98,6 +113,8 @@ extension Raft {
             trace.emit(QuorumLost(term: term))
             becomeFollower(in: term, of: .none)
         }
+
+        // Each follower has to reply again to count toward the next check.
         for position in tracker.progress.indices where tracker.progress[position].member != id {
             tracker.progress[position].isActive = false
         }
@@ -105,8 +122,9 @@ extension Raft {
 
     // MARK: - Changing roles
 
-    /// Resets everything that belongs to the previous role or term.
+    /// Moves to `newTerm`, which may be the current term, and clears the state left over from the previous role.
     private mutating func reset(to newTerm: Term) {
+        // Only a new term frees up the vote. If changing roles cleared it too, a member could vote twice in one term.
         if term != newTerm {
             term = newTerm
             vote = .none
@@ -121,10 +139,14 @@ extension Raft {
         ownVoteAfter = nil
         pendingChange = .zero
         uncommittedBytes = 0
+
+        // A former leader can no longer confirm its pending reads. What it knew about the followers' logs goes too,
+        // since another leader may overwrite them before this member leads again.
         rejectedReads += reads.abandon(of: id)
         latest = LatestBatch()
         tracker.reset(next: log.last.index.next)
-        // A member's own copy counts as far as it is durable (Raft-D3).
+
+        // A member's own log only counts toward a quorum as far as it has been fsynced (Raft-D3).
         if let own = tracker.position(of: id) { tracker.progress[own].match = log.durable }
     }
 
@@ -135,12 +157,7 @@ extension Raft {
         trace.emit(roleChanged)
     }
 
-    /// Begins a pre-vote. A pre-candidate keeps its term and its vote, and writes nothing.
-    ///
-    /// A member that is cut off from the others would campaign again and again, and its term would grow. When it is
-    /// connected again, every member that receives the higher term adopts it, and a healthy leader steps down. To
-    /// prevent this, a member first asks "would you vote for me in the next term?" (thesis 9.6). No member changes its
-    /// term because of this pre-vote, and the election starts only if a majority agrees.
+    /// Enters the pre-vote phase (see `campaign`). The term and vote don't change, so there's nothing to write to disk.
     private mutating func becomePreCandidate() {
         role = .preCandidate
         leader = .none
@@ -148,16 +165,22 @@ extension Raft {
         trace.emit(roleChanged)
     }
 
+    /// Starts the next term and votes for this member.
     private mutating func becomeCandidate() {
         reset(to: term.next)
         role = .candidate
         vote = id
-        // This step's write contains the new term and the vote.
+
+        // The new term and vote will go into the next WAL write, and `becameDurable` counts the vote once that's been
+        // fsynced. If it counted now, the candidate could crash, forget it, and vote for a rival in the same term.
         ownVoteAfter = writes.issued.next
         trace.emit(roleChanged)
     }
 
+    /// Takes over as leader of the current term after winning its election.
     private mutating func becomeLeader(into output: inout Output) {
+        // The new leader knows nothing about its followers' logs. It starts by guessing that they match its own, and
+        // backs up for any follower that rejects an append (Replication.swift).
         reset(to: term)
         role = .leader
         leader = id
@@ -165,21 +188,29 @@ extension Raft {
             tracker.progress[own].becomeReplicate()
             tracker.progress[own].isActive = true
         }
+
+        // The log may hold an unapplied membership change from an earlier leader, and only one can be pending at a
+        // time.
         pendingChange = lastInheritedChange
         trace.emit(roleChanged)
-        // Entries of earlier terms are committed only together with one of this term (Safety.swift), so create one.
+
+        // A leader can only commit entries from earlier terms by committing one from its own (Safety.swift). Rather
+        // than leave them in limbo until a client happens to write, it appends an empty entry (paper, section 8).
+        // Sending that entry also tells the other members who won.
         appendOwn([Entry()])
         broadcastAppends(into: &output)
     }
 
-    /// Follows the sender of entries, heartbeats and snapshots, because only the leader of a term sends them. False if
-    /// this member leads the same term, which is impossible in a correct cluster.
+    /// Accepts the sender of an append, heartbeat or snapshot as this term's leader, since only a leader sends those.
+    /// Returns false if this member is the term's leader itself, which can't happen in a correct cluster.
     mutating func follow(senderOf message: Message, into output: inout Output) -> Bool {
         switch role {
         case .follower:
+            // The leader is alive, so put off the next election.
             electionElapsed = 0
             if leader != message.from { noteLeader(message.from) }
         case .preCandidate, .candidate:
+            // Someone else has already won this term, so the campaign is over (paper, 5.2).
             becomeFollower(in: term, of: message.from)
         case .leader:
             reportBad(message, "this member leads term \(term)", into: &output)
@@ -194,57 +225,74 @@ extension Raft {
         trace.emit(LeaderKnown(leader: leader, term: term))
     }
 
-    /// Lets a follower vote for another member without waiting for the election timeout, and campaign earlier.
+    /// Handles a hint that the leader has failed, letting a follower vote for someone else right away and campaign
+    /// sooner. This only speeds up failover, so you can skip it on a first read.
     ///
-    /// A crashed leader is often noticed early, because the operating system closes its connections. A follower
-    /// normally waits at least T ticks, because its leader may only be slow. Here a follower that uses pre-votes skips
-    /// that wait and campaigns after 0 to T ticks. If the leader is alive after all, the others still receive its
-    /// heartbeats and reject the pre-vote, and nothing has changed. The follower asks again when its full timeout has
-    /// passed.
+    /// The caller often finds out about a crash early, because the operating system closes the dead leader's
+    /// connections.
     mutating func forgetLeader() {
-        // Lease-based reads rely on followers that elect no other leader for an election timeout.
+        // Lease-based reads count on followers not electing anyone else for a full election timeout, so in that mode we
+        // have to ignore the hint.
         guard role == .follower, options.readMode != .leaseBased, leader != .none else { return }
         noteLeader(.none)
-        // Without pre-votes, a campaign would depose a leader that is alive.
+
+        // A follower normally waits T to 2T ticks, in case the leader is merely slow. Now it will campaign after 0 to
+        // T. If the hint was wrong, the others are still getting heartbeats and won't grant the pre-vote, so no harm is
+        // done, and the follower can try again after its full timeout. Without pre-votes we can't take that chance,
+        // because the campaign would depose a live leader.
         leaderHasFailed = options.preVote
     }
 
     // MARK: - Campaigning
 
-    /// Whether this member could lead: it is a voter, and no snapshot is replacing its log.
+    /// Whether this member is eligible to lead: it has to be a voter, and not in the middle of restoring a snapshot.
     var mayLead: Bool { configuration.voters.contains(id) && restoring == nil }
 
-    /// Whether a committed membership change is not applied yet. With an outdated configuration, a candidate could
-    /// count votes of a majority that shares no member with the new one.
+    /// Whether the log holds a membership change that's committed but not yet applied.
     private var hasUnappliedChange: Bool {
         log.entries(from: log.applied.next, through: log.committed, limit: .max).contains { $0.type != .normal }
     }
 
-    /// Starts an election, or first a pre-vote. If the leader has asked this member to take over (Transfer.swift), a
-    /// pre-vote is unnecessary: the leader knows that this log is complete, and agrees to be replaced.
+    /// Tries to become the leader, starting with a pre-vote if those are enabled. Does nothing if this member can't
+    /// campaign right now. `isTransfer` means that the current leader has asked it to take over (Transfer.swift).
     mutating func campaign(isTransfer: Bool = false, into output: inout Output) {
+        // Don't campaign with a configuration we know is out of date, because a majority of the old voters might not
+        // overlap with a majority of the new ones. With a hung disk there's no point, as our vote requests would never
+        // go out.
         guard role != .leader, mayLead, !hasUnappliedChange, !diskHangs else { return }
+
+        // A transfer needs no pre-vote. The leader has checked that our log is complete, and wants to be replaced.
         guard options.preVote, !isTransfer else { return startElection(isTransfer: isTransfer, into: &output) }
+
+        // A partitioned member times out over and over. If it started a new term each time, it would come back with a
+        // higher term than everyone else and force a healthy leader to step down. So it first asks, "Would you vote for
+        // me in the next term?" (thesis 9.6). The question doesn't change anyone's term, and the real election only
+        // starts if a majority says yes.
         becomePreCandidate()
-        // A pre-vote is not binding, so the candidate's own counts without waiting for the disk.
+
+        // Pre-votes aren't binding, so our own counts without an fsync. For a sole voter that's already a majority, and
+        // it comes out of `countVote` as a candidate.
         countVote(from: id, granted: true, into: &output)
         if role == .preCandidate { requestVotes(.preVote, in: term.next, into: &output) }
     }
 
-    /// Becomes a candidate. Its vote requests and its own vote wait for the disk (Durability.swift).
-    ///
-    /// A request claims "this is term 5, and my log ends at 12". Suppose that it left early, and the candidate crashed
-    /// before term 5 and entry 12 were on disk. The candidate restarts in term 4 with a log that ends at 11, campaigns
-    /// in term 5 again, and receives the vote that was meant for its longer log. It could then lead without a committed
-    /// entry, or lead a second time in the same term and create a different entry 13 of term 5. (etcd's server delays
-    /// these requests too, because only its leaders send before they sync. Its raft library with asynchronous writes
-    /// does not.)
+    /// Starts a real election in the next term.
     private mutating func startElection(isTransfer: Bool = false, into output: inout Output) {
         becomeCandidate()
+
+        // These requests are deferred until the candidate's state has been fsynced (Durability.swift). Suppose one
+        // saying "this is term 5, and my log ends at 12" went out early, and the candidate crashed before either was on
+        // disk. It would restart in term 4 with a log ending at 11, campaign for term 5 again, and collect a vote that
+        // was meant for the longer log. It could then win while missing a committed entry, or lead term 5 a second time
+        // and create a different entry 13 with the same term.
+        //
+        // etcd's server holds these requests back too, since only its leaders send before the fsync. Its raft library
+        // doesn't when asynchronous writes are enabled.
         requestVotes(.vote, in: term, isTransfer: isTransfer, into: &output)
     }
 
-    /// Asks all other voters for a vote or a pre-vote, and tells them where this member's log ends.
+    /// Asks every other voter for a vote or pre-vote. The request carries the index and term of the candidate's last
+    /// entry, which voters use to tell whether its log is up to date.
     private mutating func requestVotes(
         _ type: MessageType, in newTerm: Term, isTransfer: Bool = false, into output: inout Output
     ) {
@@ -259,22 +307,33 @@ extension Raft {
         }
     }
 
-    /// Counts the reply to a vote request, if this member still has the role in which it has `asked`.
+    /// Handles the reply to a vote or pre-vote request. `asked` is the role that sends that kind of request.
     mutating func receiveVote(_ reply: Message, as asked: Role, into output: inout Output) {
         learnCommit(from: reply)
+
+        // Replies can arrive after we've moved on. In particular, a candidate must never count a late pre-vote as a
+        // real vote, because the sender is still free to vote for someone else.
         guard role == asked else { return }
         countVote(from: reply.from, granted: !reply.reject, into: &output)
     }
 
-    /// Records one vote or rejection. If that decides the election or the pre-vote, this member takes its next role.
+    /// Records a vote or rejection, and changes role if that settles the election or pre-vote.
     mutating func countVote(from member: MemberID, granted: Bool, into output: inout Output) {
-        // The network may deliver a reply twice; the first one counts.
+        // Votes are recorded per member, so a reply that the network delivers twice only counts once.
         if votes[member] == nil { votes[member] = granted }
         let yes = votes.values.count { $0 }
         trace.emit(
             VoteCounted(
                 peer: member, granted: granted, yes: yes, no: votes.count - yes, term: term,
                 pre: role == .preCandidate))
+
+        // Winning takes a majority, and any two majorities have a member in common. That member only votes once per
+        // term, so no other candidate can win this term. The winner's majority also overlaps the one that stored any
+        // committed entry, and the member in both would have refused a candidate whose log was behind its own
+        // (`grantsVote`). So the winner has every committed entry.
+        //
+        // A candidate gives up once rejections put a majority out of reach. If the vote is split and nobody wins, the
+        // term simply has no leader, and the next timeout starts another election.
         switch quorumResult({ voteCounted(of: $0) }) {
         case .pending: break
         case .lost: becomeFollower(in: term, of: .none)
@@ -285,25 +344,29 @@ extension Raft {
 
     // MARK: - Voting
 
-    /// Moves to the later term of a message. False if the message is to be ignored instead.
-    ///
-    /// A removed member does not know that it was removed, and keeps campaigning (thesis 4.2.3). With the option
-    /// `checkQuorum`, a member that has received a message from its leader within the election timeout ignores vote
-    /// requests, unless the leader itself started the election (`campaignTransfer`).
+    /// Reacts to a message with a higher term, usually by becoming a follower in that term. Returns false if the
+    /// message should be dropped instead.
     mutating func adoptTerm(of message: Message) -> Bool {
         switch message.type {
         case .vote, .preVote:
+            // A member that was removed from the cluster may never find out. It stops getting heartbeats, so it keeps
+            // campaigning, and could depose the leader each time (thesis 4.2.3). With `checkQuorum`, we therefore
+            // ignore candidates if we've heard from a leader within the minimum election timeout. The exception is a
+            // transfer, where the leader itself asked for the election.
             let hasLeader = options.checkQuorum && leader != .none && electionElapsed < options.electionTicks
             if hasLeader, message.context != Raft.campaignTransfer {
                 trace.emit(VoteIgnored(candidate: message.from, term: message.term))
                 return false
             }
-            // A pre-vote asks about a term that has not begun.
+
+            // Only a real vote request changes our term. A pre-vote asks about a term that hasn't started yet.
             if message.type == .vote { becomeFollower(in: message.term, of: .none) }
         case .preVoteResp where !message.reject:
-            // A granted pre-vote repeats the term of the request; a rejected one has the sender's own term.
+            // A granted pre-vote just echoes the future term we asked about, so there's nothing to adopt. A rejection
+            // carries the sender's actual term, and is handled by the default case.
             break
         case .app, .heartbeat, .snap:
+            // Only leaders send these, so we learn who leads the new term as well.
             becomeFollower(in: message.term, of: message.from)
         default:
             becomeFollower(in: message.term, of: .none)
@@ -311,20 +374,23 @@ extension Raft {
         return true
     }
 
-    /// Ignores a request from an earlier term, but replies with the current term, so that the sender can adopt it.
-    ///
-    /// Usually an old leader learns the later term from the next election, and a candidate reaches it by campaigning
-    /// again. But after membership changes, members may know different configurations. Then member 4 may request votes
-    /// from member 3, while member 3 never requests any from member 4:
-    ///
-    ///     member 3 knows voters 1 2 3, has a short log, and is rejected by 1 and 2: term 588, 589, 590 ...
-    ///     member 4 knows voters 3 4, has the longest log, and asks only 3:          term 480, 481, 482 ...
-    ///
-    /// Only member 4 can win, but member 3 would ignore its requests forever, because both terms grow at the same pace.
-    /// With the reply, member 4 learns the higher term. In the same way, a member with a higher term that no candidate
-    /// asks (a learner, or a voter of an old configuration) would ignore a working leader forever. etcd replies only to
-    /// pre-votes and, with PreVote or CheckQuorum, to appends and heartbeats.
+    /// Drops a message from a stale term. If it's a request, we may reply so that the sender learns the current term.
     mutating func rejectOldTerm(of message: Message, into output: inout Output) {
+        // Dropping the message is all that safety requires. The replies keep the cluster from getting stuck in some
+        // corner cases, which you can skip on a first read.
+        //
+        // Normally a stale leader learns the new term from the next election, and a stale candidate catches up by
+        // campaigning again. But after membership changes, members can disagree about who the voters are. Here, member
+        // 4 asks member 3 for votes, but 3 never asks 4:
+        //
+        //     member 3 knows voters 1 2 3, has a short log, and is rejected by 1 and 2: term 588, 589, 590 ...
+        //     member 4 knows voters 3 4, has the longest log, and asks only 3:          term 480, 481, 482 ...
+        //
+        // Only 4 can win, but both terms grow at the same rate, so 3 would ignore it forever. A reply lets 4 jump to
+        // the higher term. Similarly, a member with a higher term that no candidate ever contacts (a learner, or a
+        // voter from an old configuration) would ignore a working leader forever.
+        //
+        // etcd only replies to pre-votes and, if PreVote or CheckQuorum is on, to appends and heartbeats.
         switch message.type {
         case .app, .heartbeat, .snap:
             let etcdReplies = (options.checkQuorum || options.preVote) && message.type != .snap
@@ -336,10 +402,15 @@ extension Raft {
         }
     }
 
-    /// Handles a vote request. A learner votes too: the candidate's configuration may be newer than its own.
+    /// Answers a vote or pre-vote request. Even a learner answers, because the candidate may have a newer configuration
+    /// in which the learner has been promoted.
     mutating func receiveVoteRequest(_ request: Message, into output: inout Output) {
         let isReal = request.type == .vote
         let granted = grantsVote(to: request)
+
+        // Record a real vote so that no other candidate can get it in this term. The voter also restarts its election
+        // timer to give the candidate time to win. Refusing doesn't restart it here, and a pre-vote changes nothing at
+        // all.
         if granted, isReal {
             electionElapsed = 0
             vote = request.from
@@ -348,11 +419,14 @@ extension Raft {
             VoteDecided(
                 candidate: request.from, term: term, vote: vote, granted: granted, pre: !isReal,
                 lastIndex: request.index, lastTerm: request.logTerm))
+
+        // `send` defers the reply to a real request until the vote has been fsynced, so a crash can't make the voter
+        // forget a vote that's been counted. A rejection also reports the voter's commit index (see `learnCommit`).
         let committed = Position(index: log.committed, term: log.term(at: log.committed)!)
         let reportsCommit = !granted && options.preventsElectionDeadlocks
         send(isReal ? .voteResp : .preVoteResp, to: request.from, into: &output) {
-            // A granted pre-vote repeats the term of the request. The voter's own term may be lower than the
-            // candidate's, which would then ignore the reply. A rejection has the voter's own term.
+            // A granted pre-vote echoes the request's term. The voter's own term may be behind the candidate's, which
+            // would get the reply dropped as stale. A rejection carries the voter's own term.
             if granted { $0.term = request.term }
             $0.reject = !granted
             if reportsCommit {
@@ -362,22 +436,24 @@ extension Raft {
         }
     }
 
-    /// Advances the commit index by what a rejected vote reports.
-    ///
-    /// A membership change takes effect when it is applied, so a candidate counts votes by the last configuration that
-    /// it knows to be committed. Suppose that voters 2 and 3 were removed. Of the two that remain, 6 has the longer log
-    /// but does not know that the removal is committed; 5 knows it and has the shorter log:
-    ///
-    ///                  log ends   knows committed   so it needs
-    ///     6  voter        94            67           the vote of 2 or 3, whose logs are longer: rejected
-    ///     5  voter        74            73           the vote of 6, whose log is longer: rejected
-    ///     2, 3 removed    95            73           nothing: they do not campaign
-    ///
-    /// No candidate can ever win. The rejection "entry 73 of term 15 is committed" resolves this: 6 has that entry, so
-    /// it is committed in its log too (log matching). 6 applies the removal and then needs only the vote of 5. etcd can
-    /// get stuck here.
+    /// Advances the commit index to the one reported in a vote rejection, if this member has that entry. This breaks a
+    /// rare election deadlock, and you can skip it on a first read.
     private mutating func learnCommit(from reply: Message) {
+        // A membership change takes effect when it's applied, so a candidate counts votes using the last configuration
+        // it knows to be committed. Suppose voters 2 and 3 have been removed, leaving 5 and 6. Member 6 has the longer
+        // log, but only 5 knows that the removal is committed:
+        //
+        //                  log ends   commit index   so it needs
+        //     6  voter        94           67        a vote from 2 or 3, whose logs are longer: rejected
+        //     5  voter        74           73        a vote from 6, whose log is longer: rejected
+        //     2, 3 removed    95           73        nothing, since they don't campaign
+        //
+        // Nobody can ever win, and etcd can get stuck this way. Our rejections add "entry 73 from term 15 is
+        // committed", which lets 6 apply the removal and then win with just 5's vote.
         guard reply.reject, reply.logTerm != .zero, role != .leader, reply.commit <= log.last.index else { return }
+
+        // The term has to match as well as the index. Only then is our log identical to the voter's up to that entry
+        // (log matching), so that we commit the same entries it did.
         if log.contains(Position(index: reply.commit, term: reply.logTerm)) { commit(through: reply.commit) }
     }
 }

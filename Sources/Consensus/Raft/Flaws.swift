@@ -1,61 +1,61 @@
-// Flaws.swift: mistakes of real implementations, which a test can switch on.
+// Flaws.swift: bugs from real Raft implementations, which tests can switch on.
 //
-// A check that has never failed proves little. Each FLAW replaces one decision by a wrong one, and the tests expect
-// three kinds of consequences:
+// A check that has never failed may simply be unable to. To show that ours work, we break Raft on purpose. A flaw is a
+// deliberate bug that replaces one decision with a wrong one, and the tests look for the damage at three levels:
 //
-//     in a script        other messages                                  RaftScenarioTests
-//     in a random run    a violated rule of RaftInvariants.swift         RandomFaultTests
-//     for a client       a lost write, an old value, or no reply         Disasters.swift
+//     in a scripted scenario   different messages                                RaftScenarioTests
+//     in a randomized run      a violated invariant (RaftInvariants.swift)       RandomFaultTests
+//     at a client              a lost write, a stale read, or no reply           Disasters.swift
 //
-// The correct decisions are in Safety.swift, except those about snapshots (SnapshotTransfer.swift) and about a disk
-// that hangs (HangingDisk.swift). The server never switches a flaw on. Do not copy from this file: its decisions are
-// wrong on purpose.
+// The correct decisions are in Safety.swift, except for those about snapshots (SnapshotTransfer.swift) and hanging
+// disks (HangingDisk.swift). The server never enables a flaw. Don't copy from this file: its code is wrong on purpose.
 //
-// COST     One comparison in each decision.
+// COST       One comparison per decision.
 // READ NEXT  RaftInvariants.swift
 
 import Identifiers
 import RaftMessages
 
 extension Raft {
-    /// A set of mistakes.
+    /// A set of deliberate bugs.
     package struct Flaws: OptionSet, Hashable, Sendable {
         package var rawValue: UInt16
         package init(rawValue: UInt16) { self.rawValue = rawValue }
 
-        /// The vote is not written to disk, so a member can vote again after a crash.
+        /// The vote isn't written to disk, so a member that crashes can vote twice in the same term.
         package static let voteNotPersisted = Flaws(rawValue: 1 << 0)
-        /// A leader commits entries of earlier terms by counting copies.
+        /// The leader commits entries from earlier terms by counting replicas, although a later leader could still
+        /// overwrite them (paper, Figure 8).
         package static let commitsOldTerms = Flaws(rawValue: 1 << 1)
-        /// One voter less than a majority can decide.
+        /// A quorum is one voter short of a majority, so two quorums may not overlap.
         package static let quorumOffByOne = Flaws(rawValue: 1 << 2)
-        /// A leader answers reads without asking whether it still leads.
+        /// The leader serves reads without confirming that it's still the leader, so they may be stale.
         package static let readsWithoutQuorum = Flaws(rawValue: 1 << 3)
         /// A follower keeps its own entries where they conflict with the leader's.
         package static let losesTruncation = Flaws(rawValue: 1 << 4)
-        /// Acknowledgements leave before the entries or the vote are on disk.
+        /// Acknowledgments and votes are sent before fsync, so a crash can undo them.
         package static let repliesBeforeSync = Flaws(rawValue: 1 << 5)
         /// A candidate requests votes, and counts its own, before its new term is on disk.
         package static let countsOwnVoteEarly = Flaws(rawValue: 1 << 6)
         /// In a joint configuration, the incoming majority decides alone.
         package static let jointQuorumOfOneHalf = Flaws(rawValue: 1 << 7)
-        /// A new leader does not expect that its log contains an unapplied membership change.
+        /// A new leader overlooks that its log may contain an unapplied membership change.
         package static let forgetsInheritedChange = Flaws(rawValue: 1 << 8)
-        /// A leader continues to lead although its disk hangs.
+        /// The leader keeps leading while its disk hangs.
         package static let leadsWithoutDisk = Flaws(rawValue: 1 << 9)
-        /// A member votes for a candidate whose log is older than its own.
+        /// A member votes for a candidate whose log is behind its own, so the winner may lack committed entries.
         package static let votesWithoutComparingLogs = Flaws(rawValue: 1 << 10)
-        /// A leader counts its own copy of an entry before it is on disk.
+        /// The leader counts its own copy of an entry toward the quorum before it's on disk.
         package static let countsOwnCopyEarly = Flaws(rawValue: 1 << 11)
-        /// A leader accepts a membership change while an earlier one is not applied.
+        /// The leader accepts a membership change before it has applied the previous one.
         package static let acceptsTwoChanges = Flaws(rawValue: 1 << 12)
-        /// A follower replaces its log by a snapshot that the log already contains.
+        /// A follower installs a snapshot that its log already covers, and loses the entries that came after it.
         package static let installsOldSnapshots = Flaws(rawValue: 1 << 13)
 
         /// The flaws that change what a leader commits.
         static var ofCommits: Flaws { [.commitsOldTerms, .quorumOffByOne, .jointQuorumOfOneHalf, .countsOwnCopyEarly] }
 
-        /// Every flaw, with its name in reports.
+        /// Every flaw, with the name that reports use for it.
         package static let all: [(flaw: Flaws, name: String)] = [
             (.voteNotPersisted, "vote not persisted"), (.commitsOldTerms, "commit of an old term"),
             (.quorumOffByOne, "quorum off by one"), (.readsWithoutQuorum, "read without quorum"),
@@ -71,7 +71,7 @@ extension Raft {
         ]
     }
 
-    /// Whether one of these flaws is switched on. The first test is the only one that the server executes.
+    /// Whether any of these flaws is enabled. The server has none, so it never gets past the first comparison.
     @inline(__always)
     func has(_ flaws: @autoclosure () -> Flaws) -> Bool {
         options.flaws.rawValue != 0 && !options.flaws.isDisjoint(with: flaws())
@@ -89,6 +89,7 @@ extension Raft {
         return voters
     }
 
+    /// Like `grantsVote`, but without checking that the candidate's log is up to date.
     func flawedGrantsVote(to request: Message) -> Bool {
         vote == request.from || (vote == .none && leader == .none) || (request.type == .preVote && request.term > term)
     }
@@ -99,18 +100,21 @@ extension Raft {
 
     var flawedHardState: HardState { HardState(term: term, vote: .none, commit: log.committed) }
 
-    /// A candidate that counts its own vote early also asks for the others early.
+    /// With `repliesBeforeSync`, no message waits for fsync. With `countsOwnVoteEarly`, only vote requests skip the
+    /// wait.
     func flawedMustWaitForDisk(_ type: MessageType) -> Bool { !has(.repliesBeforeSync) && type != .vote }
 
     var flawedMustYield: Bool { false }
 
     // MARK: - The log
 
-    /// Appends only what comes after the end of the log. If the terms in the log would then decrease, it decides
-    /// correctly, because `Log` would stop the process, and no test could report that.
+    /// Skips the entries at indexes that the follower already has, even if they conflict with its own.
     func flawedFirstToAppend(of entries: [Entry]) -> Int? {
         guard let position = entries.firstIndex(where: { $0.index > log.last.index }) else { return nil }
         if entries[position].term >= log.last.term { return position }
+
+        // Appending here would make the log's terms decrease, and `Log` would crash the process before a test could
+        // report anything. Fall back on the correct behavior.
         return entries.firstIndex { log.term(at: $0.index) != $0.term }
     }
 
@@ -123,8 +127,8 @@ extension Raft {
         return log.term(at: index) == term || has(.commitsOldTerms) ? index : nil
     }
 
-    /// Forgets a log that contains the snapshot, so that the snapshot seems new. Committed entries after the snapshot
-    /// prevent the mistake, because a member cannot take back applied entries.
+    /// Discards a log that already covers the snapshot, which makes the snapshot look new. Does nothing if entries
+    /// after the snapshot are committed, because a member can't undo entries it has applied.
     mutating func forgetLog(containing snapshot: SnapshotMetadata) {
         guard snapshot.index >= log.committed, restoring == nil else { return }
         guard log.contains(Position(index: snapshot.index, term: snapshot.term)) else { return }

@@ -1,50 +1,61 @@
-// ForwardedProposals.swift: a forwarded proposal enters the log once, even if its message arrives twice.
+// ForwardedProposals.swift: deduplicating the proposals that followers forward to the leader.
 //
-// A repeated vote or append changes nothing, but a leader appends every proposal that it receives. The server's
-// connections never repeat a message. `RaftNode` runs on any network, so its follower adds two things to a proposal:
+// A duplicate vote or append is harmless. A duplicate proposal isn't, because the leader would append it again and the
+// command would run twice. The server's peer connections never duplicate a message, but `RaftNode` (Raft as a
+// standalone library) has to work on any network. So its followers tag each proposal they forward with two things:
 //
-//     its term     Only the leader of this term accepts the proposal, and no other node passes it on.
-//     a number     That leader records the numbers which it has seen.
+//     the current term     Only that term's leader accepts the proposal, and nobody else forwards it again.
+//     a sequence number    That leader remembers the numbers it has seen, and drops duplicates.
 //
-// The leader needs no disk for this, because after a restart it never leads the same term again. A follower can restart
-// within a term, and must not use a number twice, or the leader would drop a new proposal.
+// The leader can keep this in memory, since it never leads the same term again after a restart. A follower does need
+// its disk. It can restart within a term, and if it reused a number, the leader would drop a new proposal.
 //
 // READ NEXT  NodeTrace.swift
 
 import Identifiers
 
-/// The numbers that a follower gives to its proposals. It reserves many with one write to its disk.
+/// Generates a follower's proposal sequence numbers, which never repeat, even across restarts.
 struct ProposalNumbers {
+    /// The number handed out most recently.
     private(set) var last: UInt64
+    /// The highest number we can use without another disk write.
     private(set) var reserved: UInt64
 
-    /// `reserved` is the value that was saved before the restart.
+    /// Resumes after the `reserved` value saved before the restart, since any number up to it may have been used.
     init(after reserved: UInt64) {
         self.last = reserved
         self.reserved = reserved
     }
 
-    /// Takes the next number. Returns true if `reserved` has changed, and must be durable before the number is sent.
+    /// Advances `last` to the next number. Returns true if `reserved` changed, in which case the caller must make it
+    /// durable before sending the number.
     mutating func advance() -> Bool {
         last += 1
         guard last > reserved else { return false }
+
+        // Saving every number would cost an fsync per proposal, so reserve 65,536 at a time.
         reserved += 1 << 16
         return true
     }
 }
 
-/// The numbers that a leader has seen in its term.
+/// The sequence numbers a leader has seen from each follower during its term.
 struct ForwardedProposals {
-    /// A proposal counts as lost if this many later ones of its sender have overtaken it.
+    /// How much reordering we tolerate. A proposal may be dropped once this many later ones from the same sender have
+    /// overtaken it.
     private static let window = 4096
 
     private struct Sender {
-        /// Numbers up to this one are no longer accepted.
+        /// Numbers up to this one are rejected, because we no longer know which of them we've seen.
         var forgotten: UInt64 = 0
         var seen: Set<UInt64> = []
 
         mutating func isNew(_ number: UInt64) -> Bool {
+            // Messages can be reordered, so remembering only the highest number would drop valid proposals.
             guard number > forgotten, seen.insert(number).inserted else { return false }
+
+            // To bound memory, forget the older half of the set when it fills up. A very late proposal may then be
+            // dropped even though it's new. That's safe, since the network could just as well have lost it.
             if seen.count == 2 * window {
                 let sorted = seen.sorted()
                 forgotten = sorted[window - 1]
@@ -57,8 +68,9 @@ struct ForwardedProposals {
     private var term = Term.zero
     private var senders: [MemberID: Sender] = [:]
 
-    /// Records the number of a proposal. Returns false if it was seen before in this term, or is too old to tell.
+    /// Records a proposal's sequence number. Returns false if it was already seen in this term, or is too old to tell.
     mutating func isNew(_ number: UInt64, from sender: MemberID, in term: Term) -> Bool {
+        // The caller drops proposals tagged with any other term, so the old term's numbers can go.
         if term != self.term {
             self.term = term
             senders = [:]

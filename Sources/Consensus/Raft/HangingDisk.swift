@@ -1,23 +1,19 @@
 // HangingDisk.swift: a leader whose disk stops responding hands over to another member.
 //
-// A leader sends its entries before they are on its own disk (Durability.swift), and the other members can commit them
-// without it. A leader with a dead disk could thus lead forever, but it must keep in memory what the disk does not
-// take: the log and all changes of the database. When that is full, its clients would wait forever.
+// This is about availability rather than safety, so you can skip it on a first read.
 //
-//     leader's disk    |--- write 7 ---------------------- ... no end
-//     followers        |7|8|9|                                 the entries are committed, the leader cannot save them
-//     leader                  |-- election timeout --|         transfers the leadership to a member that has them
-//                                                    |-- election timeout --|     steps down if the transfer has failed
+// A leader sends out entries before they reach its own disk (Durability.swift), and the followers can form a quorum
+// without it. So a leader with a dead disk could stay in charge indefinitely. But everything it can't write, both log
+// entries and database changes, piles up in memory, and once there's no more room its clients would wait forever. To
+// avoid that, it gives up leadership:
 //
-// The members that commit without the leader are a majority, so they can elect one of them. If they cannot commit
-// without it, they cannot replace it either, and it continues to lead.
+//     leader's disk    |--- write 7 ---------------------- ... never completes
+//     followers        |7|8|9|                                 committed, but the leader can't save them
+//     leader                  |-- election timeout --|         transfers leadership to a member that has them
+//                                                    |-- election timeout --|     steps down if the transfer failed
 //
-// IF ALL DISKS ARE SLOW, a new leader would be no better. To recognize this, the leader measures how long the others
-// needed for the first entry that it lacks, and waits twice as long before the election timeout begins. Twice, because
-// an entry that arrives just after the beginning of a sync has to wait for this one and for the next.
-//
-// THE OLD LEADER is then a follower whose acknowledgements and votes all wait for the disk, so it confirms nothing that
-// it could lose. It does not campaign until the disk responds: its requests for votes would wait, too.
+// The old leader is harmless as a follower. Its acknowledgments and votes all wait for an fsync, so it never vouches
+// for anything it could lose. Its vote requests would wait too, so it doesn't campaign until the disk recovers.
 //
 // READ NEXT  RaftOptions.swift
 
@@ -25,22 +21,33 @@ import Identifiers
 import Trace
 
 extension Raft {
-    /// Whether a write has been in progress for an election timeout.
+    /// Whether a WAL write has been in flight for at least an election timeout.
     var diskHangs: Bool { writes.age >= options.electionTicks }
 
-    /// How many ticks a leader waits for its own disk when the others commit without it.
+    /// How many ticks a leader waits for its own disk while the followers are committing without it.
+    ///
+    /// If every disk is slow, a new leader wouldn't do any better. So on top of an election timeout, the leader allows
+    /// twice the time the followers took to commit the first entry missing from its disk. It's twice because an entry
+    /// that arrives just after an fsync starts has to wait for both that fsync and the next.
     var diskPatience: Int { 2 * ticksUntilOthersCommitted + options.electionTicks }
 
-    /// Whether another member should lead, because the others commit entries that this leader's disk does not have
-    /// after `diskPatience`. Nothing is lost if it continues to lead, but its clients wait forever.
+    /// Whether this leader's disk is so far behind that another member should take over.
     private var mustYield: Bool {
         if has(.leadsWithoutDisk) { return flawedMustYield }
+
+        // If the commit index is ahead of the leader's disk, the followers formed a quorum on their own, so they can
+        // also elect one of themselves. If they can't commit without the leader, they can't replace it either, and it
+        // might as well stay.
         return log.committed > log.durable && writes.age >= diskPatience
     }
 
-    /// Transfers the leadership if this leader's disk hangs. Steps down if it still leads after an election timeout.
+    /// Gives up leadership if this leader's disk has hung. Called on every tick.
     mutating func yieldIfDiskHangs(into output: inout Output) {
         guard mustYield else { return }
+
+        // The leader tries a transfer first, which spares the cluster an election timeout without a leader. If it's
+        // still in charge an election timeout later, it just steps down. Its heartbeats stop, and the followers hold a
+        // normal election.
         if writes.age >= diskPatience + options.electionTicks {
             trace.emit(DiskOverdue(ticks: writes.age))
             becomeFollower(in: term, of: .none)
@@ -51,7 +58,7 @@ extension Raft {
         }
     }
 
-    /// The voter that has acknowledged the most entries.
+    /// The best member to take over: of the other voters, the one that has acknowledged the most entries.
     private var successor: MemberID? {
         let others = tracker.progress.filter { $0.member != id && configuration.voters.contains($0.member) }
         return others.max { $0.match < $1.match }?.member

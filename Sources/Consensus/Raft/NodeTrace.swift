@@ -1,20 +1,21 @@
-// NodeTrace.swift: the trace of a `RaftNode`, in the format that `visualizer` reads.
+// NodeTrace.swift: recording a `RaftNode` trace in the format that `visualizer` reads.
 //
-// To draw an arrow, the visualizer needs the same name for a message in the traces of its sender and its receiver. The
-// server counts the messages on a connection, but a node's network may lose or repeat them. Each message therefore
-// carries its name, in the field `vote`, which messages between nodes do not use:
+// To draw a message as an arrow, the visualizer has to find it under the same name in the sender's trace and the
+// receiver's. The server names messages by counting them on each connection. That won't work for a `RaftNode`, whose
+// network may drop or duplicate them, so each message carries its own name. We put it in the `vote` field, which
+// messages between nodes don't otherwise use:
 //
-//     high 24 bits     the sender's epoch: how often it has started with a trace
-//     low 40 bits      how many messages it has sent to this receiver since then
+//     high 24 bits     the sender's epoch: how many times it has started with tracing on
+//     low 40 bits      how many messages it has sent to this receiver in that epoch
 //
-// This is the last file of the module.
+// This is the last file in the module.
 
 import Bytes
 import Identifiers
 import RaftMessages
 import Trace
 
-/// Keeps the events of one start of a node until its program takes them.
+/// Buffers a node's trace events until the application collects them. Each restart creates a new one.
 final class NodeTrace: TraceSink {
     private let epoch: UInt64
     private var records: [TraceRecord] = []
@@ -26,6 +27,7 @@ final class NodeTrace: TraceSink {
         records.append(TraceRecord(emitted: record, from: origin))
     }
 
+    /// Attaches this trace to `raft` and records its initial state.
     func start(_ raft: inout Raft) {
         let origin = TraceOrigin(member: raft.id, epoch: BootEpoch(rawValue: epoch))
         raft.trace = Tracer(to: TraceRecorder(origin, sink: self))
@@ -33,21 +35,25 @@ final class NodeTrace: TraceSink {
         raft.traceStart()
     }
 
-    /// Gives a message its name.
+    /// Stamps an outgoing message with the epoch and the next sequence number for its receiver.
     func stamp(_ message: inout Message) {
         sentCounts[message.to, default: 0] += 1
         message.vote = MemberID(rawValue: epoch << 40 | sentCounts[message.to]!)
     }
 
-    /// The name that `stamp` has given to a message. Nil if the sender writes no trace.
+    /// Returns the name of a stamped message, or nil if its sender isn't tracing.
     static func name(of message: Message) -> MessageName? {
         let stamp = message.vote.rawValue
         guard stamp != 0 else { return nil }
+
+        // A name is a connection ID plus a sequence number. We don't have connections, so we make up an ID by hashing
+        // the sender, receiver and epoch, which gives the same result at both ends.
         let parts = [message.from.rawValue, message.to.rawValue, stamp >> 40]
         let connection = parts.reduce(0) { ($0 &+ $1) &* 0x9E37_79B9_7F4A_7C15 }
         return MessageName(ConnectionID(rawValue: connection), stamp & (1 << 40 - 1))
     }
 
+    /// Drains the buffered events as JSON lines. A node has no clock, so they all get the caller's timestamp.
     func takeLines(at nanoseconds: Int64) -> [UInt8] {
         defer { records = [] }
         let time = TraceTime(monotonic: UInt64(clamping: nanoseconds), wall: nanoseconds)

@@ -1,9 +1,10 @@
-// Progress.swift: what a leader knows of a follower's log, and how fast it may send.
+// Progress.swift: the leader's record of each follower's log, and flow control for replication.
 //
-// For each follower the leader keeps two indexes (paper, Figure 2): the logs agree up to `match`, and `next` is the
-// first entry to send. How the leader sends depends on the follower's mode:
+// The leader tracks two indexes per follower (paper, Figure 2): `match`, the last entry known to be replicated there,
+// and `next`, the next one to send. Waiting for a reply to every append would be slow, but streaming entries is
+// wasteful until the leader knows where the logs agree. So each follower is in one of three modes:
 //
-//                  first acknowledgement                  needs entries that the leader has deleted
+//                  first acknowledgment                   needs entries the leader has compacted
 //     +---------+  ------------>  +-------------+                     +------------+
 //     |  probe  |                 |  replicate  |   ... any mode ---> |  snapshot  |
 //     +---------+  <------------  +-------------+                     +------------+
@@ -11,33 +12,32 @@
 //       |     +-------------------------------------------------------------+
 //       |                      snapshot delivered, or failed
 //
-//     probe      Find where the logs agree. Send one small message at a time and wait for its reply.
-//     replicate  The logs agree up to match. Send without waiting: `next` moves ahead of `match`, and the entries
+//     probe      Find where the logs agree, by sending one small append at a time and waiting for the reply.
+//     replicate  Pipeline appends without waiting for replies. `next` runs ahead of `match`, and the entries
 //                between them are in flight.
 //                      match            next
 //                   ....#################.......     # = in flight, limited in messages and in bytes
-//     snapshot   Send nothing until the snapshot has arrived. (If the follower acknowledges the snapshot before its
-//                delivery is reported, the next mode is replicate.)
+//     snapshot   Send no appends until the snapshot has arrived. If the follower acknowledges it before the
+//                caller reports its delivery, go straight to replicate mode.
 //
-// Without a limit for messages in flight, the leader would queue its whole log for a slow follower. At the limit it
-// pauses, and sends one empty append after each heartbeat response. If everything in flight was lost, the follower
-// rejects the empty append, and the leader returns to probing.
+// The limit on appends in flight is called the in-flight window. It provides backpressure: without it, the leader could
+// queue its whole log for a slow follower.
 //
-// IN ETCD    tracker/progress.go in the library raft: Progress.
+// IN ETCD    tracker/progress.go in the raft library: Progress.
 // READ NEXT  Configuration.swift
 
 package import Identifiers
 
 extension Raft {
-    /// The messages with entries that are in flight to one follower, oldest first.
+    /// A follower's in-flight window: the non-empty appends it hasn't acknowledged yet, oldest first.
     package struct Inflights: Sendable {
         private var messages: [(last: LogIndex, bytes: Int)] = []
-        /// The bytes of entries in flight.
+        /// The total size of the entry data in flight.
         package private(set) var bytes = 0
         private let maxMessages: Int
         private let maxBytes: Int
 
-        /// The message that reaches the limit of bytes is still sent.
+        /// `maxBytes` is a soft limit: the message that crosses it is still sent.
         package init(maxMessages: Int, maxBytes: Int = .max) {
             self.maxMessages = maxMessages
             self.maxBytes = maxBytes
@@ -45,7 +45,7 @@ extension Raft {
 
         /// The number of messages in flight.
         package var count: Int { messages.count }
-        /// Whether a limit is reached.
+        /// Whether either limit has been reached.
         package var isFull: Bool { count >= maxMessages || bytes >= maxBytes }
         /// The last index of each message, oldest first.
         package var indexes: [LogIndex] { messages.map(\.last) }
@@ -57,7 +57,8 @@ extension Raft {
             bytes += size
         }
 
-        /// Removes the messages whose entries are all acknowledged by `index`.
+        /// Frees every message that ends at or before `index`. Acknowledgments are cumulative, so a later one makes up
+        /// for any that were lost.
         package mutating func free(through index: LogIndex) {
             var count = 0
             while count < messages.count, messages[count].last <= index {
@@ -67,38 +68,40 @@ extension Raft {
             messages.removeFirst(count)
         }
 
-        /// Removes all messages but keeps the memory.
+        /// Empties the window, keeping its storage for reuse.
         package mutating func removeAll() {
             messages.removeAll(keepingCapacity: true)
             bytes = 0
         }
     }
 
-    /// What a leader knows of one member's log.
+    /// What the leader knows about one member's log.
     package struct Progress: Sendable {
         /// How the leader sends entries.
         package enum Mode: Hashable, Sendable {
-            /// One message at a time.
+            /// Send one append at a time, to find where the logs agree.
             case probe
-            /// Without waiting for replies.
+            /// Pipeline appends without waiting for replies.
             case replicate
-            /// Not at all, until the snapshot at this index has arrived.
+            /// Send no appends until the snapshot at this index has arrived.
             case snapshot(LogIndex)
         }
 
         package let member: MemberID
-        /// The logs agree up to here, and the follower has these entries on disk (matchIndex in the Raft paper).
+        /// The follower has acknowledged that its log matches the leader's up to here, on disk (matchIndex in the
+        /// paper). This is what counts toward committing an entry.
         package internal(set) var match: LogIndex = .zero
-        /// The first entry to send (nextIndex in the Raft paper).
+        /// The next entry to send (nextIndex in the paper). Unlike `match`, it's a guess and can move backward.
         package internal(set) var next: LogIndex
         package internal(set) var mode = Mode.probe
         package internal(set) var inflights: Inflights
-        /// Whether the leader waits for a reply before it sends more entries, because it has sent a probe or a
-        /// snapshot, or reached the limit for messages in flight.
+        /// Whether the leader needs a reply before it sends more entries, because it has sent a probe or a snapshot, or
+        /// has filled the in-flight window.
         package internal(set) var isWaiting = false
         /// Whether the follower has replied since the leader last checked its quorum.
         package internal(set) var isActive = false
-        /// The commit index that the follower learns from the messages sent so far. Lower if they were probably lost.
+        /// The commit index we've sent the follower, tracked to avoid redundant empty appends. It's lowered again if
+        /// those messages were probably lost.
         var sentCommit: LogIndex = .zero
         /// How many regular heartbeats the leader has sent since the follower's last heartbeat response.
         var unansweredHeartbeats = 0
@@ -113,7 +116,7 @@ extension Raft {
             return mode == .replicate ? match : next.previous
         }
 
-        /// Whether the leader may not send entries now.
+        /// Whether appends to this follower are on hold. Heartbeats still go out.
         package var isPaused: Bool {
             if case .snapshot = mode { return true }
             return isWaiting
@@ -126,39 +129,47 @@ extension Raft {
             inflights.removeAll()
         }
 
+        /// Switches to probe mode and gives up on any appends in flight.
         mutating func becomeProbe() {
+            // Restart after the last acknowledged entry. If we've just sent a snapshot, start after that instead. It
+            // has probably arrived, and probing among compacted entries would trigger another one.
             var next = match.next
-            // Continue after the snapshot, which has probably arrived.
             if case .snapshot(let pending) = mode { next = max(next, pending.next) }
             enter(.probe, next: next)
             sentCommit = min(sentCommit, next.previous)
         }
 
+        /// Starts pipelining appends, now that the logs are known to agree through `match`.
         mutating func becomeReplicate() { enter(.replicate, next: match.next) }
 
+        /// Pauses appends while the snapshot at `index` is being sent.
         mutating func becomeSnapshot(at index: LogIndex) {
             enter(.snapshot(index), next: index.next)
             sentCommit = index
             isCatchingUp = true
         }
 
-        /// Records that an append with `count` entries of `bytes` bytes was sent. `last` is the end of the leader's log.
+        /// Records a sent append with `count` entries totaling `bytes`. `last` is the end of the leader's log.
         @inline(__always)
         mutating func sent(_ count: Int, bytes: Int, last: LogIndex) {
             switch mode {
             case .replicate:
+                // Optimistically assume the append will arrive and advance `next`, so the following batch doesn't have
+                // to wait a round trip. If it's lost, the follower will reject a later append.
                 if count > 0 {
                     next += count
                     inflights.add(last: next.previous, bytes: bytes)
                 }
                 isWaiting = inflights.isFull
             case .probe:
+                // A probe may be rejected, so `next` stays put. If there are entries to send, pause until the reply
+                // arrives, or every new proposal would repeat the same probe.
                 isWaiting = next <= last
             case .snapshot: preconditionFailure("Raft-P1: sent entries to a follower that waits for a snapshot")
             }
         }
 
-        /// Records that the follower has everything up to `index`. False if that was known already.
+        /// Records that the follower has everything up to `index`. Returns false if we already knew that.
         @inline(__always)
         mutating func acknowledge(_ index: LogIndex) -> Bool {
             guard index > match else { return false }
@@ -168,24 +179,30 @@ extension Raft {
             return true
         }
 
-        /// Moves `next` back, because the follower has rejected the entries after `asked`. The logs can agree at `hint`
-        /// at the latest. Returns false if the rejection is obsolete.
+        /// Moves `next` back after the follower rejected an append whose preceding entry was at `asked`. `hint` is the
+        /// last index where the logs could agree. Returns false, changing nothing, if the rejection is stale.
         mutating func backOff(asked: LogIndex, hint: LogIndex) -> Bool {
             if mode == .replicate {
-                // The follower acknowledged `match` after it sent this.
+                // The logs were known to agree, so an earlier append must have been lost or overtaken. Probe again from
+                // `match`, unless the follower has since acknowledged the entry it was missing.
                 guard asked > match else { return false }
                 becomeProbe()
                 return true
             }
-            // A probe asks about next - 1. Any other rejection answers an earlier probe.
+
+            // The current probe asks about `next - 1`. A rejection for any other index answers an older append.
             guard next.previous == asked else { return false }
+
+            // Back up by at least one entry, and further if the hint allows, but never into acknowledged entries. For
+            // example, a rejection at 9 with a hint of 4 moves `next` from 10 to 5.
             next = max(min(asked, hint.next), match.next)
             isWaiting = false
             sentCommit = min(sentCommit, next.previous)
             return true
         }
 
-        /// Whether the follower can commit more when it learns this commit index.
+        /// Whether sending this commit index could let the follower commit more. It can't if the one we already sent
+        /// covers every entry before `next`.
         func canUse(commit: LogIndex) -> Bool { commit > sentCommit && sentCommit < next.previous }
     }
 }

@@ -1,20 +1,18 @@
-// Proposals.swift: a client's command becomes an entry of the log.
+// Proposals.swift: how a client's command becomes an entry in the Raft log.
 //
-// Only the leader appends, so a follower forwards proposals to it. The leader gives each entry the next index and its
-// own term, and then does two things at once: it writes the entry to its disk and sends it to the followers.
+// A proposal is a request to append a command to the log. Only the leader can create entries, since it decides their
+// order, so followers forward their proposals to it. The leader gives each entry the next index and its current term,
+// then writes it to disk and sends it to the followers in parallel.
 //
 //     client ---> follower ---MsgProp---> leader ---> log[last + 1]
 //
-// THE CLIENT GETS ITS REPLY from the caller of this module, once the entry is applied. A proposal can be rejected at
-// once, with a reason. An accepted one can still be lost, together with its leader. A client that receives no reply
-// cannot tell whether its command was applied. Member/Requests/RequestDeadlines.swift explains when it may repeat the command.
+// This module doesn't reply to the client. Its caller does that once the entry has been committed and applied.
 //
-// IF THE FOLLOWERS ARE SLOW, clients could fill the leader's memory. `maxUncommittedBytes` limits the entries that are
-// proposed and not yet applied. There are two exceptions, because the cluster could block itself without them. If no
-// other entry is waiting, the leader accepts a proposal of any size. And it always accepts entries without data, such
-// as the first entry of a term and the end of a joint configuration.
+// A proposal can be rejected right away, with a reason. Even an accepted one can be lost, for example if the leader
+// crashes before replicating it. So a client that gets no reply can't tell whether its command was applied.
+// Member/Requests/RequestDeadlines.swift explains when it's safe to retry.
 //
-// IN ETCD    raft.go in the library raft: appendEntry, and MsgProp in stepLeader.
+// IN ETCD    raft.go in the raft library: appendEntry, and MsgProp in stepLeader.
 // READ NEXT  Replication.swift
 
 import Bytes
@@ -23,22 +21,22 @@ import RaftMessages
 import Trace
 
 extension Raft {
-    /// Why entries were not appended to the log. The last four cases are about membership changes: the leader appends
-    /// an empty entry in place of the change, as etcd does.
+    /// Why a proposal was rejected. The last four cases apply to membership changes, where the leader appends an empty
+    /// entry instead of the change, as etcd does.
     package enum Rejection: Hashable, Sendable, CustomStringConvertible {
-        /// This member knows no leader.
+        /// This member doesn't know of a leader.
         case noLeader
-        /// This member is a follower that does not forward proposals.
+        /// This member is a follower, and proposal forwarding is disabled.
         case notForwarded(leader: MemberID)
-        /// Another member is about to become the leader.
+        /// A leadership transfer is in progress.
         case transferring(to: MemberID)
         /// The leader was removed from the cluster and has not stepped down yet.
         case removed
-        /// Too many bytes are proposed and not yet applied.
+        /// The proposal would push the leader's backlog of unapplied entries past `maxUncommittedBytes`.
         case tooMuchUncommitted(bytes: Int)
-        /// An earlier membership change is not applied yet.
+        /// An earlier membership change may still be waiting to be applied.
         case changePending(at: LogIndex)
-        /// The joint configuration has to end first.
+        /// The cluster has to leave its joint configuration first (Configuration.swift).
         case mustLeaveJointFirst
         /// There is no joint configuration to leave.
         case notJoint
@@ -62,56 +60,72 @@ extension Raft {
         }
     }
 
-    /// The entries that were appended last. The leader sends the same array to all followers that are up to date.
+    /// A batch of entries and the size of their data. The leader caches the batch it appended last, so it can send the
+    /// same array to every up-to-date follower.
     struct LatestBatch: Sendable {
         var entries: [Entry] = []
         var bytes = 0
     }
 
-    /// A leader appends these entries and sends them to its followers; a follower forwards them to its leader. `from`
-    /// is the member whose client has proposed them, if they came in a message.
+    /// Appends and replicates the entries if this member is the leader, and otherwise forwards or rejects them. For a
+    /// forwarded proposal, `from` is the member that received it from the client.
     mutating func propose(_ entries: [Entry], from: MemberID? = nil, into output: inout Output) {
         guard !entries.isEmpty else { return }
         if let rejection = rejection(of: entries) {
             reject(entries, rejection, from: from, into: &output)
         } else if role == .leader {
+            // The leader first replaces any membership change it can't accept right now with an empty entry
+            // (ConfigurationEntries.swift). Ordinary commands pass through unchanged.
             var entries = entries
             screenChanges(in: &entries, from: from, into: &output)
+
+            // Append the entries and send them out without waiting for the leader's own fsync (thesis 10.2.1). That's
+            // safe because the leader's copy doesn't count toward a quorum until it's durable.
             appendOwn(consume entries)
             broadcastAppends(into: &output)
         } else {
+            // A follower forwards the proposal on behalf of the original sender. It leaves out the term so that the
+            // message can't be dropped as stale: the recipient may append it in whichever term it leads by then.
             let sender = from ?? id
             send(.prop, to: leader, into: &output) {
                 $0.from = sender
-                // A proposal belongs to no term. Any member that leads when it arrives may append it.
                 $0.term = .zero
                 $0.entries = entries
             }
         }
     }
 
-    /// Why this member can neither append nor forward these entries now, or nil.
+    /// Returns the reason this member can't append or forward the entries right now, or nil if it can.
     private func rejection(of entries: [Entry]) -> Rejection? {
         guard role == .leader else {
             if role != .follower || leader == .none { return .noLeader }
             return options.forwardsProposals ? nil : .notForwarded(leader: leader)
         }
         if tracker.position(of: id) == nil { return .removed }
+
+        // The target of a leadership transfer has to catch up with the leader's log, which it might never do if the log
+        // kept growing (thesis 3.10).
         if transferee != .none { return .transferring(to: transferee) }
+
+        // Apply backpressure. If the followers are slow, clients could fill the leader's memory, so we limit the bytes
+        // that have been proposed but not yet applied. Two exceptions keep the cluster from getting stuck. With no
+        // backlog we accept any size, or an oversized proposal could never succeed. And we always accept entries
+        // without data, such as the one that ends a joint configuration.
         guard uncommittedBytes > 0, options.maxUncommittedBytes < .max else { return nil }
         let bytes = entries.reduce(0) { $0 + $1.data.count }
         let isAccepted = bytes == 0 || bytes <= options.maxUncommittedBytes - uncommittedBytes
         return isAccepted ? nil : .tooMuchUncommitted(bytes: uncommittedBytes)
     }
 
-    /// Reports a rejection to a client of this member. If another member has forwarded the proposal, nothing is sent,
-    /// because the protocol has no message for it.
+    /// Reports a rejection if the proposal came from one of this member's clients. A forwarded proposal is dropped
+    /// silently, because the protocol has no message for rejecting it.
     func reject(_ entries: [Entry], _ rejection: Rejection, from: MemberID?, into output: inout Output) {
         trace.emit(ProposalRejected(entries: entries.count, why: rejection.description))
         if from == nil || from == id { output.effects.append(.rejectProposal(rejection, entries)) }
     }
 
-    /// Appends entries to the leader's log, with the leader's term.
+    /// Gives new entries the leader's term and the next indexes, and appends them to its log. This doesn't check
+    /// `maxUncommittedBytes`, so a new leader can always append the first entry of its term.
     mutating func appendOwn(_ proposed: consuming [Entry]) {
         var entries = consume proposed
         var bytes = 0
@@ -125,17 +139,20 @@ extension Raft {
         append(entries)
     }
 
-    /// Appends entries to the log in memory and to this step's write.
+    /// Appends `entries[position...]` to the in-memory log, and queues them for this step's write to the write-ahead
+    /// log (Durability.swift).
     mutating func append(_ entries: [Entry], from position: Int = 0) {
         log.append(entries, from: position)
         if unwritten.isEmpty, position == 0 { unwritten = entries } else { unwritten += entries[position...] }
         if trace.isOn { traceAppended(entries, from: position) }
     }
 
-    /// Advances the applied index. The limits for uncommitted and for applying entries no longer count applied ones.
+    /// Advances the applied index once the state machine has applied entries or restored a snapshot.
     mutating func advanceApplied(through index: LogIndex) {
         if let restoring, index >= restoring.index { self.restoring = nil }
-        // Entries that a snapshot replaced are no longer counted.
+
+        // Applied entries stop counting toward `maxApplyingBytes` and `maxUncommittedBytes`, which makes room for more.
+        // Skip any that a snapshot replaced, since those are already out of both counts.
         var next = max(log.applied.next, log.first)
         while next <= index, next <= log.applying {
             let size = log.size(at: next)

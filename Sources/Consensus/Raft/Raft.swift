@@ -1,16 +1,19 @@
 // Raft.swift: how several machines agree on one list of commands. START HERE.
 //
-// Each member of a cluster keeps a LOG, a numbered list of entries with one command each. All members apply the same
-// commands in the same order, so all of them compute the same state. Raft is the algorithm that keeps the logs equal.
-// It works while a majority of the members is running and connected:
+// Each member of a cluster keeps a log, a numbered list of entries that hold one command each, and feeds the commands
+// to its state machine (here, the key-value store). If every member applies the same commands in the same order, they
+// all reach the same state. Raft keeps the logs identical, and makes progress as long as a majority is up and
+// connected:
 //
-//     1 elect a leader     Time is divided into numbered TERMS. A term has at most one leader.       Elections.swift
-//     2 copy its log       Only the leader creates entries, and each entry contains its term.        Replication.swift
-//                          The other members, its FOLLOWERS, copy the leader's log. If they have
-//                          other entries at the same indexes, they delete those first.
-//     3 commit             When a majority has an entry of the leader's term on disk, this entry     Safety.swift
-//                          and all earlier ones are COMMITTED: every later leader has them. Only
-//                          then may members apply them.
+//     1 elect a leader     Time is divided into numbered terms, each with at most one leader.        Elections.swift
+//     2 replicate its log  Only the leader creates entries, and it stamps them with its term. The    Replication.swift
+//                          followers copy them, deleting any entries of their own that conflict.
+//     3 commit             Once a majority has an entry from the leader's term on disk, that entry   Safety.swift
+//                          and all earlier ones are committed: every future leader will have them.
+//                          Only then may members apply them.
+//
+// The leader sends regular heartbeats to show that it's alive. A follower that hears nothing for an election timeout
+// campaigns: it becomes a candidate and asks the others for their votes.
 //
 //                  candidate --- majority of votes ---> leader
 //                   ^    |                                |
@@ -18,16 +21,12 @@
 //        timeout    |    v                                | or no reply from a majority
 //                  follower <-----------------------------+        (there are also pre-candidates: Elections.swift)
 //
-// WORDS. A leader sends HEARTBEATS, which show that it is running. The ELECTION TIMEOUT is the time after which a
-// follower without heartbeats CAMPAIGNS, that is, becomes a candidate and asks the others for their votes. VOTERS vote
-// and count for majorities; LEARNERS only copy the log. A QUORUM is a set of voters that can decide, normally a
-// majority. The STATE MACHINE is the code that applies the commands; here it is the key-value store. Names such as
-// Raft-E2 stand for rules; RaftInvariants.swift lists them.
+// Members are either voters or learners, which only copy the log. A quorum is enough voters to make a decision,
+// normally a majority. Names like Raft-E2 (one vote per term) refer to the invariants in RaftInvariants.swift. "The
+// paper" is the extended version of Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", and
+// "the thesis" is Ongaro's dissertation, which fills in the details.
 //
-// THE PAPER is Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (extended version). "Thesis"
-// is Ongaro's dissertation, which has the details.
-//
-// IN ETCD    the library go.etcd.io/raft, raft.go: raft. Its effects are collected in a `Ready` (node.go).
+// IN ETCD    raft.go in the go.etcd.io/raft library: raft. It collects its output in a Ready (node.go).
 // READ NEXT  Proposals.swift
 
 package import Bytes
@@ -39,12 +38,12 @@ package import Trace
 
 /// One member of a Raft cluster.
 ///
-/// It is a value, with no clock, disk, network or random numbers of its own. Time arrives as `tick`, messages and
-/// finished disk writes arrive as inputs, and everything that the member wants from the outside world is appended to an
-/// output as an effect. A whole cluster therefore fits into one test, and a seed reproduces any run exactly.
+/// This is a plain value with no clock, disk, network or source of entropy. The caller feeds it inputs, such as ticks,
+/// messages and completed disk writes, and gets back effects: requests for the caller to do something on its behalf.
+/// That lets us run a whole cluster inside one test and reproduce any run exactly from its seed.
 ///
 ///        Input                         +--------+                   Effect
-///     tick ------------------------->  |        |  ---> persist      write this to the log on disk
+///     tick ------------------------->  |        |  ---> persist      append this to the write-ahead log (WAL)
 ///     received(message) ------------>  |  Raft  |  ---> send         send this now
 ///     propose(entries) ------------->  |        |  ---> promise      send this once a write is durable
 ///     durable(ticket) -------------->  |  pure  |  ---> apply        apply these entries to the state machine
@@ -60,7 +59,7 @@ package import Trace
 ///     AppendEntries as a heartbeat       Replication.swift                  MsgHeartbeat, MsgHeartbeatResp
 ///     InstallSnapshot                    SnapshotTransfer.swift             MsgSnap
 ///
-/// The messages are etcd's, so that this member can join a cluster of etcd members.
+/// We use etcd's messages, so this member can join a cluster of etcd members.
 package struct Raft {
     private let passedByAddress = PassedByAddress()
 
@@ -69,98 +68,100 @@ package struct Raft {
 
     // State that must survive a crash ("persistent state" in the paper).
 
-    /// The latest term that this member has seen.
+    /// The highest term this member has entered. It never decreases.
     package internal(set) var term: Term
-    /// The member that got this member's vote in this term, or `.none`.
+    /// The candidate this member voted for in the current term, or `.none`.
     package internal(set) var vote: MemberID
-    /// The log, with the commit index.
+    /// The Raft log, including the commit index.
     package internal(set) var log: Log
 
-    // State that a restart resets ("volatile state").
+    // State that's rebuilt after a restart ("volatile state").
 
     package internal(set) var role = Role.follower
     /// The leader of this term, or `.none` while it is unknown.
     package internal(set) var leader = MemberID.none
-    /// The members of the cluster, with the leader's knowledge of their logs.
+    /// The cluster's membership and, on the leader, how far each member's log has been replicated.
     package internal(set) var tracker: ProgressTracker
 
     // Time, in ticks (Elections.swift).
 
-    /// Ticks since this member last received a message from its leader, granted a vote, timed out, or became a
-    /// follower or candidate. At a leader: ticks since it was elected, checked its quorum, began a transfer or applied
-    /// its own removal, whichever came last.
+    /// The election timer. It counts the ticks since this member last heard from its leader, granted a vote, timed out,
+    /// or became a follower or candidate. On a leader, it restarts when the leader is elected, checks its quorum,
+    /// starts a leadership transfer or applies its own removal.
     var electionElapsed = 0
-    /// For a leader that was removed: the entry that has removed it, and whether another voter knows that it is
-    /// committed.
+    /// On a leader that has been removed from the cluster, the index of the entry that removed it.
     var removal = LogIndex.zero
+    /// Whether another voter knows that `removal` is committed, so the removed leader can step down.
     var removalIsKnown = false
-    /// Whether the caller has reported that this follower's leader has failed, and the follower has not campaigned
-    /// since.
+    /// True if the caller has reported this follower's leader as failed and the follower has yet to campaign.
     var leaderHasFailed = false
-    /// Ticks since the leader last sent its regular heartbeats. Those of a read round (Reads.swift) do not count.
+    /// Ticks since the leader's last regular heartbeat. The extra heartbeats for reads (Reads.swift) don't reset it.
     var heartbeatElapsed = 0
-    /// A follower campaigns after this many ticks without a leader. Random, and drawn again at least once per term.
-    /// Tests may set it.
+    /// How many ticks a follower goes without hearing from a leader before it campaigns. The value is random, and is
+    /// redrawn at least once per term. Tests may set it.
     package var electionTimeout: Int
-    /// Draws the election timeouts.
+    /// The seeded generator that election timeouts are drawn from.
     var random: RandomGenerator
 
-    // State of a candidate.
+    // Candidate state.
 
     /// The replies to this candidate's vote requests: true for a vote, false for a rejection.
     var votes: [MemberID: Bool] = [:]
-    /// The candidate's own vote counts when this write is durable.
+    /// The WAL write that holds the candidate's vote for itself. That vote doesn't count until the write is durable.
     var ownVoteAfter: Ticket?
 
-    // State of a leader.
+    // Leader state.
 
-    /// The member that is to become the next leader (Transfer.swift).
+    /// The target of the leadership transfer in progress, or `.none` (Transfer.swift).
     package internal(set) var transferee = MemberID.none
-    /// The leader accepts no membership change until this entry is applied (ConfigurationEntries.swift).
+    /// The leader refuses new membership changes until it has applied this index (ConfigurationEntries.swift).
     var pendingChange = LogIndex.zero
-    /// Bytes of entries that were proposed in this term and are not applied yet. Can be too low at the beginning of a
-    /// term, because applying entries of earlier terms reduces it too.
+    /// The total size of the entries proposed in this term but not yet applied. It can be an underestimate early in a
+    /// term, because applying entries from earlier terms also reduces it.
     var uncommittedBytes = 0
+    /// Linearizable reads that the leader hasn't answered yet (Reads.swift).
     var reads = Reads()
+    /// The most recently appended entries, kept so that messages to up-to-date followers can share one array.
     var latest = LatestBatch()
-    /// How many ticks the other members needed to commit an entry that this leader's disk did not have yet
-    /// (HangingDisk.swift).
+    /// How many ticks the followers took to commit an entry that wasn't on the leader's own disk yet. It's the baseline
+    /// for deciding that the leader's disk has hung (HangingDisk.swift).
     var ticksUntilOthersCommitted = 0
 
-    // Work that the outside world has not finished (Durability.swift).
+    // Work that we still have to hand to the caller, or that the caller hasn't finished (Durability.swift).
 
+    /// The WAL writes that are waiting for an fsync.
     var writes = Writes()
-    /// The term, vote and commit index in the last write.
+    /// The hard state (term, vote and commit index) as of the last write we issued, which may not be durable yet.
     var persisted: HardState
-    /// Entries that this step has to write.
+    /// Entries appended during this step that haven't been put in a WAL write yet.
     var unwritten: [Entry] = []
-    /// Reads that this step has to reject.
+    /// The contexts of the reads to reject at the end of this step.
     var rejectedReads: [ByteSlice] = []
     /// The leader's snapshot that is replacing this member's state.
     var restoring: Restoring?
-    /// Bytes of entries that the state machine has received and not applied yet.
+    /// The total size of the entries that the state machine has been given but hasn't applied yet.
     var applyingBytes = 0
     /// The leadership that was last reported as an effect.
     var announced: Leadership
 
-    // Checks and events.
+    // Invariant checks and tracing.
 
-    /// The state after the last step (RaftInvariants.swift).
+    /// The state after the previous step, which the next one is checked against (RaftInvariants.swift).
     var checked = CheckedState()
-    /// The first violated rule. It is only set if a test has switched on a flaw (Flaws.swift). Otherwise a violation
-    /// stops the process.
+    /// The first invariant violation. It's only recorded when a test has turned on a deliberate bug (Flaws.swift).
+    /// Otherwise, a violation crashes the process.
     package internal(set) var violation: Violation?
     /// Receives trace events (RaftTracing.swift).
     package var trace = Tracer.off
-    /// The list in the last event about appended entries, which is reused.
+    /// The array from the last trace event about appended entries, kept for reuse.
     var tracedEntries: [TraceEntry] = []
 
-    /// The limit `maxApplyingBytes` counts each entry with this many bytes in addition to its data.
+    /// The bytes that each entry counts toward `maxApplyingBytes` on top of its data.
     static let entryOverhead = 16
 }
 
 extension Raft {
-    /// The part that a member plays in its term. The raw values are those of `TraceRole`.
+    /// A member's role in its current term. The raw values match `TraceRole`.
     package enum Role: UInt8, Sendable {
         /// Copies the leader's log.
         case follower
@@ -172,7 +173,7 @@ extension Raft {
         case leader
     }
 
-    /// Who leads, as far as this member knows.
+    /// Who the leader is, as far as this member knows.
     package struct Leadership: Hashable, Sendable {
         /// The member's own role.
         package var role: Role
@@ -193,24 +194,23 @@ extension Raft {
         case proposeChange(Change)
         /// A client wants a linearizable read (Reads.swift). `context` identifies it in the reply.
         case readIndex(context: ByteSlice)
-        /// Start a round for the waiting reads now, without waiting for the rounds in flight (Reads.swift).
+        /// Start a ReadIndex round for the queued reads now, even if other rounds are still in flight (Reads.swift).
         case pipelineReads
-        /// An operator wants this member to lead.
+        /// An operator wants the given member to become the leader.
         case transferLeadership(to: MemberID)
         /// Campaign now instead of waiting for the election timeout.
         case campaign
-        /// The caller believes that the leader has failed. A follower may then vote for another member at once, and
-        /// campaigns earlier. Leaders and candidates ignore this.
+        /// The caller believes the leader has failed. A follower becomes free to vote for someone else right away, and
+        /// campaigns sooner. Leaders and candidates ignore this.
         case forgetLeader
-        /// All writes up to this ticket are synced to disk.
+        /// Every WAL write up to and including this ticket (a write's sequence number) has been fsynced.
         case durable(Ticket)
         /// The state machine has applied all entries up to this index, or restored a snapshot that contains them.
         case applied(through: LogIndex)
-        /// The state machine has applied the membership change at this index, so the change takes effect. If the state
-        /// machine has rejected the change (for example, because the member was added before), replace the member IDs
-        /// in it by `.none`.
+        /// The state machine has applied the membership change at this index, so it now takes effect. If the state
+        /// machine rejected it (say, because the member already exists), replace its member IDs with `.none`.
         case appliedChange(ConfChangeV2, at: LogIndex)
-        /// Sending a snapshot to this follower has succeeded or failed.
+        /// An attempt to send this follower a snapshot has finished, successfully or not.
         case snapshotReported(to: MemberID, delivered: Bool)
         /// Messages to this follower were probably lost.
         case unreachable(MemberID)
@@ -218,54 +218,54 @@ extension Raft {
         case compact(through: LogIndex)
     }
 
-    /// The effects of one or more steps, in the order in which to execute them.
+    /// The effects of one or more steps, in the order they must be executed.
     package struct Output: Sendable {
         package var effects: [Effect] = []
 
         package init() {}
 
-        /// Removes all effects, but keeps the memory for those of the next steps.
+        /// Removes all effects, keeping the storage for reuse.
         package mutating func removeAll() { effects.removeAll(keepingCapacity: true) }
     }
 
-    /// Everything that a member can ask of the outside world. An `event` has reported its message in the trace.
+    /// Everything a member can ask its caller to do. `event` is the trace event that recorded the message.
     package enum Effect: Hashable, Sendable {
-        /// Write this to the log on disk, and step `.durable` after the sync. If `mustSync` is false, neither the sync
-        /// nor `.durable` is necessary.
+        /// Append this to the WAL, fsync it, and then step `.durable`. If `mustSync` is false, you can skip both the
+        /// fsync and `.durable`.
         case persist(Write)
-        /// Send this message now. It may leave before earlier writes are durable.
+        /// Send this message now, without waiting for earlier writes to become durable.
         case send(Message, event: EventSequence)
-        /// Send this message when the write with this ticket is durable. If the process stops before that, it must not
-        /// be sent.
+        /// A deferred message: hold it until the write with this ticket is durable, then send it. If the process stops
+        /// first, the message must never be sent.
         case sendDeferred(Message, after: Ticket, event: EventSequence)
-        /// Send this message with a snapshot of the state machine at `snapshot.metadata.index` or later (then update
-        /// the metadata), and step `.snapshotReported`.
+        /// Send this message with a state machine snapshot taken at `snapshot.metadata.index`, then step
+        /// `.snapshotReported`. A later snapshot is fine too, as long as you update the metadata to match.
         case sendSnapshot(Message, event: EventSequence)
         /// Apply these entries of `log`. Step `.appliedChange` for each membership change, and `.applied` at the end.
         case apply(from: LogIndex, through: LogIndex)
-        /// Replace the state machine by this snapshot, which is durable, and step `.applied`.
+        /// Restore the state machine from this snapshot, which is already durable, then step `.applied`.
         indirect case restore(Snapshot)
         /// The read with this context may be served once the state machine has applied `index`.
         case replyToRead(index: LogIndex, context: ByteSlice)
-        /// The read with this context cannot be served. The client has to send it again.
+        /// The read with this context can't be served, so the client has to retry it.
         case rejectRead(context: ByteSlice)
         /// These entries were not appended to the log.
         indirect case rejectProposal(Rejection, [Entry])
         /// The role, the leader or the term has changed.
         case leadership(Leadership)
-        /// Something is wrong that this member cannot repair.
+        /// Something has gone wrong that this member can't fix by itself.
         indirect case alarm(Alarm)
     }
 
     /// A problem that an operator should know about.
     package enum Alarm: Hashable, Sendable, CustomStringConvertible {
-        /// The leader has proof that this member stored entries that are missing now: the disk has lost synced data.
+        /// Entries that this member acknowledged to the leader are missing from its log, so fsynced data has been lost.
         case logLost(committedElsewhere: LogIndex, last: LogIndex, leader: MemberID)
-        /// A committed membership change contradicts the configuration.
+        /// A committed membership change isn't valid for the current configuration.
         case badChange(ChangeError, at: LogIndex)
-        /// A message that no correct member sends.
+        /// A message arrived that no correct member would send.
         case badMessage(MessageType, from: MemberID, why: String)
-        /// This leader's disk hangs, so another member is to lead.
+        /// This leader's disk has hung, so it's handing leadership to `successor`.
         case diskHangs(successor: MemberID)
 
         /// What happened, and what an operator should do.
@@ -286,17 +286,17 @@ extension Raft {
         }
     }
 
-    /// The state on a member's disk when it starts.
+    /// The state that a member recovers from disk at startup.
     package struct PersistentState: Hashable, Sendable {
         /// Term, vote and commit index.
         package var hardState = HardState()
-        /// The snapshot after which the log begins.
+        /// The snapshot that the log continues from.
         package var snapshot = SnapshotMetadata()
         /// The entries after the snapshot.
         package var entries: [Entry] = []
-        /// The last entry that is known to be committed, even if `hardState` does not say so.
+        /// The highest index known to be committed, which may be ahead of the commit index in `hardState`.
         package var committed = LogIndex.zero
-        /// The last entry that the state machine has applied. Entries up to here are not applied again.
+        /// The state machine's applied index. Entries up to here won't be applied again.
         package var applied = LogIndex.zero
         /// The membership at `applied`.
         package var confState = ConfState()
@@ -305,7 +305,8 @@ extension Raft {
         package init() {}
     }
 
-    /// Starts a member from the state on its disk. Traps if the options or the stored state are invalid.
+    /// Starts a member from its stored state. It always starts as a follower, even if it was the leader before the
+    /// restart. Traps if the options or the stored state are invalid.
     package init(id: MemberID, options: Options = Options(), restoring stored: PersistentState = PersistentState()) {
         precondition(id != .none, "Raft-O1: a member needs an id")
         if let problem = options.problem { preconditionFailure("Raft-O1: \(problem)") }
@@ -331,21 +332,20 @@ extension Raft {
         checked = checkedState
     }
 
-    /// The membership of the cluster.
+    /// The cluster's current membership.
     package var configuration: Configuration { tracker.configuration }
-    /// Who leads, as far as this member knows.
+    /// Who the leader is, as far as this member knows.
     package var leadership: Leadership { Leadership(role: role, leader: leader, term: term) }
 
     // MARK: - Inputs
 
     /// Handles one input and appends its effects to `output`.
     ///
-    /// Call it with one input after another and execute the resulting effects in order. When an effect is complete,
-    /// report that as a new input: `durable` when a write is synced (each write has a number, its TICKET), and
-    /// `applied` when entries are applied.
+    /// Feed it inputs one at a time and execute the resulting effects in order. When an effect completes, report that
+    /// with another input: `durable` once a write has been fsynced, and `applied` once entries have been applied.
     ///
-    /// All three members of a cluster together need 1.4 us of CPU time for one committed entry if entries are proposed
-    /// one by one, and 0.13 us in batches of 64 (BenchmarkTests). A step that changes nothing allocates nothing.
+    /// Committing an entry costs a three-member cluster a total of 1.4 us of CPU time when entries are proposed one at
+    /// a time, or 0.13 us in batches of 64 (BenchmarkTests). A step that changes nothing doesn't allocate.
     package mutating func step(_ input: Input, into output: inout Output) {
         switch input {
         case .received(let message): return receive(message, into: &output)
@@ -368,11 +368,14 @@ extension Raft {
         case .unreachable(let member): unreachable(member)
         case .compact(let index): compact(through: index)
         }
+
+        // The handlers change the term, vote and log in memory. Now turn any outstanding changes into effects, such as
+        // a WAL write or entries to apply (Durability.swift).
         finish(into: &output)
     }
 
-    /// The same as stepping `.received`, but without copying the message, which has 200 bytes. `name` identifies the
-    /// message in the traces of both members.
+    /// Equivalent to stepping `.received`, but avoids copying the 200-byte message. `name` identifies the message in
+    /// both the sender's and the receiver's trace.
     package mutating func receive(_ message: Message, as name: MessageName? = nil, into output: inout Output) {
         trace.emit(messageReceived(message), message: name)
         handle(message, into: &output)
@@ -381,15 +384,23 @@ extension Raft {
 
     // MARK: - Messages
 
-    /// First compares the term of a message with this member's (paper, 5.1). One from an earlier term is obsolete. One
-    /// from a later term makes this member a follower in that term, with the exceptions in `adoptTerm`.
+    /// Checks a message's term, then dispatches it to the handler for its type.
     private mutating func handle(_ message: Message, into output: inout Output) {
         if let why = whyInvalid(message) { return reportBad(message, why, into: &output) }
+
+        // Terms act as a logical clock that exposes stale members (paper, 5.1). A higher term means we've missed the
+        // start of an election, so whatever our role, we become a follower in that term before handling the message
+        // (`adoptTerm` has the exceptions). A lower term means the sender is the stale one. It could be a deposed
+        // leader, so we mustn't act on what it says. Forwarded client requests can have no term (zero), and skip the
+        // check.
         if message.term > term {
             guard adoptTerm(of: message) else { return }
         } else if message.term < term, message.term != .zero {
             return rejectOldTerm(of: message, into: &output)
         }
+
+        // Apart from those and pre-votes, everything that gets this far belongs to our current term. That's why the
+        // handlers below can trust an append or count a vote without checking its term again.
         switch message.type {
         case .vote, .preVote: receiveVoteRequest(message, into: &output)
         case .voteResp: receiveVote(message, as: .candidate, into: &output)
@@ -410,15 +421,16 @@ extension Raft {
         }
     }
 
-    /// Why no correct member can have sent this, or nil. After this check no addition of indexes or terms can overflow:
-    /// at a million entries per second, a cluster reaches 2^62 after 146,000 years.
+    /// Returns the reason no correct member could have sent this message, or nil if it's plausible. Capping indexes and
+    /// terms at 2^62 keeps later arithmetic from overflowing. At a million entries per second, a real cluster would
+    /// take 146,000 years to get there.
     @inline(__always)
     private func whyInvalid(_ message: Message) -> String? {
         let limit: UInt64 = 1 << 62
         if message.term.rawValue >= limit || message.index.rawValue >= limit { return "its numbers are too large" }
         guard message.from == id || message.from == .none else { return nil }
         switch message.type {
-        // Followers forward these in the name of the original sender, which may be this member.
+        // Followers forward these on behalf of another member, so our own ID can come back to us as the sender.
         case .prop, .readIndex, .transferLeader: return nil
         default: return "it names no other member as its sender"
         }
@@ -428,10 +440,8 @@ extension Raft {
         output.effects.append(.alarm(.badMessage(message.type, from: message.from, why: why)))
     }
 
-    /// Sends a message of this member's term; `fill` sets the fields that the type needs.
-    ///
-    /// A message whose type must wait for the disk becomes a promise. Everything that it may depend on is written
-    /// first, so that there is a ticket to wait for.
+    /// Sends a message stamped with the current term, deferring it until after the fsync if its type requires that.
+    /// `fill` sets the type-specific fields.
     @inline(__always)
     mutating func send(
         _ type: MessageType, to member: MemberID, into output: inout Output, _ fill: (inout Message) -> Void = { _ in }
@@ -439,6 +449,9 @@ extension Raft {
         var message = Message(type: type, to: member, from: id, term: term)
         fill(&message)
         if mustWaitForDisk(type) {
+            // The message vouches for state that has to survive a crash, such as a vote cast earlier in this step.
+            // Issue the write for that state first. Otherwise the message would wait on the previous write's ticket,
+            // and could go out while the vote is still only in memory.
             if hasUnwritten { writeChanges(into: &output) }
             let event = trace.emit(messageSent(message, after: writes.issued))
             output.effects.append(.sendDeferred(message, after: writes.issued, event: event))

@@ -1,78 +1,81 @@
-// RaftOptions.swift: the timeouts, limits and switches of a member.
+// RaftOptions.swift: a member's timeouts, limits and feature switches.
 //
-// All options are fixed when a member starts. The defaults are those of etcd 3.5, which lacks the option
-// `preventsElectionDeadlocks`. Times are in ticks, because this module has no clock: if the caller steps a tick every
-// 100 ms, 10 ticks are a second.
+// Options are fixed at startup. The defaults match etcd 3.5, except for `preventsElectionDeadlocks`, which etcd doesn't
+// have. This module has no clock, so durations are measured in ticks. If the caller ticks every 100 ms, 10 ticks make a
+// second.
 //
 //     heartbeatTicks (1)     << electionTicks (10)
 //     |--|--|--|--|--|--|    |------------ ... ------------|
 //     between heartbeats       a follower campaigns after 10 to 19 ticks without one
 //
-// The timeout is much longer, because a follower should campaign only after it has missed several heartbeats (paper,
-// 5.6).
+// The election timeout is much longer than the heartbeat interval so that one late or lost heartbeat doesn't trigger an
+// election (paper, 5.6).
 //
 // READ NEXT  RaftTracing.swift
 
 extension Raft {
-    /// How a leader verifies that it still leads before it answers a read (Reads.swift).
+    /// How a leader makes sure it hasn't been deposed before it answers a read (Reads.swift).
     package enum ReadMode: Hashable, Sendable {
-        /// With a round of heartbeats. Correct with any clocks.
+        /// Confirm with a round of heartbeats (ReadIndex). This is correct no matter how the clocks behave.
         case safe
-        /// By time. A clock that stops or runs too fast makes reads outdated. Needs `checkQuorum`.
+        /// Trust that not enough time has passed for another leader to be elected. A clock that pauses or runs fast can
+        /// cause stale reads. Requires `checkQuorum`.
         case leaseBased
     }
 
-    /// The settings of a member.
+    /// A member's Raft options.
     package struct Options: Hashable, Sendable {
-        /// A follower campaigns after at least this many ticks without a leader, and after less than twice as many.
+        /// The minimum election timeout. The actual timeout is random, from this value to just under twice as long.
         package var electionTicks = 10
-        /// The ticks between two heartbeats of a leader.
+        /// The leader's heartbeat interval.
         package var heartbeatTicks = 1
-        /// The seed of the election timeouts. Each member combines it with its ID, so that members with equal seeds do
-        /// not time out together.
+        /// Seeds the random election timeouts. Each member mixes in its own ID, so members that share a seed don't all
+        /// time out together.
         package var seed: UInt64 = 1
         /// Whether a member asks for pre-votes before it starts a new term (thesis 9.6).
         package var preVote = true
-        /// Whether a leader steps down when no quorum has replied for an election timeout, and members that have a
-        /// leader ignore candidates (thesis 6.2 and 4.2.3).
+        /// Whether a leader steps down after an election timeout without hearing from a quorum (thesis 6.2). This also
+        /// makes members ignore candidates while they're hearing from a leader (thesis 4.2.3).
         package var checkQuorum = true
         /// How reads are made linearizable.
         package var readMode = ReadMode.safe
-        /// The maximum bytes of entries in one message. A larger entry is sent alone.
+        /// The size limit for the entries in one message. An oversized entry gets a message to itself.
         package var maxMessageBytes = 1 << 20
-        /// The maximum bytes of entries in a probe. A larger entry waits until the probe has succeeded.
+        /// The size limit for the entries in a probe, an append that tests where a follower's log matches the leader's.
+        /// An oversized entry waits until the probe has succeeded.
         var maxProbeBytes: Int { 1 << 10 }
-        /// The maximum number of messages with entries in flight to one follower.
+        /// How many unacknowledged messages with entries the leader may have in flight to each follower.
         package var maxInflightMessages = 512
-        /// The leader sends a follower no more entries while at least this many bytes are in flight to it. The message
-        /// that reaches the limit may exceed it.
+        /// The leader stops sending entries to a follower once this many bytes are in flight to it. The last message
+        /// may overshoot the limit.
         package var maxInflightBytes = Int.max
-        /// The maximum bytes that are proposed and not yet applied. The leader rejects more (exceptions:
-        /// Proposals.swift).
+        /// The size limit for entries that have been proposed but not yet applied. Beyond it, the leader rejects
+        /// proposals (see Proposals.swift for the exceptions).
         package var maxUncommittedBytes = Int.max
-        /// The maximum bytes of committed entries that the state machine receives before it has applied them. Below the
-        /// limit, it can always receive one more entry, even if that exceeds the limit.
+        /// The size limit for the state machine's backlog of entries to apply. While the backlog is under the limit, it
+        /// can always take one more entry, however large.
         package var maxApplyingBytes = 1 << 20
         /// Whether a follower forwards proposals to its leader.
         package var forwardsProposals = true
-        /// Whether a leader steps down as soon as it has applied its removal or its change to a learner (thesis 4.2.2).
-        /// If false, it leads for at least one more election timeout (ConfigurationEntries.swift).
+        /// Whether a leader steps down as soon as it applies its own removal or demotion to learner (thesis 4.2.2). If
+        /// false, it stays on for at least one more election timeout (ConfigurationEntries.swift).
         package var stepsDownOnRemoval = false
-        /// Whether a leader rejects a membership change while another one is not applied. If false, the caller has to
-        /// ensure that there is only one at a time.
+        /// Whether the leader rejects a membership change while an earlier one is still unapplied. If false, the caller
+        /// must make sure there's only one at a time.
         package var validatesChanges = true
-        /// Whether a member replies to all requests of earlier terms, and reports its commit index when it rejects a
-        /// vote. etcd does neither, so its clusters may fail to elect a leader after membership changes
+        /// Whether a member answers every request from a stale term, and includes its commit index when it refuses a
+        /// vote. etcd does neither, which can leave it unable to elect a leader after membership changes
         /// (Elections.swift).
         package var preventsElectionDeadlocks = true
-        /// Mistakes that a test has switched on (Flaws.swift). Empty in the server.
+        /// The bugs that a test has turned on deliberately (Flaws.swift). Always empty in the server.
         package var flaws: Flaws = []
 
         package init() {}
 
+        /// An empty in-flight window with these limits, which is what each follower starts with.
         var noInflights: Inflights { Inflights(maxMessages: maxInflightMessages, maxBytes: maxInflightBytes) }
 
-        /// Why these options cannot work together, or nil.
+        /// Describes what's wrong with these options, or is nil if they're valid.
         package var problem: String? {
             if heartbeatTicks < 1 { return "heartbeatTicks is \(heartbeatTicks), and must be at least 1" }
             if electionTicks <= heartbeatTicks {

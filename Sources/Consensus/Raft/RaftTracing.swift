@@ -1,10 +1,12 @@
-// RaftTracing.swift: reports what happens in a member, for diagrams and tests.
+// RaftTracing.swift: trace events that record what a member does, for diagrams and tests.
 //
-// Each event contains the state after a transition, so a run can be replayed from its events alone. The visualizer, the
-// tests and the checker of the public TLA+ specification of etcd's raft do that. The events are declared in
-// Trace/Protos/raft.proto and peers.proto; this file fills the larger ones with values from Raft.
+// The visualizer, the tests and the checker for etcd raft's public TLA+ specification all need to follow a run from the
+// outside. Each event carries the state after a transition, so they can replay the run from its events alone.
 //
-// COST     With no listener, a trace point costs one branch, and the event is not created.
+// The events are declared in Trace/Protos/raft.proto and peers.proto, and this file builds the larger ones from Raft's
+// state. Nothing here affects the algorithm, so you can skip it on a first read.
+//
+// COST       When nobody is listening, a trace point costs one branch and the event is never built.
 // READ NEXT  Flaws.swift
 
 import Bytes
@@ -13,7 +15,7 @@ package import RaftMessages
 package import Trace
 
 extension Raft {
-    /// Emits the state of a starting member. Call this once, before the first step.
+    /// Emits the member's initial state. Call this once, before the first step.
     package func traceStart() {
         trace.emit(
             RaftStarted(
@@ -58,10 +60,10 @@ extension Raft {
         return event
     }
 
-    /// Emits the entries of a batch from a position on, which are now at the end of the log. A new list for each batch
-    /// would allocate kilobytes.
+    /// Emits an event for the entries that were just appended to the log: those in `batch` from `position` on.
     @inline(never)
     mutating func traceAppended(_ batch: [Entry], from position: Int) {
+        // Reuse the array, since a new one would allocate kilobytes for every batch.
         tracedEntries.removeAll(keepingCapacity: true)
         for position in position..<batch.count { tracedEntries.append(TraceEntry(batch[position])) }
         trace.emit(EntriesAppended(first: batch[position].index, last: log.last.index, entries: tracedEntries))
@@ -135,7 +137,7 @@ extension TraceMessageType {
 }
 
 extension TraceMessage {
-    /// A message without the data of its entries.
+    /// Summarizes a message, recording the number and size of its entries but not their data.
     package init(_ message: Message) {
         self.init()
         type = TraceMessageType(message.type)

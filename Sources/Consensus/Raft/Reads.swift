@@ -1,28 +1,24 @@
-// Reads.swift: linearizable reads that write nothing to the log.
+// Reads.swift: linearizable reads that don't write to the Raft log (ReadIndex; thesis 6.4).
 //
-// A read is LINEARIZABLE if it returns the result of every write that was acknowledged before the read began. A leader
-// cannot guarantee this by itself: if it was cut off, the others may have elected a new leader and committed more
-// writes, and a client of the old leader would read outdated values. The leader could append each read to the log, like
-// a write. Asking the followers is cheaper (ReadIndex; thesis 6.4):
+// A linearizable read sees every write that was acknowledged before the read started. The leader can't guarantee that
+// on its own. If it's partitioned, the others may have elected a new leader and committed more writes without its
+// knowledge, and it would return stale data. It could send each read through the log like a write, but it's cheaper to
+// just check that it's still the leader:
 //
-//     1  Store the current commit index.
-//     2  Ask all members with a heartbeat whether this leader still leads. This is a ROUND.
-//     3  Wait until a majority has confirmed it.
-//     4  Answer the read when the state machine has applied the stored index.
-//
-// This is enough, because a member that confirms has not voted in a later term yet, and no member can be elected
-// without a vote from this majority. When the round began, there was no later leader, and every acknowledged write was
-// at or before the stored index.
+//     1  Record the current commit index. This is the read index.
+//     2  Send every follower a numbered heartbeat. We call this a round.
+//     3  Wait for a quorum to reply, which proves that no newer leader existed when the round started.
+//     4  Serve the read once the state machine has applied the read index. This step is up to the caller.
 //
 //     client    leader                    followers
 //       | read    | index = commit = 41        |
 //       |-------->| heartbeat, context 7 ----->|
-//       |         |<----------- confirms 7 ----|   a majority, with the leader itself
+//       |         |<----------- confirms 7 ----|   a quorum, counting the leader
 //       |<--------| may read at 41             |
 //
-// A follower asks the leader for the index, and then reads from its own state machine.
+// A follower can serve reads too. It asks the leader for a read index, then does step 4 with its own state machine.
 //
-// IN ETCD    read_only.go in the library raft: readOnly.
+// IN ETCD    read_only.go in the raft library: readOnly.
 // READ NEXT  Transfer.swift
 
 import Bytes
@@ -37,13 +33,13 @@ extension Raft {
     /// the current round finishes, which lets a thousand clients share one round of heartbeats. On a slow network, the
     /// wait would add half a round trip on average, so the caller can start rounds early with `.pipelineReads`.
     struct Reads: Sendable {
-        /// A read that a client has sent to the member `from`.
+        /// A read that a client sent to member `from`. That member uses `context` to match our answer to the read.
         struct Request: Sendable {
             var context: ByteSlice
             var from: MemberID
         }
 
-        /// One round of heartbeats, and the reads that wait for it.
+        /// One round of heartbeats, and the reads waiting on it.
         struct Round: Sendable {
             /// The round's number as bytes. Heartbeats carry it, and followers echo it in their responses.
             let context: ByteSlice
@@ -54,10 +50,10 @@ extension Raft {
             var confirmed: [MemberID]
         }
 
-        /// Limits the heartbeats that a leader sends while it gets no responses.
+        /// Caps the rounds in flight, and with them the extra heartbeats a leader sends when nobody is responding.
         static var maxRounds: Int { 32 }
 
-        /// Reads for the next round.
+        /// Reads waiting for the next round to start.
         var waiting: [Request] = []
         /// The rounds in flight, oldest first.
         var rounds: [Round] = []
@@ -68,7 +64,8 @@ extension Raft {
         /// Regular heartbeats repeat the newest round, in case its own heartbeats were lost.
         var context: ByteSlice { rounds.last?.context ?? ByteSlice() }
 
-        /// Removes all reads when the leader steps down. Returns those of its own clients.
+        /// Drops all reads when the leader steps down. Returns the contexts of those from its own clients, so they can
+        /// be rejected.
         mutating func abandon(of id: MemberID) -> [ByteSlice] {
             guard !isEmpty else { return [] }
             let own = (rounds.flatMap(\.requests) + waiting).filter { $0.from == id }.map(\.context)
@@ -76,9 +73,10 @@ extension Raft {
             return own
         }
 
-        /// The round in a heartbeat's context; zero if the context is not a round.
+        /// Decodes the round number in a heartbeat's context, or returns zero if there isn't one.
         static func round(_ context: ByteSlice) -> UInt64 { context.count == 8 ? context.view.bigEndian(at: 0) : 0 }
 
+        /// Records a new round, which starts out with the leader's own confirmation.
         mutating func addRound(for requests: [Request], at index: LogIndex, confirmedBy leader: MemberID) {
             lastRound += 1
             var bytes = ByteBuffer(capacity: 8)
@@ -89,26 +87,25 @@ extension Raft {
 
     // MARK: - The leader
 
-    /// Handles a read. `member` is the member to which the client has sent it.
-    ///
-    /// Lease-based reads, an option, skip the round. A majority that has replied within an election timeout elects no
-    /// other leader meanwhile, IF all clocks run at the same rate, no process is suspended for long, and no member
-    /// restarts and forgets its leader. A virtual machine that is paused for a second breaks this, and no error shows
-    /// it, which is why they are off by default.
+    /// Requests a read index for a read that a client sent to `member`. A follower forwards the request to the leader.
     mutating func read(_ context: ByteSlice, for member: MemberID, into output: inout Output) {
         guard role == .leader else { return forwardRead(context, for: member, into: &output) }
+
+        // Queue the read for the next round. It can't join one in flight, because a write may have been acknowledged
+        // since that round started, and the round's read index wouldn't cover it.
         reads.waiting.append(Reads.Request(context: context, from: member))
         beginRoundIfDue(into: &output)
     }
 
-    /// Whether an entry of this leader's term is committed.
+    /// Whether the leader has committed an entry from its own term.
     var hasCommittedOwnTerm: Bool { @inline(__always) get { log.term(at: log.committed) == term } }
 
-    /// Begins a round for the waiting reads, unless another one is in progress or the commit index may be too low.
-    ///
-    /// A new leader waits until an entry of its own term is committed. Only then does its commit index include
-    /// everything that earlier leaders have committed.
+    /// Starts a round for the waiting reads, unless one is already in flight or the commit index may be out of date.
     mutating func beginRoundIfDue(into output: inout Output) {
+        // A new leader has every committed entry, but may not know that they're all committed. Say its predecessor
+        // committed entry 41, replied to the client and crashed before telling the followers. A read at index 40 would
+        // miss that write. So the leader waits until it has committed an entry of its own, which covers all earlier
+        // ones (paper, section 8).
         guard !reads.waiting.isEmpty, reads.rounds.isEmpty, hasCommittedOwnTerm else { return }
         beginRound(into: &output)
     }
@@ -122,24 +119,39 @@ extension Raft {
     /// Records the commit index for the waiting reads, and asks the followers whether this member is still the leader.
     mutating func beginRound(into output: inout Output) {
         let requests = exchange(&reads.waiting, with: [])
+
+        // A leader that's the only voter has nobody to ask, so it answers right away.
+        //
+        // Optional lease-based reads skip the round too (thesis 6.4.1). They rely on a quorum that has heard from the
+        // leader not electing another for an election timeout. That only holds if clocks run at the same rate, no
+        // process is paused for long, and no member restarts and forgets its leader. Pausing a virtual machine for a
+        // second can silently cause stale reads, so they're off by default.
         if answersReadsAlone { return answerReads(requests, at: log.committed, into: &output) }
+
+        // The commit index covers every write acknowledged so far, unless there's a newer leader. To rule that out,
+        // send heartbeats tagged with the new round's number.
         reads.addRound(for: requests, at: log.committed, confirmedBy: id)
         trace.emit(ReadRoundStarted(round: reads.lastRound, reads: requests.count, commit: log.committed))
         broadcastHeartbeats(into: &output)
     }
 
-    /// Counts a heartbeat response as a confirmation of the round that its context names.
+    /// Counts a heartbeat response toward the round identified by `context`.
     mutating func confirmReads(by member: MemberID, context: ByteSlice, into output: inout Output) {
+        // The echoed number proves that the follower replied after the round started. A delayed response to an older
+        // heartbeat mustn't count toward a newer round, since the follower may have voted for someone else in between.
         guard let position = reads.rounds.firstIndex(where: { $0.context == context }) else { return }
         if !reads.rounds[position].confirmed.contains(member) { reads.rounds[position].confirmed.append(member) }
         finishRoundIfConfirmed(into: &output)
     }
 
-    /// Answers the reads of a round that a quorum has confirmed, and begins the next round if it's due.
+    /// Answers the reads in every round that a quorum has confirmed, and starts the next round if it's due.
     ///
-    /// This is also necessary after a membership change. If the missing members were removed, the round may already
-    /// have its quorum, and no other reply will come.
+    /// Call this after a membership change too. Removing an unresponsive member can give a round its quorum without
+    /// another reply ever arriving.
     mutating func finishRoundIfConfirmed(into output: inout Output) {
+        // Find the newest round that a quorum has confirmed. None of those members had voted in a later term when they
+        // replied, and any two quorums overlap, so nobody could have won a later election without one of them. There
+        // was therefore no newer leader when the round started, and its index covers every write acknowledged by then.
         guard role == .leader, let position = reads.rounds.lastIndex(where: { hasQuorum($0) }) else { return }
         let confirmed = reads.rounds[position]
         trace.emit(ReadRoundConfirmed(round: Reads.round(confirmed.context)))
@@ -155,6 +167,7 @@ extension Raft {
         quorumResult { round.confirmed.contains($0) ? true : nil } == .won
     }
 
+    /// Delivers the read index for each request, either to the local caller or to the follower that forwarded it.
     private mutating func answerReads(_ requests: [Reads.Request], at index: LogIndex, into output: inout Output) {
         for request in requests {
             trace.emit(ReadConfirmed(index: index, peer: request.from))
@@ -171,31 +184,36 @@ extension Raft {
 
     // MARK: - A follower
 
+    /// Asks the leader for a read index. If there's no known leader, rejects a local read and drops a forwarded one.
     private mutating func forwardRead(_ context: ByteSlice, for member: MemberID, into output: inout Output) {
         guard role == .follower, leader != .none else {
             if member == id { output.effects.append(.rejectRead(context: context)) }
             return
         }
+
+        // The follower can't use its own commit index, which may trail writes the leader has already acknowledged. As
+        // with a proposal, it leaves out the term, so the recipient can answer in whichever term it leads by then.
         send(.readIndex, to: leader, into: &output) {
             $0.from = member
-            // Like a proposal, a read belongs to no term: the leader at its arrival answers it.
             $0.term = .zero
             $0.entries = [Entry(data: context)]
         }
     }
 
+    /// Handles a read that another member has forwarded.
     mutating func receiveReadRequest(_ message: Message, into output: inout Output) {
         guard let context = readContext(of: message, into: &output) else { return }
         read(context, for: message.from, into: &output)
     }
 
+    /// Passes the leader's read index to the caller, which must apply the log that far before serving the read.
     mutating func receiveReadResponse(_ message: Message, into output: inout Output) {
         guard role == .follower, let context = readContext(of: message, into: &output) else { return }
         trace.emit(ReadConfirmed(index: message.index, peer: id))
         output.effects.append(.replyToRead(index: message.index, context: context))
     }
 
-    /// Returns the context of a read, which travels as the data of a single entry.
+    /// Extracts a read's context, which is sent as the data of the message's only entry.
     private func readContext(of message: Message, into output: inout Output) -> ByteSlice? {
         if message.entries.count == 1 { return message.entries[0].data }
         reportBad(message, "it does not contain one read", into: &output)

@@ -1,27 +1,26 @@
-// Replication.swift: the leader makes all logs equal to its own.
+// Replication.swift: how the leader replicates its Raft log to the followers (paper, 5.3).
 //
-// The leader sends entries together with the index and the term of the entry just before them. If the follower has an
-// entry with the same index and term, both logs are equal up to there. This is LOG MATCHING (paper, 5.3): a term has
-// one leader, which creates one entry per index, and the followers made the same comparison for all earlier entries.
-// The follower can then append the new ones. If it has entries with other terms at their indexes, these CONFLICT, and
-// it first deletes them and everything after them.
+// A follower's log can be missing entries, or hold uncommitted ones left over from an earlier leader. The leader's job
+// is to find the last entry on which their logs agree and make everything after it match its own log.
 //
-// If the entry before the new ones is missing or different, the follower rejects the message, and the leader tries an
-// earlier position. In this example, each number is the term of an entry:
+// It doesn't have to compare whole logs, thanks to the Log Matching Property: if two logs have an entry with the same
+// index and term, they're identical up to that entry. So each append (AppendEntries in the paper) carries the index and
+// term of the entry just before the new ones. A follower that doesn't have that entry rejects the append, and the
+// leader retries from further back. In this example, each number is an entry's term:
 //
 //     leader     1 1 1 4 4 5 5 6 6 6          "after entry 9 of term 6: entry 10"
 //     follower   1 1 1 4                      "rejected; my log ends with entry 4 of term 4"      <- the hint
 //     leader                                  "after entry 4 of term 4: entries 5...10"
 //     follower   1 1 1 4 4 5 5 6 6 6          "acknowledged up to 10"
 //
-// A HINT SAVES ROUND TRIPS. The paper moves back one entry at a time. Here both sides skip whole terms
-// (`Log.agreement`): the rejection names the last entry at which the follower's log could agree, and its term.
+// An entry is committed once a quorum has it on disk and the commit rule in Safety.swift allows it. Every future leader
+// will then have the entry (Elections.swift), so it's safe to apply it and reply to the client.
 //
-// AN ENTRY IS COMMITTED when a majority has it on disk and the rule in Safety.swift allows it. From then on, every new
-// leader has the entry (Elections.swift), so it cannot be lost with the old one. Only then is it applied, and the
-// client gets a reply. Followers learn the commit index with the next append or heartbeat.
+// The leader tracks two indexes per follower: `match`, the last entry known to be replicated there, and `next`, the
+// next one to send. It probes with one append at a time until it finds where the logs agree, then switches to replicate
+// mode and pipelines appends, up to a limit called the in-flight window (Progress.swift).
 //
-// IN ETCD    raft.go in the library raft: maybeSendAppend, handleAppendEntries, stepLeader.
+// IN ETCD    raft.go in the raft library: maybeSendAppend, handleAppendEntries, stepLeader.
 // READ NEXT  Safety.swift
 
 import Bytes
@@ -32,21 +31,29 @@ import Trace
 extension Raft {
     // MARK: - The leader sends
 
-    /// Sends each follower the entries that it lacks, or at least the commit index. Paused followers receive nothing.
+    /// Sends each follower its next batch of entries, or just the commit index if there are none to send. Skips
+    /// followers that flow control has paused.
     mutating func broadcastAppends(into output: inout Output) {
         for position in tracker.progress.indices where tracker.progress[position].member != id {
             sendAppend(to: position, evenIfEmpty: true, into: &output)
         }
     }
 
-    /// Sends the next entries to one follower. False if nothing was sent.
+    /// Sends one append to the follower at `position` in `tracker.progress`, or a snapshot if it's too far behind. An
+    /// append with no entries is only sent if `evenIfEmpty` is set. Returns false if nothing was sent.
     @discardableResult
     mutating func sendAppend(to position: Int, evenIfEmpty: Bool, into output: inout Output) -> Bool {
         guard !tracker.progress[position].isPaused else { return false }
+
+        // The follower needs the previous entry's term to check that the logs match. If the leader no longer knows that
+        // term, it has compacted entries the follower needs and must send a snapshot instead (paper, section 7).
         let next = tracker.progress[position].next
         guard let previousTerm = log.term(at: next.previous) else { return sendSnapshot(to: position, into: &output) }
         let batch = nextBatch(for: position)
         guard evenIfEmpty || !batch.entries.isEmpty else { return false }
+
+        // Record the append for flow control and send it. It also carries the commit index, which tells the follower
+        // which entries it can apply.
         let commit = log.committed
         tracker.progress[position].sent(batch.entries.count, bytes: batch.bytes, last: log.last.index)
         tracker.progress[position].sentCommit = commit
@@ -70,7 +77,8 @@ extension Raft {
             return batch.bytes <= options.maxProbeBytes ? batch : LatestBatch()
         }
 
-        // With a full in-flight window, the append is empty. The follower will reject it if earlier ones were lost.
+        // With a full in-flight window, the leader can only send an empty append, which `retryAppend` triggers. If the
+        // earlier appends were lost, the follower will reject this one and the leader will go back to probing.
         if tracker.progress[position].inflights.isFull { return LatestBatch() }
         return entries(from: next, limit: options.maxMessageBytes)
     }
@@ -78,7 +86,9 @@ extension Raft {
     /// Returns as many entries from `next` on as fit in `limit` bytes. An oversized entry gets a batch to itself.
     private func entries(from next: LogIndex, limit: Int) -> LatestBatch {
         if next > log.last.index { return LatestBatch() }
-        // A follower that is up to date needs exactly the entries that were appended last, so share their array.
+
+        // An optimization you can skip: an up-to-date follower needs exactly the batch the leader appended last, so
+        // share that array instead of copying the entries out of the log for each follower.
         if latest.entries.first?.index == next, latest.bytes <= limit,
             latest.entries.count == log.last.index - next + 1
         {
@@ -88,10 +98,13 @@ extension Raft {
         return LatestBatch(entries: entries, bytes: entries.reduce(0) { $0 + $1.data.count })
     }
 
+    /// Sends every follower a heartbeat, which keeps it from starting an election (paper, 5.2). Heartbeats also carry
+    /// the commit index and identify the newest ReadIndex round, if there is one (Reads.swift).
     mutating func broadcastHeartbeats(into output: inout Output) {
         let context = reads.context
         for position in tracker.progress.indices where tracker.progress[position].member != id {
-            // After `match`, the follower's log may differ from the leader's, so it must not commit more.
+            // Unlike an append, a heartbeat doesn't check that the logs match, so cap the commit index at `match`.
+            // Beyond that, the follower may still have an old leader's entries, and it would wrongly commit those.
             let commit = min(tracker.progress[position].match, log.committed)
             tracker.progress[position].sentCommit = commit
             send(.heartbeat, to: tracker.progress[position].member, into: &output) {
@@ -103,26 +116,36 @@ extension Raft {
 
     // MARK: - A follower receives
 
-    /// Appends the leader's entries and acknowledges them, or rejects them if this log lacks the entry before them.
+    /// Appends the leader's entries and acknowledges them, or rejects the append if the follower lacks the entry that
+    /// precedes them. The caller has already checked that the message comes from the current term's leader.
     mutating func receiveAppend(_ message: Message, into output: inout Output) {
+        // An append that starts before the follower's commit index is typically delayed or duplicated. Committed
+        // entries always match the leader's, so the follower just acknowledges those and lets it continue from there.
         var end = log.committed
-        // An append that begins before the commit index is late or repeated. Committed entries need no comparison, so
-        // the reply acknowledges them, and the leader continues after them.
         if message.index >= end {
+            // This is the consistency check (paper, 5.3). If the follower has the preceding entry, the logs match up to
+            // that point: a term's only leader creates one entry per index, and every earlier append passed this same
+            // check. If it doesn't, appending would leave a gap or build on entries the leader doesn't have.
             guard log.contains(Position(index: message.index, term: message.logTerm)) else {
                 return rejectAppend(message, into: &output)
             }
             guard Raft.areConsecutive(message) else {
                 return reportBad(message, "its entries are not consecutive", into: &output)
             }
+
+            // Take the entries, which makes the logs match through `end`. Then adopt the leader's commit index, but
+            // only up to `end`. Anything the follower has beyond that hasn't been checked and may yet be replaced.
             merge(message.entries)
             end = message.index + message.entries.count
             commit(through: min(message.commit, end))
         }
+
+        // The leader will count this acknowledgment toward a quorum, so the entries must survive a crash. `send` defers
+        // the reply until they've been fsynced to the write-ahead log (Durability.swift).
         send(.appResp, to: message.from, into: &output) { [end] in $0.index = end }
     }
 
-    /// Whether the entries continue the log at the message's position.
+    /// Whether the entries follow `message.index` without gaps, with terms that never decrease or exceed the leader's.
     private static func areConsecutive(_ message: Message) -> Bool {
         var index = message.index
         var term = message.logTerm
@@ -134,9 +157,16 @@ extension Raft {
         return true
     }
 
-    /// Appends the entries that this log lacks, after deleting the entries that conflict with them.
+    /// Adds the leader's entries to the follower's log, replacing any that conflict with them.
     private mutating func merge(_ entries: [Entry]) {
+        // Skip the entries the follower already has. If that's all of them, leave the log alone: truncating it for a
+        // delayed append could delete later entries that have already been acknowledged.
         guard let position = firstToAppend(of: entries) else { return }
+
+        // If the follower has an entry at this index, it's from a different term. The leader wins such a conflict, so
+        // delete that entry and everything after it (paper, 5.3). None of them can be committed, or the leader would
+        // have them too. They may still be on their way to disk, so also tell `writes`. Otherwise, finishing those
+        // writes would make the replacements look durable.
         let from = entries[position].index
         if from <= log.last.index {
             log.truncate(from: from)
@@ -146,8 +176,11 @@ extension Raft {
         append(entries, from: position)
     }
 
-    /// Rejects an append, with a hint where the two logs may agree.
+    /// Rejects an append, with a hint that tells the leader where to retry.
     private mutating func rejectAppend(_ message: Message, into output: inout Output) {
+        // The hint is an optimization. Basic Raft backs up one entry per round trip, but we can rule out many at once.
+        // Terms never decrease along a log, so the leader's entries up to `message.index` have no term higher than
+        // `message.logTerm`. The follower skips any of its own that do, and reports the last entry that could match.
         let hint = log.agreement(notAfter: min(message.index, log.last.index), termAtMost: message.logTerm)
         send(.appResp, to: message.from, into: &output) {
             $0.reject = true
@@ -157,15 +190,21 @@ extension Raft {
         }
     }
 
-    /// Adopts the leader's commit index, and replies.
+    /// Adopts the commit index in the leader's heartbeat and replies. Raises an alarm instead if the heartbeat shows
+    /// that this follower has lost entries.
     mutating func receiveHeartbeat(_ message: Message, into output: inout Output) {
+        // A heartbeat's commit index never exceeds what the follower has acknowledged. If it's past the end of the log,
+        // fsynced entries are gone, perhaps because of a faulty disk or a wiped data directory. Raft's safety depends
+        // on that never happening, so an operator has to step in.
         if message.commit > log.last.index {
-            // The leader only sends a commit index that this member has acknowledged.
             output.effects.append(
                 .alarm(.logLost(committedElsewhere: message.commit, last: log.last.index, leader: message.from)))
             return
         }
         commit(through: message.commit)
+
+        // Echo the context so the leader can count this reply toward its ReadIndex round. Unlike in etcd, the follower
+        // can also report its commit index, which tells a removed leader whether the follower knows about the removal.
         let context = message.context
         let committed = options.preventsElectionDeadlocks ? log.committed : .zero
         send(.heartbeatResp, to: message.from, into: &output) {
@@ -174,8 +213,8 @@ extension Raft {
         }
     }
 
-    /// Advances the commit index; an earlier index changes nothing. Only a snapshot that replaces the log advances it
-    /// without this function.
+    /// Advances the commit index to `index`, and never moves it backward. The only other thing that advances it is a
+    /// snapshot replacing the log.
     mutating func commit(through index: LogIndex) {
         guard index > log.committed else { return }
         log.commit(through: index)
@@ -184,6 +223,7 @@ extension Raft {
 
     // MARK: - The leader receives
 
+    /// Handles a follower's reply to an append or a snapshot. Even a rejection shows that the follower is alive.
     mutating func receiveAppendResponse(_ reply: Message, into output: inout Output) {
         guard role == .leader, let position = tracker.position(of: reply.from) else { return }
         tracker.progress[position].isActive = true
@@ -196,42 +236,57 @@ extension Raft {
         }
     }
 
-    /// Handles a rejected append: sends the follower earlier entries, beginning where its hint points.
+    /// Handles a rejected append by moving the follower's `next` back and probing from there.
     private mutating func backOff(_ position: Int, _ reply: Message, into output: inout Output) {
-        // Versions of etcd before 3.5 send no term, only the end of their log.
+        // The hint is the follower's last entry that could match. The leader's entries with a higher term can't match
+        // anything up to that point, so it skips those too (`Log.agreement` has an example). etcd versions before 3.5
+        // send only their last index and no term, so for them it goes by the index alone.
         let last = min(reply.rejectHint, log.last.index)
         let hint = reply.logTerm > .zero ? log.agreement(notAfter: last, termAtMost: reply.logTerm).index : last
+
+        // Move `next` back and retry, unless the rejection is stale. This repeats until the follower accepts a probe,
+        // or the leader backs into compacted entries and sends a snapshot.
         guard tracker.progress[position].backOff(asked: reply.index, hint: hint) else { return }
         trace.emit(progressChanged(position))
         sendAppend(to: position, evenIfEmpty: true, into: &output)
     }
 
-    /// Records that a member has everything up to `index` on its disk, commits what a quorum now has, and sends that
-    /// member its next entries. The leader also calls this for its own disk.
+    /// Records that a member has every entry through `index` on disk, commits whatever it now can, and sends the member
+    /// its next entries. The leader also calls this for itself when its own fsync completes.
     mutating func acknowledge(_ position: Int, through index: LogIndex, into output: inout Output) {
+        // Advance `match`. Replies can be duplicated or reordered, so ignore any that don't move it forward. The
+        // exception is a probe reply that confirms the existing `match`, since that lets the leader stop probing.
         let member = tracker.progress[position].member
         let isNew = tracker.progress[position].acknowledge(index)
-        // The reply to a probe may confirm the known `match`. Then the leader can stop probing.
         let endsProbe = tracker.progress[position].match == index && tracker.progress[position].mode == .probe
         guard isNew || endsProbe else { return }
         resume(position, through: index)
         trace.emit(progressChanged(position))
-        // An entry that is committed already cannot advance the commit index.
+
+        // This acknowledgment may complete a quorum, unless `index` is already committed.
         let hasCommitted = index > log.committed && advanceCommit(into: &output)
         guard member != id else { return }
+
+        // If the commit index advanced, `advanceCommit` has broadcast it. If not, this follower may still have missed
+        // an earlier advance, for example while it was paused. Tell it now rather than at the next heartbeat.
         if !hasCommitted, tracker.progress[position].canUse(commit: log.committed) {
             sendAppend(to: position, evenIfEmpty: true, into: &output)
         }
-        // The acknowledgement has freed capacity for more messages in flight.
+
+        // There may be room in the in-flight window now, so keep sending until it's full or the entries run out.
         while sendAppend(to: position, evenIfEmpty: false, into: &output) {}
         noteBacklog(of: position)
+
+        // If leadership is being transferred to this follower and it has caught up, its log is now recent enough to win
+        // an election. Tell it to start one right away (thesis 3.10, Transfer.swift).
         if member == transferee, tracker.progress[position].match == log.last.index {
             send(.timeoutNow, to: member, into: &output)
         }
     }
 
-    /// Tracks whether a follower that has just made progress is catching up. That starts when it lacks more than a
-    /// message can carry or the in-flight window allows, and ends when it has every committed entry.
+    /// Tracks whether a follower that has just made progress is catching up, so that log compaction can spare the
+    /// entries it needs (`catchUpIndex`). Catching up starts when it's missing more than one message or the in-flight
+    /// window can hold, and ends when it has every committed entry.
     private mutating func noteBacklog(of position: Int) {
         let hasUnsentEntries = tracker.progress[position].next <= log.last.index
         if tracker.progress[position].match >= log.committed {
@@ -241,45 +296,61 @@ extension Raft {
         }
     }
 
-    /// Lets the leader send more entries without waiting, because an acknowledgement has shown where the logs agree.
+    /// Updates flow control after an acknowledgment has shown where the logs agree, so the leader can start or continue
+    /// pipelining appends.
     private mutating func resume(_ position: Int, through index: LogIndex) {
         switch tracker.progress[position].mode {
         case .probe: tracker.progress[position].becomeReplicate()
         case .replicate: tracker.progress[position].inflights.free(through: index)
         case .snapshot:
-            // The leader still has the next entry that the follower needs, whichever snapshot the follower restored.
+            // It doesn't matter which snapshot the follower restored. As long as the leader still has the next entry it
+            // needs, replication can continue from the log.
             if tracker.progress[position].match.next >= log.first { tracker.progress[position].becomeReplicate() }
         }
     }
 
-    /// Commits the entries that a quorum has acknowledged, and informs the followers. Reads may have waited for the
-    /// first commit of this term. False if nothing new is committed.
+    /// Commits the entries a quorum has acknowledged and tells the followers. Returns false if there are no new ones.
     @discardableResult
     mutating func advanceCommit(into output: inout Output) -> Bool {
+        // Find the last entry that a quorum has on disk. It only counts if it's from the leader's own term, because a
+        // future leader can overwrite an older entry even after it has reached a quorum (paper, 5.4.2 and Figure 8).
         guard let index = committableIndex() else { return false }
-        // The others have just overtaken this leader's disk. HangingDisk.swift needs to know how long they took.
+
+        // You can skip this on a first read. If the followers have just overtaken the leader's disk, note how long they
+        // took. HangingDisk.swift uses that to tell whether this disk is stuck or all the disks are slow.
         if index > log.durable, log.committed <= log.durable { ticksUntilOthersCommitted = writes.age }
+
+        // Commit, and start on any reads that were waiting for the term's first commit (thesis 6.4). Then broadcast the
+        // new commit index so the followers can apply the entries too.
         commit(through: index)
         beginRoundIfDue(into: &output)
         broadcastAppends(into: &output)
         return true
     }
 
+    /// Handles a follower's reply to a heartbeat. This is also what restarts replication after an append is lost.
     mutating func receiveHeartbeatResponse(_ reply: Message, into output: inout Output) {
         guard role == .leader, let position = tracker.position(of: reply.from) else { return }
         tracker.progress[position].isActive = true
+
+        // A leader that's been removed from the cluster keeps leading until a voter knows the removal is committed.
+        // Otherwise the remaining members might still need its vote to elect a successor (ConfigurationEntries.swift).
         if wasRemoved { noteRemovalKnown(by: tracker.progress[position], committed: reply.commit) }
 
         // Heartbeats double as the retry timer for lost appends. But reads can add hundreds of heartbeats per second,
-        // and those mustn't make us retry any more often.
+        // and those mustn't speed up the retries. So a reply that belongs to a ReadIndex round only triggers one if a
+        // regular heartbeat has gone out since the last retry.
         if reply.context.isEmpty || tracker.progress[position].unansweredHeartbeats > 0 {
             retryAppend(to: position, into: &output)
         }
+
+        // The reply also shows that the follower still accepts this leader, which linearizable reads may be waiting to
+        // hear (Reads.swift).
         confirmReads(by: reply.from, context: reply.context, into: &output)
     }
 
-    /// Stops waiting for a follower to answer earlier appends, which may have been lost. If it's behind, or we don't
-    /// know where our logs agree, sends another one. The reply will tell us where to continue.
+    /// Stops waiting for a follower to answer earlier appends, which may have been lost. Sends another if the follower
+    /// is behind or still being probed, and the reply will tell the leader where to continue.
     private mutating func retryAppend(to position: Int, into output: inout Output) {
         tracker.progress[position].unansweredHeartbeats = 0
         tracker.progress[position].isWaiting = false
@@ -288,7 +359,8 @@ extension Raft {
         }
     }
 
-    /// Returns to probing a follower's log, because the network has probably lost messages to it.
+    /// Handles a report that messages to a follower were probably lost. If the leader was pipelining, it goes back to
+    /// probing, since the follower would reject every append after the gap.
     mutating func unreachable(_ member: MemberID) {
         guard role == .leader, let position = tracker.position(of: member) else { return }
         guard tracker.progress[position].mode == .replicate else { return }

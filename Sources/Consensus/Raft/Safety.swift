@@ -1,8 +1,8 @@
-// Safety.swift: the decisions that would lose data, or return outdated data, if they were wrong.
+// Safety.swift: the decisions where a bug would lose data or serve stale reads.
 //
-// Most mistakes in Raft make a cluster slow, and somebody notices. A mistake in one of the decisions below stays
-// invisible until a member crashes at the wrong moment, and then two clients read different histories. That is why they
-// share one file, and each is short enough to be checked against the paper:
+// Most bugs in a Raft implementation just slow the cluster down, and someone notices. A bug in one of the decisions
+// below stays hidden until a member crashes at the wrong moment, and then two clients see different histories. We keep
+// them together in one file, each short enough to check against its section of the paper or thesis:
 //
 //     which majority decides                        5.2, thesis 4.3
 //     which candidate gets a vote                   5.2, 5.4.1
@@ -17,7 +17,7 @@
 // Skip the lines that begin with `if has`: they let a test replace the decision by a wrong one (Flaws.swift), and are
 // never true in the server. Tutorials/raft/why-each-rule-exists.md shows the disaster that follows from each wrong decision.
 //
-// IN ETCD    log.go in the library raft: isUpToDate, maybeCommit.
+// IN ETCD    log.go in the raft library: isUpToDate, maybeCommit.
 // READ NEXT  Durability.swift
 
 import Identifiers
@@ -26,7 +26,8 @@ import RaftMessages
 extension Raft {
     // MARK: - Quorums
 
-    /// Whether a quorum has replied yes. `reply` returns yes, no, or nil for a member that has not replied.
+    /// Tallies the voters' replies to see whether a quorum has said yes. `reply` returns a member's answer, or nil if
+    /// it hasn't answered yet.
     func quorumResult(_ reply: (MemberID) -> Bool?) -> VoteResult {
         if has([.quorumOffByOne, .jointQuorumOfOneHalf]) { return flawedVoters.result(reply) }
         return configuration.voters.result(reply)
@@ -34,22 +35,30 @@ extension Raft {
 
     // MARK: - Elections
 
-    /// Whether a candidate gets this member's vote.
+    /// Decides whether to grant a vote or pre-vote request.
     ///
-    /// A member votes once per term, so a term has at most one leader. It votes only for a log that is at least as
-    /// recent as its own, so the leader has every committed entry. A pre-vote for a later term is not a vote, so a
-    /// member may grant any number of them.
+    /// A member votes for at most one candidate per term, and only for one whose log is at least as up to date as its
+    /// own. A pre-vote for a later term doesn't use up the vote, so a member may grant any number of those.
     func grantsVote(to request: Message) -> Bool {
         if has(.votesWithoutComparingLogs) { return flawedGrantsVote(to: request) }
+
+        // First, is the vote still available? Backing two candidates could give a term two leaders (paper, 5.2), but
+        // repeating a vote is harmless. A voter that already knows this term's leader refuses new candidates, since the
+        // election is over. None of that applies to a pre-vote for a later term, in which it hasn't voted yet.
         let isFree =
             vote == request.from  // The same candidate again: the reply was lost.
             || (vote == .none && leader == .none)
             || (request.type == .preVote && request.term > term)
+
+        // Second, is the candidate's log at least as up to date as the voter's (paper, 5.4.1)? Compare their last
+        // entries: the higher term wins, and the index only breaks ties. Length alone won't do, because a deposed
+        // leader can pile up entries that were never committed. Every majority includes a voter that has any given
+        // committed entry, so this check stops a candidate that lacks the entry from winning and overwriting it.
         return isFree && Position(index: request.index, term: request.logTerm).isAtLeastAsRecent(as: log.last)
     }
 
-    /// The vote of a member for this candidate. The candidate records its own when it is durable: after a crash it
-    /// could otherwise vote for another member in the same term.
+    /// How `member` voted in this candidate's election, or nil if it hasn't. The candidate's own vote only shows up
+    /// once it's durable, because until then a crash would leave it free to vote for someone else in the same term.
     func voteCounted(of member: MemberID) -> Bool? {
         if has(.countsOwnVoteEarly) { return flawedVoteCounted(of: member) }
         return votes[member]
@@ -57,15 +66,15 @@ extension Raft {
 
     // MARK: - The disk
 
-    /// The term, the vote and the commit index, as they are written to disk. A member that forgets its vote can vote
-    /// twice.
+    /// The term, vote and commit index to write to the WAL. Without the vote, a member could restart and vote a second
+    /// time in the same term.
     var hardState: HardState {
         if has(.voteNotPersisted) { return flawedHardState }
         return HardState(term: term, vote: vote, commit: log.committed)
     }
 
-    /// Whether a message must wait until everything that this member has to write is durable. Durability.swift explains
-    /// each case.
+    /// Whether this type of message must be deferred until the member's pending writes are durable. Durability.swift
+    /// gives the reason for each type.
     @inline(__always)
     func mustWaitForDisk(_ type: MessageType) -> Bool {
         switch type {
@@ -78,50 +87,66 @@ extension Raft {
 
     // MARK: - The log
 
-    /// The position of the first of a leader's entries that a follower has to append; nil if its log has them all. If
-    /// the follower has another entry at that index, it deletes that one and everything after it.
+    /// Returns the offset in `entries` of the first one the follower needs to append, or nil if it already has them
+    /// all. If the follower has a different entry at that log index, the caller deletes it and everything after it.
     @inline(__always)
     func firstToAppend(of entries: [Entry]) -> Int? {
         if has(.losesTruncation) { return flawedFirstToAppend(of: entries) }
+
+        // Two entries with the same index and term are identical (paper, 5.3), so look for the first one that's missing
+        // or has a different term. Skipping the matches is more than an optimization. Suppose a delayed append with
+        // entry 5 arrives after the follower has acknowledged 5 to 7. Truncating at 5 would throw away 6 and 7, which
+        // the leader may have committed by now.
         return entries.firstIndex { log.term(at: $0.index) != $0.term }
     }
 
-    /// The new commit index of a leader; nil if it cannot advance.
+    /// Returns the leader's new commit index, or nil if it can't advance.
     ///
-    /// An entry is committed when a quorum has it on disk, AND it is of the leader's own term. Entries of earlier terms
-    /// are committed only together with such an entry after them. Figure 8 of the paper shows why it is not enough to
-    /// count copies. Here are three logs with the terms of their entries:
-    ///
-    ///     n1   1 2      n1 leads term 2 and appends entry 2, which reaches no other member. n3 leads term 3 and
-    ///     n2   1 2      appends a different entry 2. Then n1 leads term 4 and copies its old entry to n2. Now two of
-    ///     n3   1 3      three members have this entry. But the log of n3 is more recent (term 3 > 2), so n3 can still
-    ///                   win an election and replace the entry. Once a majority also has an entry of term 4, n3 can no
-    ///                   longer win.
+    /// The leader may commit an entry once it's on a quorum of disks, but only if it's from the leader's own term.
+    /// Entries from earlier terms are committed indirectly, along with such an entry (paper, 5.4.2).
     @inline(__always)
     func committableIndex() -> LogIndex? {
         if has(.ofCommits) { return flawedCommittableIndex() }
+
+        // Find the highest index that a quorum has on disk. If three voters have acknowledged 4, 7 and 9, that's 7.
         let index = configuration.voters.committed { tracker.match(of: $0) }
         guard index > log.committed, index <= log.last.index else { return nil }
+
+        // Counting copies isn't enough for an entry from an earlier term (Figure 8 in the paper). Here are three logs,
+        // with each entry shown as its term:
+        //
+        //     n1   1 2      In term 2, leader n1 appended entry 2 but didn't get to replicate it.
+        //     n2   1 2      In term 3, n3 won with n2's vote and appended a different entry 2.
+        //     n3   1 3      In term 4, n1 is the leader again, and has just copied its old entry to n2.
+        //
+        // A majority now has n1's entry. But n3's log ends in a higher term, so n3 could still win an election and
+        // overwrite it. Once a majority also has an entry from term 4, n3 can't win, and both entries are safe.
         return log.term(at: index) == term ? index : nil
     }
 
     // MARK: - Reads and membership
 
-    /// Whether this leader can answer a read without asking a quorum whether it still leads (Reads.swift).
+    /// Whether the leader can answer a read without first confirming its leadership with a quorum (Reads.swift).
     var answersReadsAlone: Bool {
         if has(.readsWithoutQuorum) { return flawedAnswersReadsAlone }
+
+        // Normally it can't, because a new leader may have committed writes it hasn't heard about. But a sole voter
+        // can't be replaced, and lease-based reads trust the clocks to rule that out.
         return configuration.isOnlyVoter(id) || options.readMode == .leaseBased
     }
 
-    /// Whether a leader must reject a membership change because an earlier one is not applied. Two changes at once
-    /// could create majorities that share no member.
+    /// Whether the leader must reject a membership change because an earlier one may not have been applied yet.
     var isChangePending: Bool {
         if has(.acceptsTwoChanges) { return flawedIsChangePending }
+
+        // Adding or removing one voter is safe because every old majority overlaps every new one (thesis 4.1). Two
+        // changes at once break that. Going from voters 1 2 3 to 1 2 3 4 5, members 1 and 2 could elect one leader
+        // under the old configuration while 3, 4 and 5 elect another under the new one.
         return pendingChange > log.applied
     }
 
-    /// The last entry of a new leader's log. This entry or an earlier one may be a membership change that is not
-    /// applied yet, so the leader accepts no other change until it has applied this entry.
+    /// The index a new leader has to apply before it accepts a membership change. Any unapplied entry it inherited
+    /// could be such a change, so we play it safe and use the end of its log.
     var lastInheritedChange: LogIndex {
         if has(.forgetsInheritedChange) { return flawedLastInheritedChange }
         return log.last.index

@@ -1,26 +1,18 @@
-// SnapshotTransfer.swift: a follower needs entries that the leader has deleted.
+// SnapshotTransfer.swift: catching up a follower that needs entries the leader has compacted.
 //
-// A log that only grows fills every disk, so when the state machine has saved a snapshot of itself, the entries before
-// it are deleted (`compact`). A follower that is new, or was disconnected for a long time, may still need these
-// entries. It receives a snapshot of the state machine instead, and then the entries after it (paper, section 7):
+// The Raft log can't grow forever, so once the state machine has saved its state, the entries that led up to it can be
+// discarded (`compact`). But a new follower, or one that was offline for a long time, may still need them. The leader
+// sends it a snapshot of the state machine instead, followed by the remaining entries (paper, section 7):
 //
 //     leader's log              [base 500 | 501 ... 812]        the follower needs 17
 //     leader -> follower        snapshot of the state at 810 (applied), with the members at 810
 //     follower                  [base 810 |]                    "acknowledged up to 810"
 //     leader -> follower        811, 812
 //
-// THE DATA of a snapshot can have gigabytes, and never passes through this module. `.sendSnapshot` names the index, the
-// term and the members. The caller adds the data, sends it, and reports the result. A leader sends snapshots only to
-// followers that have replied recently, because sending one to a stopped member wastes gigabytes.
+// A snapshot can run to gigabytes, so its data never passes through this module. We only give the caller its index,
+// term and membership, in `.sendSnapshot`. The caller attaches the data, sends it and reports whether it arrived.
 //
-// A FOLLOWER REPLACES ITS LOG by the snapshot, unless it does not need to. It ignores a snapshot that ends at or before
-// its commit index, or that does not list it as a member. And if its log contains the last entry of the snapshot, it is
-// equal to the leader's log up to there (log matching), and the follower only advances its commit index.
-//
-// First the snapshot becomes durable; then the follower acknowledges it, and its state machine restores it. Until that
-// is done, the follower applies no entries and does not campaign.
-//
-// IN ETCD    raft.go in the library raft: maybeSendSnapshot, handleSnapshot.
+// IN ETCD    raft.go in the raft library: maybeSendSnapshot, handleSnapshot.
 // READ NEXT  Reads.swift
 
 import Identifiers
@@ -28,17 +20,17 @@ import RaftMessages
 import Trace
 
 extension Raft {
-    /// A received snapshot, from its arrival until the state machine has restored it.
+    /// A snapshot that has arrived from the leader, but that the state machine hasn't finished restoring.
     struct Restoring: Sendable {
         let snapshot: Snapshot
-        /// The write that makes the snapshot durable.
+        /// The sequence number of the disk write that makes the snapshot durable.
         let ticket: Ticket
 
-        /// The last entry that the snapshot contains.
+        /// The last entry the snapshot covers.
         var index: LogIndex { snapshot.metadata.index }
     }
 
-    /// Deletes the entries up to an index. The state machine must have saved their results.
+    /// Discards the log entries through `index`. The state machine must already have saved their results.
     mutating func compact(through index: LogIndex) {
         log.compact(through: index)
         trace.emit(LogCompacted(first: log.first, baseTerm: log.base.term))
@@ -48,58 +40,83 @@ extension Raft {
 
     /// Asks the caller to send a follower a snapshot at the applied index. Returns false if none can be sent now.
     mutating func sendSnapshot(to follower: Int, into output: inout Output) -> Bool {
+        // Only send to a follower that has replied recently, so we don't waste gigabytes on one that's down.
         guard tracker.progress[follower].isActive, restoring == nil else { return false }
         guard let appliedTerm = log.term(at: log.applied), log.applied > .zero else { return false }
+
+        // The snapshot is a copy of the state machine, so it ends at the applied index. It has to include the
+        // membership, because the follower will never see the entries that changed it.
         let metadata = SnapshotMetadata(confState: configuration.confState, index: log.applied, term: appliedTerm)
         let message = Message(
             type: .snap, to: tracker.progress[follower].member, from: id, term: term,
             snapshot: Snapshot(metadata: metadata))
+
+        // Pause appends during the transfer. The follower would reject them until it has the snapshot.
         tracker.progress[follower].becomeSnapshot(at: log.applied)
         trace.emit(progressChanged(follower))
         output.effects.append(.sendSnapshot(message, event: trace.emit(messageSent(message))))
         return true
     }
 
-    /// Returns to probing a follower, after the caller has sent it a snapshot or has failed to.
+    /// Handles the caller's report that a snapshot transfer succeeded or failed, and goes back to probing the follower.
     mutating func snapshotReported(to member: MemberID, delivered: Bool) {
         guard role == .leader, let follower = tracker.position(of: member) else { return }
         guard case .snapshot = tracker.progress[follower].mode else { return }
-        // After a failure, probe where the logs are known to agree, as if no snapshot had been sent.
+
+        // Coming from snapshot mode, `becomeProbe` continues right after the snapshot. If the transfer failed, leave
+        // that mode first so it continues from `match`, as if we'd never sent one. We also stop holding back log
+        // compaction for this follower.
         if !delivered {
             tracker.progress[follower].mode = .probe
             tracker.progress[follower].isCatchingUp = false
         }
         tracker.progress[follower].becomeProbe()
-        // Wait for the follower's acknowledgement, or after a failure for its next heartbeat response.
+
+        // Stay paused until the follower acknowledges the snapshot or answers a heartbeat. After a failure, that keeps
+        // the leader from retrying immediately.
         tracker.progress[follower].isWaiting = true
         trace.emit(progressChanged(follower))
     }
 
     // MARK: - The follower
 
+    /// Installs the leader's snapshot if this follower needs it, and tells the leader where to continue.
     mutating func receiveSnapshot(_ message: Message, into output: inout Output) {
         let isRestored = restore(message.snapshot ?? Snapshot(), of: message, into: &output)
+
+        // If the follower kept its log, it acknowledges only its committed entries, which are sure to match the
+        // leader's. Either way, `send` defers the reply until what it acknowledges is durable (Durability.swift).
         let acknowledged = isRestored ? log.last.index : log.committed
         send(.appResp, to: message.from, into: &output) { $0.index = acknowledged }
     }
 
-    /// Replaces the log and the configuration by a snapshot. Returns false if the snapshot is not needed, or invalid.
+    /// Replaces the log and the configuration with a snapshot. Returns false if the snapshot is unnecessary or invalid.
     private mutating func restore(_ snapshot: Snapshot, of message: Message, into output: inout Output) -> Bool {
         let metadata = snapshot.metadata
         if has(.installsOldSnapshots) { forgetLog(containing: metadata) }
+
+        // Ignore a snapshot that doesn't go past the follower's commit index, such as a delayed or duplicated one.
+        // Installing it could roll back committed entries.
         guard metadata.index > log.committed else { return false }
         let members = Configuration(metadata.confState)
         guard metadata.term <= message.term, metadata.index.rawValue < 1 << 62, !members.voters.incoming.isEmpty else {
             reportBad(message, "its term, index or members are impossible", into: &output)
             return false
         }
-        // A snapshot without this member was meant for another one.
+
+        // Ignore a snapshot whose membership doesn't include this follower. It may predate the follower being added.
         guard members.contains(id) else { return false }
+
+        // If the follower has the snapshot's last entry, it has all the earlier ones too (the Log Matching Property),
+        // and only needs to commit them. Replacing the log could lose later entries that it has already acknowledged.
         let position = Position(index: metadata.index, term: metadata.term)
         if log.contains(position) {
             commit(through: metadata.index)
             return false
         }
+
+        // The follower's log is too short or has diverged, so it does need the snapshot. Adopt the membership first,
+        // since that's the last step that can fail.
         do {
             tracker = try ProgressTracker(
                 metadata.confState, next: metadata.index.next, noInflights: options.noInflights)
@@ -107,10 +124,16 @@ extension Raft {
             reportBad(message, "its members are invalid: \(error)", into: &output)
             return false
         }
+
+        // Discard the whole log. Disk writes of uncommitted entries may still be in progress, so tell `writes`, or
+        // their completion could make the snapshot or the entries after it look durable.
         writes.truncate(from: log.committed.next)
         log.restore(position)
         applyingBytes = 0
         unwritten = []
+
+        // The next disk write will persist the snapshot, and only after that does the state machine restore it
+        // (`becameDurable`). Until it has finished, the follower doesn't apply entries or campaign.
         restoring = Restoring(snapshot: snapshot, ticket: writes.issued.next)
         trace.emit(
             SnapshotRestored(

@@ -1,23 +1,22 @@
-// Transfer.swift: a leader hands over to another member without a gap.
+// Transfer.swift: handing leadership to another member with almost no downtime.
 //
-// Suppose that the leader's machine has to be restarted. If the leader just stopped, the cluster would have no leader
-// for an election timeout. Instead, the leader chooses another member, the TRANSFEREE, and lets it campaign at once
+// Suppose the leader's machine needs a reboot. If the leader simply stopped, the cluster would be leaderless for an
+// election timeout. Instead, it brings another member, the transferee, up to date and tells it to campaign right away
 // (thesis 3.10):
 //
 //     leader                                   transferee
-//       | rejects new proposals                   |
-//       | completes the transferee's log MsgApp ->|
-//       |                            <- MsgAppResp, acknowledged everything
+//       | stops accepting proposals               |
+//       | MsgApp -------------------------------> |   any entries it's missing
+//       | <--------------------------- MsgAppResp |   acknowledges the whole log
 //       | MsgTimeoutNow ------------------------> |
-//       |                     <- MsgVote with the context "CampaignTransfer", next term
-//       | votes for it. The other members vote too, although they have a leader: the context shows that
-//       | the leader agrees.
+//       | <------------------------------ MsgVote |   for the next term, with the context "CampaignTransfer"
+//       | steps down and votes for it             |
 //
-// The transferee's log is as long as the leader's, so it wins if it reaches a majority. If it does not lead after an
-// election timeout, the leader accepts proposals again. Safety does not depend on any of this: it is an ordinary
-// election at a good time.
+// The other members would normally ignore a candidate while they have a leader, but the context tells them the leader
+// asked for this election. If the transferee hasn't taken over within an election timeout, the leader goes back to
+// accepting proposals. Safety doesn't depend on any of this, since it's just an ordinary election at a convenient time.
 //
-// IN ETCD    raft.go in the library raft: leadTransferee, sendTimeoutNow.
+// IN ETCD    raft.go in the raft library: leadTransferee, sendTimeoutNow.
 // READ NEXT  HangingDisk.swift
 
 import Identifiers
@@ -25,26 +24,35 @@ import RaftMessages
 import Trace
 
 extension Raft {
-    /// Begins to hand the leadership over to `target`, if that is another voter.
+    /// Starts transferring leadership to `target`. The leader ignores the request unless `target` is another voter.
     mutating func transfer(to target: MemberID, into output: inout Output) {
         guard role == .leader else {
-            // Forward the request to the leader. In this message, the field for the sender names the transferee.
+            // A follower forwards the request to its leader. This message type uses `from` to name the transferee.
             guard role == .follower, leader != .none else { return }
             send(.transferLeader, to: leader, into: &output) { $0.from = target }
             return
         }
         guard configuration.voters.contains(target), let position = tracker.position(of: target) else { return }
         guard target != transferee, target != id else { return }
+
+        // Restart the timer so the transfer gets a full election timeout before `tickAsLeader` aborts it. While there's
+        // a transferee, the leader rejects proposals. Otherwise its log could keep growing and the transferee might
+        // never catch up.
         electionElapsed = 0
         setTransferee(target)
+
+        // The transferee should only campaign once it has the leader's entire log, or voters with longer logs would
+        // turn it down. With the whole log, it just needs to reach a majority.
         if tracker.progress[position].match == log.last.index {
             send(.timeoutNow, to: target, into: &output)
         } else {
-            // The acknowledgement of the last entry triggers MsgTimeoutNow (Replication.swift).
+            // It's behind, so send it more entries. The leader will send MsgTimeoutNow when the last one is
+            // acknowledged (Replication.swift).
             sendAppend(to: position, evenIfEmpty: true, into: &output)
         }
     }
 
+    /// Cancels any transfer in progress, so the leader accepts proposals again.
     mutating func abortTransfer() { if transferee != .none { setTransferee(.none) } }
 
     private mutating func setTransferee(_ target: MemberID) {
