@@ -1,20 +1,23 @@
-// AppliedState.swift: how far the log has been applied to this database.
+// AppliedState.swift: how much of the Raft log has been applied to this database.
 //
-//     meta / consistent_index   8 bytes, big-endian: the last entry whose effects are in the database
-//     meta / term               8 bytes, big-endian: the term of that entry                     (since 3.5)
-//     meta / confState          JSON: the Raft configuration at that entry                      (since 3.5)
+// A member that restarts needs to know which log entry to apply next. So does one that receives a snapshot, which
+// contains a copy of the database but no log. The database therefore records its own position in the log, using three
+// keys in the `meta` bucket:
 //
-// A snapshot for another member contains a copy of this file, but no log. The receiver needs these three values to know
-// which log entry to apply next. A database of etcd 3.4 has only the first one. Its term is then read as 0 and its
-// configuration as nil, and the member takes the configuration from its log.
+//     meta / consistent_index   8 bytes, big-endian: the index of the last applied entry
+//     meta / term               8 bytes, big-endian: that entry's term                          (since 3.5)
+//     meta / confState          JSON: the Raft configuration as of that entry                   (since 3.5)
+//
+// A database written by etcd 3.4 only has the first key. We read its term as 0 and its configuration as nil, and the
+// member recovers the configuration from its WAL instead.
+//
+// The configuration lists member IDs as decimal numbers of up to 64 bits. Many JSON parsers would round them, but ours
+// and Go's don't:
 //
 //     {"voters":[11810759541557361439],"learners":[77],"auto_leave":false}
 //
-// Member IDs are written as decimal numbers of up to 64 bits. Many JSON parsers would round them, but ours and Go's
-// do not.
-//
-// IN ETCD    server/etcdserver/cindex/cindex.go: ConsistentIndexer. The applied index is the consistent index.
-// READ NEXT  DatabaseHash.swift: comparing the databases of two members.
+// IN ETCD    server/etcdserver/cindex/cindex.go: ConsistentIndexer. etcd calls this index the consistent index.
+// READ NEXT  DatabaseHash.swift: comparing two members' databases.
 
 import BoltFile
 package import Bytes
@@ -22,28 +25,29 @@ package import Identifiers
 import JSON
 package import RaftMessages
 
-/// What is wrong with the content of a member's files.
+/// What's wrong with the data in a member's WAL or database.
 package enum StorageFault: Sendable {
     case logCorrupt
-    /// Files or entries of the log are gone, or the log belongs to another database.
+    /// WAL segments or entries are missing, or the WAL belongs to a different database.
     case logMissing
-    /// The database lacks entries that the log cannot supply.
+    /// The database is so far behind that the log no longer has the entries it needs to catch up.
     case databaseOld
-    /// The text of such an error lacks the name of the file.
+    /// The error message doesn't name the database file, so the code that reports it has to add the path.
     case databaseCorrupt
 }
 
-/// The last applied log entry, and the Raft configuration at that entry.
+/// The last applied log entry, and the Raft configuration as of that entry.
 package struct AppliedState: Hashable, Sendable {
-    /// The last entry whose effects are in the database.
+    /// The applied index: the last entry whose changes are in the database.
     package var index: LogIndex = .zero
     package var term: Term = .zero
-    /// The Raft configuration at that entry; nil if the database does not contain it.
+    /// The cluster's voters and learners as of that entry, or nil if the database doesn't record them.
     package var confState: ConfState?
 
     package init() {}
 
-    /// Why a member cannot continue from here with a log that begins after `snapshot` and ends at `last`. Nil if it can.
+    /// Checks whether a member can resume from this state, given a log that starts after `snapshot` and ends at `last`.
+    /// Returns nil if it can, or else an explanation for the operator.
     package func mismatch(
         withLogAfter snapshot: LogIndex, upTo last: LogIndex
     ) -> (fault: StorageFault, reason: String, advice: String)? {
@@ -51,11 +55,17 @@ package struct AppliedState: Hashable, Sendable {
         let replace =
             "Were files copied by hand? Restore this member from a snapshot, or remove it and add it again with an "
             + "empty directory."
+
+        // The database can't be ahead of the log. If it has applied entry 120 but the log ends at 100, the member has
+        // lost entries that it may have acknowledged, and Raft relies on it to keep those.
         if index > last {
             let force =
                 "To continue with this database and without the other members, start once with --force-new-cluster."
             return (.logMissing, "\(problem) entry \(index), but the log ends at entry \(last).", "\(force) \(replace)")
         }
+
+        // It's normal for the database to be behind, as long as replaying the log closes the gap. But if it stops at
+        // entry 50 and the log starts after 80, entries 51 to 80 are in neither.
         guard index < snapshot else { return nil }
         let reason = "\(problem) entries up to \(index) only, but the log begins after the snapshot at \(snapshot)."
         return (.databaseOld, reason, replace)
@@ -104,7 +114,7 @@ extension AppliedState {
         return value.bigEndian(at: 0)
     }
 
-    /// Writes the fields that differ from `before`.
+    /// Stores the fields that differ from `before` in the `meta` bucket, as part of the current transaction.
     func write(
         ifDifferentFrom before: AppliedState, to file: inout BoltFile, _ meta: BucketHandle
     ) throws(BoltError) {
@@ -126,7 +136,7 @@ extension AppliedState {
 }
 
 extension ConfState {
-    /// The JSON that etcd writes: empty lists are omitted.
+    /// The configuration in etcd's JSON format, which omits empty lists.
     package var json: ByteSlice {
         func list(_ name: StaticString, _ members: [MemberID], _ json: inout JSONWriter) {
             guard !members.isEmpty else { return }

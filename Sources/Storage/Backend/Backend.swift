@@ -1,25 +1,25 @@
-// Backend.swift: the member's database: etcd's buckets in one B+tree file. START HERE.
+// Backend.swift: a member's database, which keeps etcd's buckets in one B+tree file. START HERE.
 //
-// The write-ahead log contains what the cluster has decided. The backend contains the result of applying it: keys
-// with their history, leases, users and members. One of its ten buckets, `meta`, also records how far the log has
-// been applied. This "applied index" is always committed in the same transaction as the data that the entries
-// produced:
+// The Raft log records what the cluster has decided, and the backend holds the result of applying it: keys and their
+// history, leases, users and members. After a crash, the member has to know exactly which entries made it into the
+// backend, or it would skip some or apply them twice. So one of the ten buckets, `meta`, stores the applied index,
+// which is always committed in the same transaction as the data those entries produced:
 //
 //     log      ... 566   567   568   569   570
 //                               |
 //     apply                     v                     put, put, setApplied(568)
 //     backend  one transaction: [ key: ..., lease: ..., meta: consistent_index = 568, term = 2 ]
 //
-// A crash can then only undo whole entries, which the restarted member applies again (`setApplied`).
+// That way a crash can only roll back whole entries, and the member replays them when it restarts (see `setApplied`).
 //
-// BATCHES. A commit costs two syncs, which is too expensive for every entry. It can wait, because the entries are
-// already durable in the log: changes collect in a batch until it is 100 ms old or has 10,000 changes, as in etcd.
-// Reads see the changes of the open batch immediately.
+// Committing a transaction (not to be confused with committing a Raft entry) takes two fsyncs, which is too expensive
+// to do for every entry. It can safely wait, since the entries are already durable in the WAL. Like etcd, we collect
+// changes in a batch until it's 100 ms old or has 10,000 changes. Reads see the open batch's changes immediately.
 //
-// RULES    Backend-B1  Call `commit` only between log entries: after all changes of an entry and its `setApplied`.
-//          Backend-B2  The applied index never decreases, except when a restored database begins a new log.
-//          Backend-B3  A value that was read is valid until the next change, commit or `becameDurable`. Copy it if it is
-//              needed for longer.
+// RULES    Backend-B1  Only call `commit` between log entries, after all of an entry's changes and its `setApplied`.
+//          Backend-B2  The applied index never decreases, except when a restored database starts a new log.
+//          Backend-B3  A read returns a view (borrowed bytes) that's only valid until the next change, commit or
+//              `becameDurable`. Copy it if you need it for longer.
 // IN ETCD    server/storage/backend/backend.go: Backend.
 // READ NEXT  BackendBucket.swift: what each bucket contains.
 
@@ -30,22 +30,23 @@ package import Identifiers
 package import RaftMessages
 package import Work
 
-/// The database of one member.
+/// A member's database. It doesn't write to disk itself: a commit returns a batch of pages, and the caller reports back
+/// with `becameDurable` once it has written and fsynced them.
 package struct Backend: ~Copyable {
     private let passedByAddress = PassedByAddress()
 
-    /// When a batch is committed, and how much may be waiting for the disk.
+    /// Controls when a batch is committed and how far the disk may fall behind.
     package struct Limits: Hashable, Sendable {
-        /// How old the first change of a batch may become.
+        /// A batch is due for a commit this long after its first change.
         package var intervalMilliseconds: Int64 = 100
-        /// How many changes a batch may have.
+        /// A batch is also due once it has this many changes.
         package var changes = 10_000
-        /// How many batches may be waiting for the disk.
+        /// `commitIfDue` holds off while this many batches are waiting for the disk.
         package var batchesInFlight = threshold(2, atLeast: 1)
-        /// How much memory changed pages may take before `isCongested` returns true.
+        /// How much memory dirty pages may use, while commits are being held off, before `isCongested` becomes true.
         package var residentBytes = threshold(256 << 20, atLeast: 32 << 10)
 
-        /// The same batch interval and size as etcd.
+        /// Uses etcd's default batch interval and size.
         package init() {}
     }
 
@@ -53,17 +54,18 @@ package struct Backend: ~Copyable {
     package let limits: Limits
     /// The number of changes in the open batch.
     package private(set) var changes: Int
-    /// The last entry applied, the open batch included.
+    /// The last applied entry, which may still be in the open batch.
     package private(set) var applied: AppliedState
-    /// The last entry whose effects are on disk.
+    /// The last entry whose changes are known to be on disk. A crash can't roll the database back any further.
     package private(set) var durableApplied: AppliedState
 
+    /// The open buckets, indexed by the raw value of their `BackendBucket`.
     private let handles: [BucketHandle]
-    /// `applied` at the last commit. The next one writes only the fields that differ.
+    /// The value of `applied` at the last commit, so the next commit can skip the fields that haven't changed.
     private var written: AppliedState
     /// When `commitIfDue` first saw a change in the open batch.
     private var openSince: Int64?
-    /// For each batch that is not durable yet, the state it contains. Oldest first.
+    /// The applied state stored in each batch that isn't durable yet, oldest first.
     private var inFlight: [AppliedState] = []
 
     /// Opens the database in `file`. Missing buckets are created in the first batch.
@@ -80,8 +82,11 @@ package struct Backend: ~Copyable {
         durableApplied = state
     }
 
-    /// Whether the root is as etcd writes it. If a file is copied while a server writes to it, the copy may have a page
-    /// of keys in the place of the root. That is a correct tree, but all buckets would seem to be missing.
+    /// Whether the root bucket contains nothing but buckets, as it always does in etcd.
+    ///
+    /// If someone copies the file while a server is writing to it, the copy can end up with a page of ordinary keys
+    /// where its root used to be. That's still a valid B+tree, so without this check we'd conclude that all the buckets
+    /// were missing and create empty ones.
     private static func hasOnlyBuckets(_ file: borrowing BoltFile) throws(BackendError) -> Bool {
         do throws(BoltError) {
             var cursor = try file.tree(of: .root).cursor()
@@ -108,25 +113,27 @@ package struct Backend: ~Copyable {
 
     // MARK: Reading
 
-    /// The value for `key`, or nil if there is no such value. Valid until the next change or commit (Backend-B3).
+    /// Returns the value for `key`, or nil if the key doesn't exist. The bytes are only valid until the next change,
+    /// commit or `becameDurable` (Backend-B3).
     package func get(_ key: ByteView, in bucket: BackendBucket) throws(BoltError) -> ByteView? {
         try file.get(key, in: handles[bucket.rawValue])
     }
 
-    /// The content of a bucket, including the open batch. Valid until the next change or commit (Backend-B3).
+    /// Returns a bucket's B+tree, including the changes in the open batch. It's only valid until the next change,
+    /// commit or `becameDurable` (Backend-B3).
     package func tree(_ bucket: BackendBucket) throws(BoltError) -> Tree {
         try file.tree(of: handles[bucket.rawValue])
     }
 
     // MARK: Changing
 
-    /// Stores a value. The bytes are copied. They must not be in this backend's own pages.
+    /// Stores a copy of a key-value pair. Neither `key` nor `value` may point into this backend's own pages.
     package mutating func put(_ key: ByteView, _ value: ByteView, in bucket: BackendBucket) throws(BoltError) {
         try file.put(key, value, in: handles[bucket.rawValue])
         changes += 1
     }
 
-    /// Returns false if the key does not exist.
+    /// Deletes a key. Returns false if it didn't exist.
     @discardableResult
     package mutating func delete(_ key: ByteView, in bucket: BackendBucket) throws(BoltError) -> Bool {
         guard try file.delete(key, in: handles[bucket.rawValue]) else { return false }
@@ -134,13 +141,13 @@ package struct Backend: ~Copyable {
         return true
     }
 
-    /// Records that the database contains the effects of all entries up to `index` (Backend-B1).
+    /// Records that all entries up to `index` have been applied. Call it before committing their changes (Backend-B1).
     ///
-    /// The index is committed together with the data. Suppose that they were committed separately, and the member
-    /// crashed in between. If the data came first, the entry would be applied again after the restart, and a put would
-    /// increase the key's version twice. If the index came first, the entry would never be applied. In both cases this
-    /// member's data would differ from that of the others permanently, and only comparing hashes would reveal it. (etcd
-    /// 3.5.0 to 3.5.2 had such a bug.)
+    /// The index is committed atomically with the data. To see why, suppose they were committed separately and the
+    /// member crashed in between. If the data went first, the entry would be applied again after the restart, and a put
+    /// would increment the key's version twice. If the index went first, the entry would never be applied. Either way,
+    /// this member would permanently diverge from the others, and it would take a hash comparison to detect it. etcd
+    /// 3.5.0 to 3.5.2 had a bug of this kind.
     package mutating func setApplied(_ index: LogIndex, term: Term) {
         precondition(
             index >= applied.index, "Backend-B2: the applied index decreases from \(applied.index) to \(index)")
@@ -148,8 +155,8 @@ package struct Backend: ~Copyable {
         applied.term = term
     }
 
-    /// Makes this the database of a new cluster, in which `state` is the last applied entry. Only for a database that
-    /// is being restored (Backend-B2).
+    /// Resets the applied state when the database is being restored into a new cluster, which has its own log. This is
+    /// the only time the applied index may go backward (Backend-B2).
     package mutating func beginNewLog(at state: AppliedState) { applied = state }
 
     /// Records the Raft configuration at the applied index.
@@ -157,48 +164,55 @@ package struct Backend: ~Copyable {
 
     // MARK: Batches
 
-    /// Commits the open batch if it is old or large enough, and returns the pages to write. Call it once per
-    /// iteration of the event loop, between entries.
-    ///
-    ///     put put put      put ... put      put put ...
-    ///     batch 31         batch 32         open batch
-    ///     durable          being written    in memory
-    ///
-    /// Batches are written one after another. While two of them are waiting for the disk, the open batch keeps growing.
-    /// If it takes too much memory, `isCongested` asks the member to accept fewer requests.
-    ///
-    /// The time is an argument, because this module has no clock.
+    /// Commits the open batch if it's old enough or large enough, and returns the pages to write. Call it once per
+    /// event loop iteration, between entries. The caller passes in the time because this module has no clock.
     package mutating func commitIfDue(nowMilliseconds now: Int64) throws(BoltError) -> PageBatch? {
         guard changes > 0 else { return nil }
+
+        // The batch's timer starts the first time we see it with a change in it.
         let since = openSince ?? now
         openSince = since
         guard now - since >= limits.intervalMilliseconds || changes >= limits.changes else { return nil }
+
+        // Batches are written one at a time, while new changes keep arriving:
+        //
+        //     put put put      put ... put      put put ...
+        //     batch 31         batch 32         open batch
+        //     durable          being written    in memory
+        //
+        // If two are already waiting for the disk, queuing a third would only give a slow disk more fsyncs to do. We
+        // let the open batch grow instead, and `isCongested` applies backpressure if that takes too much memory.
         guard file.batchesInFlight < limits.batchesInFlight else { return nil }
         return try commit()
     }
 
-    /// Commits the open batch immediately, even if only the applied index has changed. Use it before a snapshot,
-    /// after a compaction was scheduled, and at shutdown. Returns nil if there is nothing to write.
+    /// Commits the open batch right away, even if only the applied index has changed. Use it before a snapshot, after
+    /// scheduling a compaction and at shutdown. Returns the pages to write, or nil if there aren't any.
     package mutating func commit() throws(BoltError) -> PageBatch? {
         if changes == 0, applied == written { return nil }
+
+        // Store the applied state in the same transaction as the data, so a crash keeps either both or neither.
         try applied.write(ifDifferentFrom: written, to: &file, handles[BackendBucket.meta.rawValue])
         written = applied
         changes = 0
         openSince = nil
+
+        // End the transaction. A crash could still lose the batch, so `durableApplied` can't advance yet. Remember what
+        // it should advance to, because `applied` may have moved on by the time the batch is on disk.
         guard let batch = try file.freeze() else { return nil }
         inFlight.append(applied)
         return batch
     }
 
-    /// Call this when the oldest batch that was not durable yet is on disk. Values read before are no longer valid
-    /// (Backend-B3).
+    /// Call this once the oldest in-flight batch has been written and fsynced. It invalidates the views returned by
+    /// earlier reads (Backend-B3).
     package mutating func becameDurable(_ transaction: UInt64) {
         file.becameDurable(transaction)
         durableApplied = inFlight.removeFirst()
     }
 
-    /// Continues to make the file smaller by one slice. Call it between entries. If it needs a commit, `commit` makes
-    /// one even if nothing else has changed.
+    /// Runs one slice (a bounded piece) of a defragmentation. Call it between entries. If the defragmentation pauses
+    /// for a commit, that counts as a change, so the commit happens even on an idle member.
     package mutating func defragment(_ work: inout Defragmentation, _ budget: inout Budget) throws(BoltError)
         -> Completion
     {
@@ -207,16 +221,17 @@ package struct Backend: ~Copyable {
         return completion
     }
 
-    /// When to call `commitIfDue` if nothing else happens; nil if it has not seen a change in the open batch yet.
+    /// When an otherwise idle member should call `commitIfDue` again, or nil if it hasn't seen a change in the open
+    /// batch yet.
     package var nextCommitMilliseconds: Int64? { openSince.map { $0 + limits.intervalMilliseconds } }
 
-    /// Whether the disk is so slow that the member should accept fewer requests until it has caught up.
+    /// Whether the disk has fallen so far behind that the member should stop applying entries until it catches up.
     package var isCongested: Bool {
         file.batchesInFlight >= limits.batchesInFlight && file.residentBytes > limits.residentBytes
     }
 
-    /// Whether a compaction may continue. The pages that it has replaced can be used again only after a commit. If it
-    /// did not wait for that, the file would grow although its content shrinks.
+    /// Whether a compaction may continue. Deleting is copy-on-write too, and the pages it replaces can't be reused
+    /// until after a commit. If a compaction didn't wait for that, the file would grow even as its data shrank.
     package var mayCompact: Bool {
         let isWriting = changes > 0 || file.batchesInFlight > 0
         return !isCongested && !(isWriting && file.replacedTooMuch)
@@ -224,12 +239,13 @@ package struct Backend: ~Copyable {
 
     // MARK: Versions
 
-    /// The newest state on disk, for snapshots and hashes. Its pages are kept until `unpin` is called.
+    /// Returns a read-only version of the latest durable state, for snapshots and hashes. Like a read transaction in
+    /// bbolt, it keeps its pages from being reused, so call `unpin` when you're done.
     package mutating func pin() -> FrozenVersion { file.pin() }
 
     package mutating func unpin(_ version: FrozenVersion) { file.unpin(version) }
 
-    /// The size of all pages, used or free. This is what etcd reports as the size of the database.
+    /// The total size of all pages, used or free. This is what etcd reports as the database size.
     package var byteCount: Int { file.byteCount }
 
     /// The size of the pages in use.

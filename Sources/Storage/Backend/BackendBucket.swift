@@ -1,4 +1,7 @@
-// BackendBucket.swift: the buckets of the database, with their keys and values.
+// BackendBucket.swift: the database's buckets and what they store.
+//
+// A bucket is a named B+tree inside the database file, much like a table. We use the same buckets and encodings as
+// etcd, so each can open the other's database:
 //
 //     bucket            key                              value                          written by module
 //     key               revision, 17 or 18 bytes         mvccpb.KeyValue                MVCC
@@ -12,16 +15,16 @@
 //     members_removed   member ID in hex, as text        "removed"                      Membership
 //     cluster           clusterVersion, downgrade        text; JSON                     Membership
 //
-// All ten buckets exist from the first start, because etcd expects them even if they are empty.
+// All ten buckets are created on first startup, because etcd expects them to exist even if they're empty.
 //
-// READ NEXT  AppliedState.swift: how far the log has been applied.
+// READ NEXT  AppliedState.swift: how much of the Raft log has been applied.
 
 package import Bytes
 
 package enum BackendBucket: Int, CaseIterable, Sendable {
     /// Every revision of every key.
     case key
-    /// How far the log has been applied, and the progress of compactions.
+    /// The applied index and compaction progress.
     case meta
     case lease
     case alarm
@@ -30,9 +33,9 @@ package enum BackendBucket: Int, CaseIterable, Sendable {
     case authUsers
     case authRoles
     case members
-    /// Members that were removed. Their IDs must not be used again.
+    /// The IDs of removed members, which must never be reused.
     case membersRemoved
-    /// The cluster version, and a downgrade in progress.
+    /// The cluster version and any downgrade in progress.
     case cluster
 
     /// The bucket's name in the file.

@@ -1,15 +1,15 @@
-// BackendError.swift: the errors when opening the database.
+// BackendError.swift: what can go wrong when opening the database.
 //
-// Either the B+tree file is damaged, or it is intact but does not contain what etcd writes. In both cases the
-// member must not start: if it does not know how far the log has been applied, it would apply entries twice.
+// Either the B+tree file is corrupt, or it's a valid tree whose contents aren't what etcd would write. In both cases
+// the member must refuse to start, because without a trustworthy applied index it could apply entries twice.
 
 package import BoltFile
 package import Bytes
 
 package enum BackendError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// An error of the B+tree file itself.
+    /// An error from the underlying B+tree file.
     case file(BoltError)
-    /// A value in the bucket `meta` that is needed at every start.
+    /// A value in the `meta` bucket that's needed at startup can't be decoded.
     case unreadable(key: ByteSlice, why: String)
     /// The root contains something other than buckets.
     case valueOutsideBuckets

@@ -1,24 +1,25 @@
-// DatabaseHash.swift: one hash over the whole database.
+// DatabaseHash.swift: hashing the whole database.
 //
-// With this hash one can check that two members have the same data, or that a saved file is complete. It is a
-// CRC-32C over the names of all buckets and all their keys and values, in key order. etcd defines two variants:
+// A hash lets you check that two members have the same data, or that a backup is complete. Hashing the raw file
+// wouldn't work for comparing members, since they can store the same data in different pages. Instead, we compute a
+// CRC-32C over each bucket's name, keys and values, in key order. etcd defines two variants:
 //
-//     Maintenance.Hash   hashes the database of a running server, without the applied index, its term and the
-//                        storage version, which can differ between members at any given moment
-//     snapshot status    hashes all keys in a file, without exceptions
+//     Maintenance.Hash   hashes a running server's database, except for three bookkeeping keys (see `add`)
+//     snapshot status    hashes every key in a file
 //
-// Hashing reads the whole database, so the work is divided into steps. A running member hashes a pinned version and
-// can handle other requests between two steps.
+// Reading the whole database takes a while, so we do it in slices (bounded pieces of work), and a running member
+// handles other requests in between. Those can't affect the result, because the member hashes a pinned version, which
+// is a read-only snapshot of the B+tree.
 //
 // COST     0.4 ns per byte, plus one cursor step per key.
-// READ NEXT  BackendError.swift: the errors of this module.
+// READ NEXT  BackendError.swift: this module's errors.
 
 package import BoltFile
 import Bytes
 package import Identifiers
 package import Work
 
-/// Hashes all buckets of a version, in slices. The version must stay pinned until the end.
+/// Hashes all of a version's buckets, one slice at a time. Keep the version pinned until the hash is finished.
 package struct DatabaseHash {
     package enum Kind: Hashable, Sendable {
         /// The hash that `Maintenance.Hash` returns.
@@ -30,13 +31,14 @@ package struct DatabaseHash {
     private let kind: Kind
     private var buckets: Cursor
     private var elements: Cursor
+    /// Whether we've started on the bucket that `buckets` points to. If so, `elements` is our position within it.
     private var isInBucket = false
     private var isMeta = false
     /// The hash of everything read so far. Final once `runSlice` has finished.
     package private(set) var hash: UInt32 = 0
     /// The number of keys read so far, in all buckets.
     package private(set) var keyCount = 0
-    /// The main revision of the last key in the bucket `key`; 0 if that bucket is empty.
+    /// The newest main revision in the `key` bucket, or 0 if that bucket is empty.
     package let revision: Revision
 
     private static let skipped: [ByteSlice] = ["consistent_index", "term", "storageVersion"]
@@ -46,6 +48,8 @@ package struct DatabaseHash {
         buckets = version.root.cursor()
         elements = buckets
         try buckets.first()
+
+        // Keys in the `key` bucket start with a big-endian revision, so the last one is the newest.
         let key = BackendBucket.key.name
         var last = try version.root.bucket(key.view)?.cursor()
         try last?.last()
@@ -56,8 +60,10 @@ package struct DatabaseHash {
         }
     }
 
-    /// Reads the next keys.
+    /// Continues hashing until the budget runs out or there are no keys left.
     package mutating func runSlice(_ budget: inout Budget) throws(BoltError) -> Completion {
+        // This is a nested loop over the buckets and their keys, flattened so that it can pause after any key. Each
+        // iteration hashes a key-value pair, leaves a finished bucket or enters the next one.
         while !budget.isSpent {
             if isInBucket, elements.isValid {
                 add(elements)
@@ -74,12 +80,13 @@ package struct DatabaseHash {
         return .unfinished
     }
 
-    /// Reads everything that is left, in one call.
+    /// Hashes all the remaining keys without pausing.
     package mutating func finish() throws(BoltError) {
         var budget = Budget.unlimited
         _ = try runSlice(&budget)
     }
 
+    /// Hashes the current bucket's name and moves to its first key.
     private mutating func enterBucket() throws(BoltError) {
         hash = CRC32C.checksum(buckets.key, continuing: hash)
         let meta = BackendBucket.meta.name
@@ -92,6 +99,9 @@ package struct DatabaseHash {
 
     private mutating func add(_ element: Cursor) {
         keyCount += 1
+
+        // At any given moment, two members with the same data can differ in their applied index, its term and their
+        // storage version. The server's hash leaves those out so they don't look like corruption.
         if kind == .server, isMeta, Self.skipped.contains(where: { element.key == $0.view }) { return }
         hash = CRC32C.checksum(element.key, continuing: hash)
         if !element.isBucket { hash = CRC32C.checksum(element.value, continuing: hash) }

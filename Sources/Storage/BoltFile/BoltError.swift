@@ -1,31 +1,31 @@
-// BoltError.swift: everything that can be wrong with a file, described for operators.
+// BoltError.swift: what can go wrong with a database file, with error messages for operators.
 //
-// The disk may have damaged a page, another program may have written it, or the file may have been truncated. No number
-// in a page is trusted: each is checked against the size of the page or of the file before it is used. If the check
-// fails, the operation throws one of these errors instead of trapping. The member can then report the damage and stop
-// using the file.
+// We can't trust what we read from the file. The disk may have corrupted a page, another program may have written to
+// it, or the file may have been truncated. So before using an offset, length or page number from a page, we check it
+// against the size of the page or the file. A failed check throws one of these errors instead of crashing the process,
+// which lets the member report the corruption and stop using the file.
 //
-// Errors contain no file name, because this module does not open files. The caller adds the name.
+// This module never opens files, so it's up to the caller to add the file name to the message.
 
-/// What is wrong, on which page, and at which byte.
+/// A problem with the file, along with where it was found, or a request that had to be rejected.
 package struct BoltError: Error, Hashable, Sendable, CustomStringConvertible {
     package enum Kind: UInt8, Hashable, Sendable, CaseIterable {
-        /// The file as a whole.
+        /// Problems with the file as a whole.
         case notABoltFile, noValidMeta, unsupportedPageSize, fileTooShort, mappingTooSmall
-        /// The header or an element of a page.
+        /// A bad page reference, page header or element.
         case pageOutOfRange, wrongPageNumber, wrongPageType, nodeTooLong, elementOutsideNode
-        /// The structure of the tree.
+        /// A violation of the tree's structural invariants.
         case emptyNode, treeTooDeep, unevenDepth, keysOutOfOrder, separatorMismatch, pageUsedTwice, pageLost
-        /// Free pages and buckets.
+        /// Problems with the freelist or a bucket.
         case freePageInUse, nestedInlineBucket, badBucketHeader
-        /// Invalid calls. The file is not damaged.
+        /// Rejected requests. These don't mean the file is corrupt.
         case keySize, valueTooLarge, elementIsBucket, elementIsNotBucket, bucketMissing, fileFull
     }
 
     package let kind: Kind
-    /// The page where the problem was found; 0 if it does not concern a particular page.
+    /// The page where the problem was found, or 0 if it isn't specific to a page.
     package let page: UInt64
-    /// The byte within the page.
+    /// The byte offset within that page.
     package let offset: Int
 
     package init(_ kind: Kind, page: UInt64 = 0, at offset: Int = 0) {
@@ -34,7 +34,7 @@ package struct BoltError: Error, Hashable, Sendable, CustomStringConvertible {
         self.offset = offset
     }
 
-    /// Whether the caller made an invalid request. In that case the file is not damaged.
+    /// Whether the request was invalid or the file was full, as opposed to the file being corrupt or unreadable.
     package var isRejection: Bool {
         switch kind {
         case .keySize, .valueTooLarge, .elementIsBucket, .elementIsNotBucket, .bucketMissing, .fileFull: true

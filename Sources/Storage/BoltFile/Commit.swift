@@ -1,55 +1,70 @@
-// Commit.swift: ending a transaction without waiting for the disk.
+// Commit.swift: committing a transaction without waiting for the disk.
+//
+// A commit takes two fsyncs, and we don't want the writer to sit idle through them. So we split it into two calls and
+// let the next transaction run in between:
 //
 //     tree       --- T: changes ---|freeze|--- T+1: changes --------------------------|freeze|--- T+2 ...
 //                                     |                        ^ becameDurable(T)        |
-//     disk                            +-- pages, sync, meta, sync                        +-- ...
+//     disk                            +-- pages, fsync, meta, fsync                      +-- ...
 //
-// `freeze` ends the current transaction, T. It updates the bucket headers, makes the changed pages read-only and
-// returns them as a batch. Transaction T+1 begins immediately. If it has to change one of these pages, it copies
-// the page first, as if it were already on disk. When the batch is on disk, `becameDurable(T)` releases the memory,
-// because the mapping now shows the same content.
+// `freeze` ends transaction T, starts T+1 and returns T's dirty pages as a batch. The batch is then in flight until the
+// caller has written it and called `becameDurable(T)`.
 //
-// IF THE DISK FAILS, `becameDurable` is never called and the member stops. Transaction T was never reported as
-// durable, so nothing else relies on it being on disk.
+// If the disk fails, `becameDurable` is never called and the member stops. That's safe because T was never reported as
+// durable, so nothing depends on it being on disk.
 //
-// RULES    BoltFile-L1  The file is at least as long as the high-water mark of the newest state on disk, of every
-//              batch in flight and of every pinned version.
+// RULES    BoltFile-L1  The file always extends at least to the high-water mark (the page count) of the latest durable
+//              commit, of every batch in flight and of every version that a reader has pinned.
 //
-// COST     Proportional to the number of changed pages. They are stored in a bit set, which returns them in
-//          ascending order without sorting.
-// IN ETCD    tx.go in the library bbolt: Commit.
-// READ NEXT  Versions.swift: reading an old state during later commits.
+// COST     Proportional to the number of dirty pages, plus a scan of the bit set that tracks them. The scan yields them
+//          in ascending order, so they don't need sorting.
+// IN ETCD    tx.go in the bbolt library: Commit.
+// READ NEXT  Versions.swift: reading a snapshot while later transactions commit.
 
 import Bytes
 import Work
 
-/// What `becameDurable` needs to know about a batch.
+/// A batch that isn't durable yet. `becameDurable` will adopt its meta page and release its pages' memory.
 struct InFlight {
     let meta: Meta
     let pages: [PageWrite]
 }
 
 extension BoltFile {
-    /// How much a large file grows at a time, in bytes.
+    /// How many spare bytes we add when extending a large file.
     static let growthStep = threshold(16 << 20, atLeast: 32768)
 
-    /// Ends the current transaction and starts the next one. Returns the batch to write, or nil if nothing was
-    /// changed.
+    /// Ends the current transaction and starts the next. Returns the batch that the caller must write to make it
+    /// durable. If there's nothing to write, returns nil and keeps the transaction open.
     package mutating func freeze() throws(BoltError) -> PageBatch? {
+        // An operation that failed partway may have left the tree inconsistent, and that must never reach the disk.
         if let failure { throw failure }
+
+        // Copy-on-write gave each modified bucket a new root, but its parent bucket still points to the old one. Fix
+        // that first, since it dirties more pages that belong in this batch.
         do throws(BoltError) {
             try updateBucketValues()
         } catch {
             throw noteFailure(error)
         }
+
+        // Drop the cached path to the last modified leaf. Otherwise the next transaction could follow it and modify
+        // pages while they're being written to disk.
         path.forget()
         guard dirty.count > 0 || isShortening || !erasing.isFinished else { return nil }
 
+        // Lower the high-water mark past any free pages at the end, and build the meta page that points to the new
+        // root. Then work out whether the file needs resizing.
         highWater = freePages.trim(highWater)
         let meta = nextMeta()
         let length = shorterLength() ?? growth()
+
+        // Make the dirty pages read-only, and remember them so that `becameDurable` can release their memory.
         var writes = frozenPages()
         inFlight.append(InFlight(meta: meta, pages: writes))
+
+        // After a defragmentation, the batch also zeroes some free pages (Erasing.swift). Those writes have no memory
+        // of their own to release, so they stay out of `inFlight`.
         addErasedPages(to: &writes)
         let batch = PageBatch(
             transaction: transaction, fileLength: length, pages: writes, meta: meta.encoded(asPage: meta.page),
@@ -58,18 +73,25 @@ extension BoltFile {
         return batch
     }
 
-    /// Call this when the batch of `transaction` is on disk, after its second sync. It must be the oldest batch
-    /// that is not durable yet.
+    /// Reports that the batch for `transaction` is on disk. Call this after the batch's second fsync, and in the order
+    /// that `freeze` returned the batches.
     package mutating func becameDurable(_ transaction: UInt64) {
         precondition(
             inFlight.first?.meta.transaction == transaction,
             "BoltFile-P1: batch \(transaction) became durable out of order")
+
+        // The mapping now shows the same bytes as our in-memory pages, so we can drop those and read from the file.
         let batch = inFlight.removeFirst()
         for write in batch.pages { memory.drop(UInt64(write.offset / pageSize)) }
+
+        // A crash can no longer take us back to the previous commit, so the pages that this transaction freed can be
+        // reused, unless a reader still needs them.
         durable = batch.meta
         releasePages()
     }
 
+    /// Builds the current transaction's meta page. We never store the freelist, since it's rebuilt when the file is
+    /// opened (Reachability.swift).
     private func nextMeta() -> Meta {
         var meta = durable
         meta.root = buckets[0].root
@@ -80,7 +102,7 @@ extension BoltFile {
         return meta
     }
 
-    /// The changed pages in file order. Makes them read-only.
+    /// Makes the dirty pages read-only and returns their writes in file order.
     private mutating func frozenPages() -> [PageWrite] {
         var writes: [PageWrite] = []
         writes.reserveCapacity(dirty.count)
@@ -88,27 +110,36 @@ extension BoltFile {
             guard let node = memory.writable(page).map(DirtyNode.init) else {
                 preconditionFailure("BoltFile-P3: page \(page) has no memory")
             }
+
+            // Zero the node's unused space so that leftovers of deleted values don't end up in the file (BoltFile-E1).
+            // The write borrows the node's memory instead of copying it.
             node.eraseUnusedBytes(scratch: &scratch)
             writes.append(PageWrite(offset: Int(page) * pageSize, bytes: node.node.bytes))
         }
+
+        // Another thread is about to write these pages, so they must not change. The next transaction can still read
+        // them from memory, but to modify one it has to make a copy, just as if the page were already on disk.
         for write in writes { memory.freeze(UInt64(write.offset / pageSize)) }
         dirty.removeAll()
         return writes
     }
 
-    /// The new length if the file is to be shortened, else nil (BoltFile-L1).
-    ///
-    /// If the last pages are free, the next meta page has a lower high-water mark and no longer counts them. The file
-    /// keeps its length until a defragmentation ends. A page may be cut off only when nothing can read it: neither the
-    /// newest state on disk, to which a crash returns, nor a pinned version. The file is therefore shortened one commit
-    /// after the mark has been lowered:
-    ///
-    ///     commit 40   mark 9000                                     file: 9000 pages
-    ///     commit 41   mark 3000                                     file: 9000 pages; a crash may still return to 40
-    ///     commit 42   makes the file shorter, before anything else  file: 3000 pages
+    /// Shrinks `fileLength` as far as is safe and returns it. Returns nil if there's nothing to truncate or we haven't
+    /// been asked to. Only the last phase of a defragmentation asks, so you can skip this on a first read.
     private mutating func shorterLength() -> Int? {
         guard isShortening else { return nil }
         isShortening = false
+
+        // We can't simply truncate to this commit's high-water mark. A batch resizes the file before writing anything,
+        // so a crash could take us back to an earlier commit whose meta page counts more pages than are left, and the
+        // file would no longer open. Truncation has to trail the mark by a commit:
+        //
+        //     commit 40   mark 9000                      file: 9000 pages
+        //     commit 41   mark 3000                      file: 9000 pages, as a crash could still return to 40
+        //     commit 42   starts by truncating the file  file: 3000 pages
+        //
+        // Likewise, a backup of a pinned version reads up to that version's mark. So we keep everything below the
+        // highest mark that a restart or a reader could still use (BoltFile-L1).
         var end = max(highWater, durable.highWater)
         for batch in inFlight { end = max(end, batch.meta.highWater) }
         for pin in pins { end = max(end, pin.highWater) }
@@ -118,34 +149,40 @@ extension BoltFile {
         return fileLength
     }
 
-    /// The new length if the file is too short, else nil.
-    ///
-    /// If the file grew by a few pages at each commit, every sync would also have to write the changed file size, which
-    /// is a second write. Instead, the length doubles up to 16 MiB. Beyond that, each extension adds 16 MiB more than
-    /// is needed, as in bbolt. The number of pages in use is stored in the meta page and does not depend on the file's
-    /// length.
+    /// Extends `fileLength` to cover every allocated page and returns it, or returns nil if it's already long enough.
     private mutating func growth() -> Int? {
         let needed = byteCount
         guard needed > fileLength else { return nil }
+
+        // Grow by more than we need. If every commit added just a few pages, each would also have to fsync the new file
+        // size, which costs an extra disk write. Like bbolt, we double the length up to 16 MiB, and after that add 16
+        // MiB of headroom each time. The extra space is harmless because the page count comes from the meta page, not
+        // from the file's length.
         if needed <= Self.growthStep {
             fileLength = 32768
             while fileLength < needed { fileLength *= 2 }
         } else {
             fileLength = needed + Self.growthStep
         }
+
+        // Keep the headroom within the address range reserved for the mapping.
         fileLength = max(needed, min(fileLength, mapping.count / pageSize * pageSize))
         return fileLength
     }
 
-    /// Breaks BoltFile-F1 on purpose: freed pages are reused immediately. Only for tests which must detect this bug.
+    /// Deliberately reuses freed pages right away (violating BoltFile-F1). Only for tests that must catch this bug.
     package mutating func plantEarlyReuse() { freePages.reusesAtOnce = true }
 
-    /// Breaks BoltFile-L1 on purpose: the file is shortened although a crash may return to a longer state. Only for
-    /// tests which must detect this bug.
+    /// Deliberately truncates the file while a crash could still return to a commit with more pages (violating
+    /// BoltFile-L1). Only for tests that must catch this bug.
     package mutating func plantEarlyShortening() { shortensTooEarly = true }
 
-    /// Frees the pages that neither a restart after a crash nor a pinned version can need (BoltFile-F1).
+    /// Makes pending pages reusable once neither crash recovery nor a pinned version can need them (BoltFile-F1).
     mutating func releasePages() {
+        // Find the oldest tree that anyone could still read: the oldest pinned version, or else the latest durable
+        // commit. A page freed by transaction T only belongs to trees older than T, so we can release whatever was
+        // freed up to and including that tree's transaction. For example, if 34 is durable and 31 is pinned, the pages
+        // freed by 31 can be reused, but those freed by 32 to 34 have to wait.
         var limit = durable.transaction
         for pin in pins { limit = min(limit, pin.transaction) }
         if Poison.isOn, let simulatedFile {

@@ -1,28 +1,30 @@
-// Versions.swift: reading one state of the file while the writer continues.
+// Versions.swift: reading a consistent snapshot of the file while the writer carries on.
 //
-// Sending a snapshot to a new member, hashing the whole store and making a backup take seconds, and the store
-// changes in the meantime. Pages in use are never overwritten, so the meta page of one moment is enough to read the
-// whole state of that moment. The writer only has to know that the version is in use, so that it does not reuse its
-// pages. This is called pinning:
+// Sending a snapshot to a new member, hashing the store or taking a backup can take seconds, and the store keeps
+// changing in the meantime. Copy-on-write makes this easy. A commit leaves the previous tree intact, so a copy of a
+// meta page is all a reader needs to see the whole database as of that commit. We call this a version, and it plays the
+// role of bbolt's read transaction. The only catch is that the writer eventually reuses old pages, so the reader has to
+// pin its version to prevent that:
 //
 //     writer  pin() -> version 31 ............................. unpin(version 31)
 //             transactions 32, 33, 34 free pages of 31's tree:  they can be reused from here on
 //     reader  on any thread: tree, cursor, check, copy; needs no lock, because these pages never change
 //
-// A version contains only what is on disk, not the changes that are still in memory. To read the latest state,
-// commit, wait for `becameDurable`, and then call `pin`.
+// A version only includes durable commits, not changes that are still in memory. To read the latest state, commit, wait
+// for `becameDurable`, and then call `pin`.
 //
-// RULES    BoltFile-V1  Pages freed by transactions after the pinned one are not reused before `unpin`.
-//          BoltFile-V2  The caller must keep the file mapped as long as any version is in use.
-// COST     Pinning adds one small array element. While a version is pinned, the file may grow, because freed pages
-//          cannot be reused.
-// READ NEXT  Defragmentation.swift: making the file smaller.
+// RULES    BoltFile-V1  Pages freed by transactions newer than a pinned version aren't reused until it's unpinned.
+//          BoltFile-V2  The caller must keep the file mapped for as long as any version is in use.
+// COST     A pin is just one small array element. But freed pages can't be reused while it's held, so the file may
+//          grow.
+// READ NEXT  Defragmentation.swift: shrinking the file.
 
 package import Bytes
 
-/// One committed state of a file. It can be sent to any thread.
+/// A read-only snapshot of the file as of one commit. Any thread can read it without locking.
 package struct FrozenVersion: Sendable {
-    /// The memory-mapped file. The pages of this version do not change (BoltFile-V1, BoltFile-V2).
+    /// The file's memory mapping. While this version is pinned, its pages stay unchanged (BoltFile-V1) and mapped
+    /// (BoltFile-V2).
     let mapping: ByteView
     package let meta: Meta
 
@@ -31,7 +33,8 @@ package struct FrozenVersion: Sendable {
         self.meta = meta
     }
 
-    /// The newest state of a file that no process is writing. For tools and read-only files.
+    /// Opens a file's latest commit, for tools and read-only files. This doesn't pin anything, so no process may be
+    /// writing to the file.
     package init(mapping: ByteView, fileLength: Int) throws(BoltError) {
         self.init(mapping: mapping, meta: try Meta.newest(in: mapping, fileLength: fileLength))
     }
@@ -40,19 +43,23 @@ package struct FrozenVersion: Sendable {
         PageSource(mapping: mapping, pageSize: meta.pageSize, highWater: meta.highWater, lookup: PageLookup())
     }
 
-    /// The bucket that contains all others.
+    /// The root bucket, which contains all the others.
     package var root: Tree { Tree(source: source, root: meta.root, sequence: meta.sequence) }
 
-    /// The size of all pages, used or free.
+    /// The total size of all pages, used or free.
     package var byteCount: Int { Int(meta.highWater) * meta.pageSize }
 
-    /// The content of both meta pages, nil where damaged. For tools and tests.
+    /// Both meta pages as they are in the file now, with nil for a corrupt one. For tools and tests.
     package var metas: (first: Meta?, second: Meta?) { Meta.both(in: mapping.prefix(byteCount)) }
 }
 
 extension BoltFile {
-    /// The newest state on disk. Its pages are not reused until `unpin` is called. Balance each call with `unpin`.
+    /// Returns a snapshot of the latest durable commit and protects its pages from reuse. Every call must be balanced
+    /// by a call to `unpin`.
     package mutating func pin() -> FrozenVersion {
+        // This commit's tree is still intact, because only later transactions can have freed its pages and none of
+        // those is durable yet. Recording a pin makes `releasePages` keep it that way. Readers of the same commit share
+        // one pin.
         if let position = pins.firstIndex(where: { $0.transaction == durable.transaction }) {
             pins[position].users += 1
         } else {
@@ -61,13 +68,14 @@ extension BoltFile {
         return FrozenVersion(mapping: mapping, meta: durable)
     }
 
-    /// Ends one use of a pinned version.
+    /// Releases a version returned by `pin`. The caller must not read from it afterward.
     package mutating func unpin(_ version: FrozenVersion) {
         guard let position = pins.firstIndex(where: { $0.transaction == version.meta.transaction }) else {
             preconditionFailure("BoltFile-V1: version \(version.meta.transaction) is not pinned")
         }
         pins[position].users -= 1
         if pins[position].users == 0 {
+            // That was the last reader, so any pages that were only waiting for this version can now be reused.
             pins.remove(at: position)
             releasePages()
         }

@@ -1,11 +1,17 @@
-// DataDirectory.swift: the files of a member.
+// DataDirectory.swift: the layout of a member's data directory.
 //
-//     <data dir>/member/wal/*.wal               the log: what the cluster has decided. It can be in another directory,
-//                                               for example on a faster disk (`--wal-dir`)
-//     <data dir>/member/snap/*.snap             small snapshots: the cluster's members; the log may begin at one
-//     <data dir>/member/snap/db                 the database: the result of applying the log, up to some entry
-//     <data dir>/member/snap/<index>.snap.db    a leader's database at that entry
-//     <data dir>/member/snap/tmp*               an incomplete transfer; a start deletes it
+//     <data dir>/member/wal/*.wal               the WAL: Raft's log entries and hard state. It can live elsewhere,
+//                                               such as on a faster disk (`--wal-dir`)
+//     <data dir>/member/snap/*.snap             small snapshots of the membership; the Raft log can start from one
+//     <data dir>/member/snap/db                 the database: the result of applying the Raft log up to some entry
+//     <data dir>/member/snap/<index>.snap.db    a leader's database as of that entry
+//     <data dir>/member/snap/tmp*               an incomplete transfer, deleted at startup
+//
+// The last two appear when a follower is so far behind that the leader sends it a snapshot, which includes the whole
+// database (section 7 of the Raft paper). `keepDatabase` explains how the follower switches to it safely.
+//
+// A file's name is stored in its directory, so fsyncing the file doesn't make the name durable. That's why we also
+// fsync the directory after a rename.
 //
 // READ NEXT  StoredLog.swift
 
@@ -16,18 +22,19 @@ package import Disk
 package import Identifiers
 internal import WriteAheadLog
 
-/// The files of one member.
+/// Locates and opens one member's files.
 package struct DataDirectory<Store: Disk> {
     let path: String
     private(set) var memberDirectory: String
-    /// The directory of the log.
+    /// The WAL directory.
     let logDirectory: String
     let disk: Store
     private let reservation: Int
+    /// The size at which the WAL starts a new segment.
     let segmentBytes: Int
 
-    /// `path` need not exist yet. The log is in `member/wal`, unless `logDirectory` is given. The database may grow up
-    /// to `reservation` bytes while it is open.
+    /// `path` doesn't have to exist yet, and `logDirectory` defaults to `member/wal`. The database can grow to
+    /// `reservation` bytes while it's open.
     package init(
         _ path: String, logDirectory: String? = nil, on disk: Store, reserving reservation: Int,
         segmentBytes: Int = WriteAheadLog<Store>.segmentBytes
@@ -40,7 +47,7 @@ package struct DataDirectory<Store: Disk> {
         self.segmentBytes = segmentBytes
     }
 
-    /// For reading a copy of the folder `member`, which may have another name.
+    /// For reading a copy of the `member` directory, which may have a different name.
     package init(memberDirectory: String, on disk: Store) {
         self.init(
             parentPath(of: memberDirectory), logDirectory: joinPath(memberDirectory, "wal"), on: disk, reserving: 0)
@@ -50,8 +57,8 @@ package struct DataDirectory<Store: Disk> {
     var snapshotDirectory: String { joinPath(memberDirectory, "snap") }
     private var databasePath: String { joinPath(snapshotDirectory, "db") }
 
-    /// Whether a member has been started in this directory. An operator may have created an empty directory for the
-    /// log.
+    /// Whether there's a WAL, which means a member has been started here before. An empty WAL directory doesn't count,
+    /// since an operator may have created it in advance.
     package func hasLog() throws(DiskError) -> Bool {
         guard try disk.status(of: logDirectory) != nil else { return false }
         return try !disk.list(logDirectory).isEmpty
@@ -66,31 +73,33 @@ package struct DataDirectory<Store: Disk> {
         return status.size > 0
     }
 
-    /// What to add to the error of a start without a log. Empty if there is no database either.
+    /// A hint to append to the error when startup fails and there's no WAL. Empty if there's no database either.
     package var hintAboutLog: String {
         guard (try? disk.status(of: databasePath)) != nil else { return "" }
         return ". But there is a database in \(snapshotDirectory), so perhaps only the log is missing. If it is not "
             + "in \(logDirectory), correct --wal-dir. If its disk is not mounted, mount it. Then start again"
     }
 
-    /// Creates the database's directory and the parent of the log's, and makes them durable.
+    /// Creates the database directory and the WAL directory's parent, and makes them durable.
     package func prepare() throws(DiskError) {
         try disk.createDirectories(snapshotDirectory)
-        // An earlier process may have created these directories, and been killed before it synced them. If there is a
-        // log, they were synced, because that happens before the log is created.
+
+        // A directory that exists isn't necessarily durable: an earlier process may have created it and been killed
+        // before the fsync. A power failure could then lose it along with everything inside. So we fsync each level,
+        // unless there's already a WAL, which is only created after these fsyncs.
         guard try !hasLog() else { return }
         try disk.createDirectories(parentPath(of: logDirectory))
         try disk.syncDirectory(memberDirectory)
         try disk.syncDirectory(path)
         do throws(DiskError) { try disk.syncDirectory(parentPath(of: path)) } catch {
-            // An operator may have created the directory in a place that this process cannot read.
+            // An operator may have created the data directory inside one that we aren't allowed to read.
             guard error.kind == .notPermitted else { throw error }
         }
     }
 
-    /// Throws if this process cannot create files, for example because a directory belongs to another user. The server
-    /// would start, but it would stop when it has to write a snapshot or the next file of the log. The database must be
-    /// locked.
+    /// Throws if this process can't create files, for example because a directory belongs to another user. Without this
+    /// check the server would start, only to stop at its next snapshot or WAL segment. The caller must hold the
+    /// database lock.
     package func checkIsWritable() throws(DiskError) {
         let folders = try hasLog() ? [snapshotDirectory, logDirectory] : [snapshotDirectory]
         for folder in folders {
@@ -100,7 +109,7 @@ package struct DataDirectory<Store: Disk> {
         }
     }
 
-    /// Opens the database, which also locks the directory.
+    /// Opens and locks the database. That lock also serves as the lock for the whole data directory.
     package func openDatabase() throws(DiskError) -> Result<DatabaseFile<Store>, DatabaseInUse> {
         try DatabaseFile.open(databasePath, on: disk, reserving: reservation)
     }
@@ -123,47 +132,56 @@ extension DataDirectory: Sendable where Store: Sendable {}
 // MARK: - A leader's database
 
 extension DataDirectory {
-    /// Where to write a database while it is being received. Simultaneous transfers need different numbers.
+    /// The temporary path for a database that's still being received. Concurrent transfers need different numbers.
     package func incomingDatabase(_ transfer: UInt64) -> String {
         joinPath(snapshotDirectory, "tmp" + paddedHex(transfer))
     }
 
+    /// The path where a fully received database waits until it replaces the member's own.
     func receivedDatabase(_ index: LogIndex) -> String {
         joinPath(snapshotDirectory, paddedHex(index.rawValue) + ".snap.db")
     }
 
-    /// Throws if a received file is not a complete database. With such a file, this member would stop, also at each
-    /// start.
+    /// Throws if a received file isn't a complete database. Installing such a file would stop the member, and stop it
+    /// again on every restart.
     package func checkDatabase(_ incoming: String) throws(StorageError) {
         let file = try onDisk(disk.open(incoming, .reading))
         let mapping = try onDisk(file.map(reserving: max(reservation, 2 * file.size())))
         _ = try DatabaseFile<Store>(file: file, mapping: mapping).backend()
     }
 
-    /// Step 1 of a leader's snapshot: keeps a completely received database. Afterwards Raft may receive the snapshot.
+    /// Step 1 of installing a leader's snapshot at index N: makes the fully received database durable. Only then may
+    /// the snapshot be passed to Raft.
     ///
-    ///     step                                          what a start after a crash does
-    ///     1 sync the received database, rename it       starts from the old log and the old database
-    ///       to N.snap.db
-    ///     2 write N.snap and its record to the log      finds a log that begins at N and an older database: it
+    /// The follower has to replace both its Raft log and its database, which it can't do in one write. Instead, step 2
+    /// acts as the commit point:
+    ///
+    ///     step                                          what startup does if we crash after it
+    ///     1 fsync the received database and rename      uses the old log and the old database
+    ///       it to N.snap.db
+    ///     2 write N.snap and its WAL record             finds a log that starts at N and an older database, so it
     ///       (LogWriter.swift)                           continues with step 3
-    ///     3 rename N.snap.db to db                      starts from the new log and the new database
+    ///     3 rename N.snap.db to db                      uses the new log and the new database
     ///
-    /// If step 3 came before step 2, a crash could leave a database that is newer than the log, from which the member
-    /// could not start.
+    /// If step 3 came before step 2, a crash could leave the database ahead of the WAL, and the member couldn't start.
     package func keepDatabase(_ incoming: String, of index: LogIndex) throws(DiskError) {
+        // The fsync comes before the rename so that a file named N.snap.db is always complete.
         try disk.open(incoming, .writing).sync()
         try disk.rename(incoming, to: receivedDatabase(index))
+
+        // The new name must be durable before step 2. If a crash undid the rename, the Raft log would start at N and
+        // the follower would have no database to go with it.
         try disk.syncDirectory(snapshotDirectory)
     }
 
-    /// Step 3: replaces the database by the received one. The snapshot's record in the log must be durable, and no
-    /// commit may be in progress.
+    /// Step 3: replaces the database with the received one and opens it. The snapshot's WAL record must be durable, and
+    /// no database commit may be in progress.
     package func restoreDatabase(of index: LogIndex) throws(StorageError) -> DatabaseFile<Store> {
         try install(receivedDatabase(index))
         return try openUnusedDatabase()
     }
 
+    /// Atomically renames a received database over the member's own, and makes the rename durable.
     func install(_ received: String) throws(StorageError) {
         try onDisk(disk.rename(received, to: databasePath))
         try onDisk(disk.syncDirectory(snapshotDirectory))
@@ -172,12 +190,12 @@ extension DataDirectory {
 
 // MARK: - Errors
 
-/// Runs an operation of the disk, and reports its failure as a `StorageError`.
+/// Runs a disk operation, converting any error to a `StorageError`.
 package func onDisk<Value>(_ operation: @autoclosure () throws(DiskError) -> Value) throws(StorageError) -> Value {
     do { return try operation() } catch { throw StorageError(error.description) }
 }
 
-/// Runs an operation of the log, and reports its failure as a `StorageError`.
+/// Runs a WAL operation, converting any error to a `StorageError`.
 func inLog<Value: ~Copyable>(
     _ operation: @autoclosure () throws(LogError) -> Value
 ) throws(StorageError) -> Value {

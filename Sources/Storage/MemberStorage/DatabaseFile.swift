@@ -1,17 +1,15 @@
-// DatabaseFile.swift: the file of the database, and the steps of a commit.
+// DatabaseFile.swift: opening the database file and committing changes to it.
 //
-// The file is mapped into memory, so reading a page needs no system call, and the operating system's page cache is the
-// only cache. The mapping reserves a range of addresses that is larger than the file may ever become, so that pages do
-// not move in memory when the file grows.
+// The B+tree (BoltFile.swift) does no I/O of its own. It reads pages from memory and hands back batches of changed
+// pages. This file connects it to the disk.
 //
-// LOCK. The file is locked with `flock`, as bbolt does, so that no second server and no `etcdutl` writes to it.
+// For reads, we memory-map the file. Reading a page then takes no system call, and the OS page cache is the only cache
+// we need. The mapping reserves more address space than the file is allowed to grow to, so pages don't move in memory
+// as it grows.
 //
-// NEW FILE. It is written under another name and renamed when it is complete. A crash leaves a complete file or none.
-//
-// SYNC BEFORE READING. A process can be killed between writing a meta page and syncing it. The next process reads this
-// meta page from the page cache and reuses pages that only the older meta page needs. If the power fails now, the disk
-// may contain the older meta page, but no longer its pages: the database is lost. That is why an existing file is
-// synced before it is read, and its directory too, because the rename may not be durable yet.
+// For writes, the problem is that a commit changes many pages and a crash can interrupt it anywhere. So a commit never
+// overwrites a page that's in use. It writes new copies elsewhere, then switches to them all at once by writing a meta
+// page, which points to the tree's root (`CommitStep`).
 //
 // READ NEXT  DataDirectory.swift
 
@@ -20,49 +18,62 @@ package import BoltFile
 package import Bytes
 package import Disk
 
-/// One open, locked and mapped B+tree file.
+/// A B+tree file that's open, locked and memory-mapped.
 package struct DatabaseFile<Store: Disk> {
     package let file: Store.File
-    /// The file's bytes as memory.
+    /// The file's contents, mapped into memory.
     ///
-    /// Another program can shorten the file, because `truncate` ignores locks. Reading a page that no longer exists
-    /// causes a bus error; a signal handler maps a page of zeros there instead and sets `MappedFile.wasTruncated`:
+    /// Another process can shrink the file under us, because `truncate` ignores locks. Reading a page that no longer
+    /// exists raises a bus error, and our signal handler maps in a page of zeros and sets `MappedFile.wasTruncated`:
     ///
-    ///     what is read                            what happens
-    ///     the header of a page, now zeros         the tree rejects the page, and the member stops
-    ///     the inside of a page, now zeros         `wasTruncated` is set before the zeros are used; the server checks
-    ///                                             it before it sends anything
-    ///     nothing, for a while                    the next commit finds the file too short, and the member stops
+    ///     what we read next                       what happens
+    ///     a page header, now zeros                the tree rejects the page and the member stops
+    ///     a page's contents, now zeros            `wasTruncated` is set before the zeros are used, and the server
+    ///                                             checks it before sending anything
+    ///     nothing for a while                     the next commit finds the file too short and the member stops
     ///
-    /// A program that truncates the file and extends it again leaves zeros without a bus error. They are rejected in
-    /// the header of a page, but inside a value only a comparison of hashes between members finds them.
+    /// If the file is truncated and then extended again, we read zeros without a bus error. They're still rejected in a
+    /// page header, but zeros inside a value can only be detected by comparing hashes between members.
     package let mapping: Store.File.Mapping
 
-    /// Opens the file, and creates it if it does not exist. It may grow up to `reservation` bytes while it is open, or
-    /// to twice its size if it is larger already. The result is a failure if another process has locked it; the caller
-    /// decides whether to wait and try again.
+    /// Opens the file, creating it if necessary. While open, it can grow to `reservation` bytes, or to twice its size
+    /// if it's already that large. Returns a failure if another process holds the lock, so the caller can decide
+    /// whether to wait and retry.
     package static func open(
         _ path: String, on disk: Store, pageSize: Int = 4096, reserving reservation: Int
     ) throws(DiskError) -> Result<DatabaseFile, DatabaseInUse> {
-        // etcd creates its file before it writes to it, so a full disk or a crash can leave an empty one.
+        // A new database is written under a temporary name and then renamed, so a crash leaves either a complete file
+        // or none. We treat an empty file as missing: etcd creates its file before writing to it, so a crash or a full
+        // disk can leave one behind.
         let size = try disk.status(of: path)?.size ?? 0
         if size == 0 {
             let empty = BoltFile.newFile(pageSize: pageSize)
             try disk.replace(path, with: empty.view)
         }
+
+        // Lock the file with `flock`, as bbolt does, so that a second server or `etcdutl` can't write to it.
         let file = try disk.open(path, .writing)
         guard try file.tryLock(.exclusive) else { return .failure(DatabaseInUse(path: path)) }
+
+        // An existing file needs an fsync before we even read it. Suppose the previous process was killed between
+        // writing the meta page for commit 8 and fsyncing it. We'd see commit 8 in the page cache and start reusing
+        // pages that only commit 7 needs. If the power then failed, the disk could be left with commit 7's meta page
+        // but not its pages, and the database would be lost.
+        //
+        // The directory needs one too, because the rename that put the file there may not be durable yet.
         if size > 0 {
             try file.sync()
             try disk.syncDirectory(parentPath(of: path))
         }
-        // The quota, which determines `reservation`, may have been larger before, or may be larger at the leader that
-        // has sent this database.
+
+        // Map the file with room to grow. It may already exceed `reservation`, which is based on the quota: the quota
+        // may have been lowered, or the file may have come from a leader with a larger one.
         let mapping = try file.map(reserving: size < reservation ? reservation : 2 * size)
         return .success(DatabaseFile(file: file, mapping: mapping))
     }
 
-    /// Reads the database. This object must exist as long as the result.
+    /// Opens a backend on this file. The backend reads from `mapping`, so keep this value alive for as long as you use
+    /// it.
     package func backend(_ limits: Backend.Limits = Backend.Limits(), simulatedBy memory: StableBytes? = nil)
         throws(StorageError) -> Backend
     {
@@ -91,15 +102,15 @@ package struct DatabaseInUse: Error, Hashable, Sendable, CustomStringConvertible
 
 // MARK: - Commits
 
-/// The steps of a commit, in order.
+/// The steps of a database commit, in order.
 ///
 ///     step                                          what a crash after it leaves
-///     1 make the file longer, or shorter if its     the previous commit
-///       last pages are free (BoltFile/Commit.swift)
-///     2 write the changed pages to unused places    the previous commit
-///     3 sync                                        the previous commit
-///     4 write the meta page, which refers to them   the previous commit or this one, both complete
-///     5 sync                                        this commit
+///     1 grow the file, or shrink it if its last     the previous commit
+///       pages are free (BoltFile/Commit.swift)
+///     2 write the changed pages to free space       the previous commit
+///     3 fsync                                       the previous commit
+///     4 write the meta page that points to them     the previous commit or this one, complete either way
+///     5 fsync                                       this commit
 package enum CommitStep: CaseIterable, Sendable {
     case resize
     case writePages
@@ -109,7 +120,7 @@ package enum CommitStep: CaseIterable, Sendable {
 }
 
 extension DatabaseFile {
-    /// Writes all changes, and waits until they are on disk. For tools, which have nothing else to do meanwhile.
+    /// Commits all changes and blocks until they're durable. Meant for tools, which have nothing else to do meanwhile.
     package func commit(_ backend: inout Backend) throws(StorageError) {
         let batch: PageBatch?
         do { batch = try backend.commit() } catch { throw StorageError("\(error)", fault: .databaseCorrupt) }
@@ -122,24 +133,32 @@ extension DatabaseFile {
     package func execute(_ step: CommitStep, of batch: PageBatch) throws(StorageError) {
         switch step {
         case .resize:
-            // The mapping was as long as the file after the previous commit.
+            // The mapping still has the file's length as of the previous commit, so a shorter file means that someone
+            // has truncated it. Check before resizing, which could hide the loss by filling the gap with zeros.
             let expected = mapping.count
             let length = try onDisk(file.size())
             guard length >= expected else { throw truncated(length, expected) }
             guard let new = batch.fileLength else { return }
             try onDisk(file.truncate(to: new))
             _ = try onDisk(mapping.updateCount())
+        // The previous commit doesn't use any of these pages, so a torn write here is harmless.
         case .writePages: try onDisk(write(batch.pages))
+        // This write switches to the new tree. Commits alternate between two checksummed meta pages, so if it's torn,
+        // the other one still describes the previous commit.
         case .writeMeta: try onDisk(file.write(batch.meta.view, at: batch.metaOffset))
+        // The first fsync is a barrier. Writes can reach the disk in any order, so without it a crash could leave a
+        // meta page that points to pages that never arrived. The second fsync makes the commit durable.
         case .syncPages, .syncMeta: try onDisk(file.syncData())
         }
     }
 
-    /// Writes pages that are next to each other with a single call.
+    /// Writes the pages. As an optimization, each run of adjacent pages is written with a single call.
     private func write(_ pages: [PageWrite]) throws(DiskError) {
         var run: [ByteView] = []
         var start = 0
         var end = 0
+
+        // The pages are in file order, so we extend the run until we hit a gap. Pages 4, 5, 6 and 9 make two runs.
         for page in pages {
             if page.offset != end {
                 try file.write(gathering: run, at: start)

@@ -1,24 +1,20 @@
-// LogWriter.swift: writes the log and the snapshot files of a member.
+// LogWriter.swift: writing a member's WAL and snapshot files.
 //
-// A member handles its inputs in turns. The records of a turn are collected, and written together at its end:
+// Entries and votes must be on disk before the member acknowledges them, but an fsync is too slow to do once per
+// record. So we collect all the records from a turn (one event loop iteration) and write them together. If the disk is
+// still busy, several turns share the next fsync. This is called group commit.
 //
 //     during the turn    `LogWrites` collects records               add, saveSnapshot
-//     end of the turn    if `isDue`, the writer receives them
-//     writer             write, then sync                           any number of writes share one sync
-//     member             receives `logDurable` with the ticket      it may send the messages that depend on this write
+//     end of the turn    if `isDue`, they go to the writer
+//     writer             writes, then fsyncs                        any number of writes share one fsync
+//     member             receives `logDurable` with the ticket      messages that depend on the write can now be sent
 //
-// A TICKET is the number of a write of Raft. When a ticket is reported, all writes up to it are durable.
+// A ticket is the sequence number that Raft gives a WAL write. Writes become durable in order, so reporting one ticket
+// covers all the earlier ones too.
 //
-// A NEW COMMIT INDEX alone is not worth a write, because a restarted member learns it again from the leader. It waits
-// for the next record, or for the next tick of Raft's clock.
+// A snapshot has two parts, a small file and a WAL record. The file doesn't count until the record is there.
 //
-// A SNAPSHOT consists of a small file and a record in the log. Only the record makes the file valid. Two things could
-// go wrong:
-//
-//     the record is durable, but the file is not       `write` syncs the files of all snapshots before it appends
-//                                                      the first record
-//     the record is durable, but the log's commit      a start would ignore the snapshot, although the log before it
-//       index is still below the snapshot              may have been deleted; `write` adds the newest commit index
+// The step numbers below refer to the table in MemberStorage.swift.
 //
 // READ NEXT  DatabaseFile.swift
 
@@ -28,51 +24,57 @@ package import Raft
 package import RaftMessages
 package import WriteAheadLog
 
-/// Records that are waiting to be written, in order.
+/// Records waiting to be written to the WAL, in order.
 package struct LogWrites: ~Copyable, Sendable {
     package var batch = LogBatch()
-    /// The newest hard state. It is written after the entries that it refers to.
+    /// The latest hard state (term, vote and commit index). It stays out of `batch` until `finish` adds it at the end.
     private var state: HardState?
-    /// The last write that Raft waits for.
+    /// The latest write that Raft is waiting for.
     package private(set) var ticket: Raft.Ticket?
-    /// The member's own snapshot, if one is waiting.
+    /// The index of the member's own snapshot (as opposed to a leader's), if one is waiting to be written.
     private(set) var ownSnapshot: LogIndex?
-    /// Whether the records must be passed on at the end of this turn.
+    /// Whether the records must be handed to the writer at the end of this turn.
     package private(set) var isDue = false
 
     package init() {}
 
     package var isEmpty: Bool { batch.isEmpty && state == nil }
-    /// Whether files of snapshots must be written.
+    /// Whether there are snapshot files to write.
     package var hasSnapshots: Bool { !batch.snapshots.isEmpty }
 
-    /// Adds a write of Raft.
+    /// Queues a write that Raft has requested.
     package mutating func add(_ write: Raft.Write) {
+        // A leader's snapshot goes first, since the entries continue from it. Each hard state supersedes the previous
+        // one, so we only keep the latest.
         if let snapshot = write.snapshot { batch.add(snapshot) }
         batch.add(write.entries)
         if let newer = write.hardState { state = newer }
+
+        // Raft doesn't ask for an fsync if only the commit index changed, because a restarted member can relearn that
+        // from the leader. Such a change waits for the next record or the next `tick`.
         if write.mustSync { wait(for: write.ticket) }
     }
 
-    /// Reports this ticket when everything added so far is durable.
+    /// Arranges for `ticket` to be reported once everything added so far is durable.
     package mutating func wait(for ticket: Raft.Ticket) {
         self.ticket = ticket
         isDue = true
     }
 
-    /// Adds a snapshot of this member. A durable commit of the database must contain everything up to it.
+    /// Queues the member's own snapshot. The database on disk must already reflect every entry up to it, because those
+    /// entries can then be deleted from the WAL.
     package mutating func saveSnapshot(_ snapshot: Snapshot) {
         batch.add(snapshot)
         ownSnapshot = snapshot.metadata.index
         isDue = true
     }
 
-    /// Call this once per tick, so that a new commit index is written even if no entries follow.
+    /// Call this on every Raft tick, so that a new commit index gets written even if no entries follow.
     package mutating func tick() { if state != nil { isDue = true } }
 
     /// Moves everything from `later` to the end of these writes.
     package mutating func take(_ later: inout LogWrites) {
-        // Usually there is nothing here. Swapping the buffers then avoids copying the bytes.
+        // As an optimization, swap buffers instead of copying bytes if this batch is empty, which it usually is.
         if batch.isEmpty { swap(&batch, &later.batch) } else { batch.add(later.batch) }
         state = later.state ?? state
         ticket = later.ticket ?? ticket
@@ -91,30 +93,35 @@ package struct LogWrites: ~Copyable, Sendable {
 
     /// Adds the hard state as the last record.
     mutating func finish() {
+        // The hard state goes last because its commit index may refer to entries in this batch. If it came first, a
+        // torn write could leave a WAL that says entry 9 is committed but ends at entry 7.
+        //
+        // It also mustn't be held back when the batch has a snapshot. Startup ignores any snapshot beyond the WAL's
+        // last commit index, and by then the segments before that snapshot may have been deleted.
         if let state { batch.add(state) }
         state = nil
     }
 }
 
-/// What one sync has made durable.
+/// What one fsync has made durable.
 package struct DurableWrites: Hashable, Sendable {
-    /// The last of these writes that Raft waits for, or nil.
+    /// The latest of these writes that Raft is waiting for, if any.
     package var ticket: Raft.Ticket?
-    /// The last entry of the log.
+    /// The last entry in the WAL.
     package var last = Raft.Position(index: .zero, term: .zero)
-    /// The member's own snapshot, if one was saved.
+    /// The index of the member's own snapshot, if one was saved.
     package var ownSnapshot: LogIndex?
     package var records = 0
     package var bytes = 0
 }
 
-/// Writes the log and the snapshot files of one member.
+/// Writes one member's WAL and snapshot files.
 package struct LogWriter<Store: Disk>: ~Copyable {
     private var log: WriteAheadLog<Store>
     private let directory: DataDirectory<Store>
-    /// What the next sync makes durable.
+    /// What has been written since the last fsync.
     private var written = DurableWrites()
-    /// The newest snapshot in `written`.
+    /// The index of the newest snapshot among those writes, whether it's the member's own or a leader's.
     private var writtenSnapshot: LogIndex?
 
     init(_ log: consuming WriteAheadLog<Store>, in directory: DataDirectory<Store>) {
@@ -122,29 +129,33 @@ package struct LogWriter<Store: Disk>: ~Copyable {
         self.directory = directory
     }
 
-    /// The newest file of the log, and where its records end.
+    /// The newest WAL segment and the offset where its records end.
     package var position: (segment: SegmentName, offset: Int) { log.position }
 
-    /// Whether something was written that a crash must not lose.
+    /// Whether anything written since the last fsync has to survive a crash.
     package var needsSync: Bool { log.needsSync || written.ticket != nil }
 
-    /// Takes steps 1 and 2 of the table in MemberStorage.swift.
+    /// Steps 1 and 2: saves any snapshot files and appends the records. The records aren't durable until `sync`.
     package mutating func write(_ writes: inout LogWrites) throws(StorageError) {
+        // The snapshot files must be durable before we append anything, because a record can reach the disk at any
+        // moment, even without an fsync. Otherwise a crash could leave a snapshot record without its file.
         try onDisk(saveFiles(of: writes))
         try append(&writes)
     }
 
-    /// Step 1: writes and syncs the files of the snapshots.
+    /// Step 1: writes and fsyncs the snapshot files.
     package func saveFiles(of writes: borrowing LogWrites) throws(DiskError) {
         for snapshot in writes.batch.snapshots {
             try SnapshotFiles.write(snapshot, in: directory.snapshotDirectory, on: directory.disk)
         }
     }
 
-    /// Step 2: appends the records, and empties `writes`. `saveFiles` must be called before.
+    /// Step 2: appends the records to the WAL and empties `writes`. Call `saveFiles` first.
     package mutating func append(_ writes: inout LogWrites) throws(StorageError) {
         writes.finish()
         try inLog(log.append(writes.batch))
+
+        // A crash could still lose these records, so we can't report them yet. Remember them for the next `sync`.
         written.ticket = writes.ticket ?? written.ticket
         written.ownSnapshot = writes.ownSnapshot ?? written.ownSnapshot
         written.records += writes.batch.count
@@ -153,10 +164,14 @@ package struct LogWriter<Store: Disk>: ~Copyable {
         writes.removeAll()
     }
 
-    /// Steps 3 and 4: makes everything durable that was written, and unlocks the log files that a snapshot replaces.
+    /// Steps 3 and 4: fsyncs the WAL and unlocks the segments that a snapshot has made obsolete. Returns what has
+    /// become durable since the last call.
     package mutating func sync() throws(StorageError) -> DurableWrites {
         let last = try inLog(log.sync())
         written.last = Raft.Position(index: last.index, term: last.term)
+
+        // Unlocking a segment allows `purge` to delete it, so this has to follow the fsync. Otherwise a crash could
+        // lose the snapshot record after the entries it replaces were already gone.
         if let writtenSnapshot { log.release(upTo: writtenSnapshot) }
         defer {
             written = DurableWrites()
@@ -165,8 +180,8 @@ package struct LogWriter<Store: Disk>: ~Copyable {
         return written
     }
 
-    /// Step 5: deletes files that no start needs, but keeps the newest logs and snapshots. `applied` is the last entry
-    /// that the database on disk contains. Returns the names of the files.
+    /// Step 5: deletes files that a restart no longer needs, and returns their names. Keeps at least the newest `logs`
+    /// WAL segments and `snapshots` snapshot files. `applied` is the applied index of the database on disk.
     package func purge(keepingLogs logs: Int, snapshots: Int, applied: LogIndex) throws(DiskError) -> [String] {
         let disk = directory.disk
         let folder = directory.snapshotDirectory
@@ -175,7 +190,7 @@ package struct LogWriter<Store: Disk>: ~Copyable {
             + Purge.receivedDatabases(upTo: applied, in: folder, on: disk)
     }
 
-    /// Reserves space for the next file of the log. Call it when there is nothing else to do.
+    /// Preallocates the next WAL segment. Call it when the writer is idle.
     package mutating func prepareNextSegment() { log.prepareNextSegment() }
 }
 

@@ -1,47 +1,46 @@
-// MemberStorage.swift: everything that a member writes to disk, as steps in a safe order. START HERE.
+// MemberStorage.swift: everything a member writes to disk, in a crash-safe order. START HERE.
 //
-// A member never accesses files itself. The code around it (its shell) writes the log and the database, and reports to
-// the member which data has become durable. A crash between any two writes must leave files from which the member can
-// continue, and no data that was reported as durable may be missing. That depends on the ORDER of the writes, which
-// this module defines for any `Disk`. The server runs the steps on two threads. The simulator runs the same steps as
-// events, and lets the power fail between them and in the middle of each.
+// A member has a write-ahead log (WAL), snapshot files and a database, and no write can update them all atomically. Yet
+// it must be able to restart after a crash at any point, without losing anything that was reported as durable. That
+// comes down to the order of the writes, which this module defines as a series of steps on any `Disk`.
 //
-//     member/wal/*.wal       the log: entries, votes, snapshot records          LogWriter
-//     member/snap/*.snap     small snapshots: the cluster's members             LogWriter
+// The member never touches files itself. Its shell (the I/O code that drives the pure core) runs the steps and tells it
+// what has become durable. The server runs them on two threads. The simulator runs the same steps as events, and cuts
+// the power between them and in the middle of each.
+//
+//     member/wal/*.wal       the WAL: entries, votes, snapshot records          LogWriter
+//     member/snap/*.snap     small snapshots: the cluster membership            LogWriter
 //     member/snap/db         the database                                       DatabaseFile
-//     member/snap/*.snap.db  databases that were received from a leader         DataDirectory
+//     member/snap/*.snap.db  databases received from a leader                   DataDirectory
 //
-// THE LOG. Until step 3 is complete, the member sends no message that depends on the write: no vote, no acknowledgement
-// to the leader, and no response to a client.
+// Writing to the WAL takes five steps. Until step 3 completes, the member holds back any message that depends on the
+// write, such as a vote or an acknowledgment to the leader. A client only gets its response once a quorum has fsynced.
 //
 //     step                                          what a crash after it leaves
-//     write   1 the files of snapshots, synced      a file that the log does not mention, and so is never used
-//             2 all records, with one write         some of the records, which were not acknowledged yet
-//     sync    3 sync the log                        all records
-//             4 unlock log files that the snapshot replaces
-//     purge   5 delete unlocked files               some of the files that are no longer needed
+//     write   1 write and fsync snapshot files      a file the WAL doesn't mention, so it's never used
+//             2 append all records in one write     some of the records, none of them acknowledged yet
+//     sync    3 fsync the WAL                       all the records
+//             4 unlock the WAL segments that a snapshot has made obsolete
+//     purge   5 delete unlocked files               some obsolete files
 //
-// THE DATABASE. A crash may undo whole commits, but never a part of one (`CommitStep`). Afterwards the member applies
-// all log entries again whose effects are missing in the database.
+// The database may lose whole commits in a crash, but never part of one (`CommitStep`), and the member replays the
+// missing entries from the WAL. Since a member's own snapshot lets it delete the start of the WAL, it only saves one
+// once the database on disk reflects all those entries (Member/Maintenance/PageBatches.swift). A leader's snapshot
+// replaces both the Raft log and the database, and its WAL record decides whether the old or the new state counts after
+// a crash (`DataDirectory.keepDatabase`).
 //
-// A MEMBER'S OWN SNAPSHOT replaces the beginning of its log, which can then be deleted. The member saves one only when
-// the database on disk contains the effects of all these entries (Member/Maintenance/PageBatches.swift).
-//
-// A LEADER'S SNAPSHOT replaces both the log and the database. No single write can replace two files, so the record in
-// the log decides which of the two states is valid (`DataDirectory.keepDatabase`).
-//
-// The type `MemberStorage`, the open files of a member, is in Starting.swift.
+// The `MemberStorage` type, which holds a member's open files, is in Starting.swift.
 //
 // IN ETCD    server/storage/storage.go: Storage.
 // READ NEXT  LogWriter.swift
-// SHOWN BY   RandomFaultTests (whole members), KillTests, CrashTests of BoltFile and WriteAheadLog (each write, sync)
+// SHOWN BY   RandomFaultTests (whole members), KillTests, CrashTests of BoltFile and WriteAheadLog (each write, fsync)
 
 package import Backend
 
-/// The disk has failed, the log or the database is damaged, or the files do not belong together. In each case the
-/// member stops.
+/// An error that stops the member: the disk has failed, the WAL or database is corrupt, or the files don't belong
+/// together.
 package struct StorageError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// Nil for other errors, such as a file that cannot be read.
+    /// What's wrong with the stored data, or nil for any other error, such as an unreadable file.
     package let fault: StorageFault?
     /// What happened and where. A tool that knows more about the cluster prints only this, and gives its own advice.
     package let reason: String

@@ -1,20 +1,17 @@
-// Starting.swift: how a member starts from its files: first it checks, then it writes.
+// Starting.swift: starting a member from its files, checking everything before writing anything.
 //
-// The files of a member that cannot start are evidence, and may be the only copy of the data. `DataDirectory.open`
-// therefore only reads, and returns a plan of what has to change. The caller makes its own checks, and then executes
-// the plan with `MemberStorage.beginWriting`. If any check fails, every file is as it was.
+// If a member can't start, its files are evidence of what went wrong and may be the only copy of the data. A
+// half-finished repair could make things worse, so startup has two phases. `DataDirectory.open` only reads, and returns
+// a plan of what has to change. The caller runs its own checks and then carries out the plan with
+// `MemberStorage.beginWriting`. If any check fails, the existing files are left as they were.
 //
-// THE LOG SHOWS WHETHER THIS IS A FIRST START. It is created under another name and renamed when it is complete, so it
-// either exists or it does not:
+// The WAL tells us whether this is the member's first start. It's created under a temporary name and then renamed, so
+// we never find half of one. That leaves three cases:
 //
-//     in the directory                   meaning                                what a start does
-//     no log                             this member has never sent a message   creates the log and its first entries
-//     a log without any entry or state   a crash interrupted the first start    writes the first entries again
-//     a log                              a member that continues                reads the newest snapshot, then the log
-//
-// The second row is safe: the first entries are synced before the member sends its first message, and its flags lead to
-// the same entries again. The member ID in the log's head is compared with the flags, so that other flags cannot turn
-// the directory into that of another member.
+//     what we find                       what it means                          what startup does
+//     no WAL                             this member has never sent a message   creates the WAL and its first entries
+//     a WAL with no entries or state     a crash interrupted the first start    writes the first entries again
+//     any other WAL                      the member is restarting               reads the newest snapshot, then the WAL
 //
 // SHOWN BY RandomFaultTests, DamagedLogTests, and DirectoryTests with etcd
 
@@ -27,7 +24,7 @@ package import Raft
 package import RaftMessages
 package import WriteAheadLog
 
-/// What the log of a new member begins with.
+/// The initial contents of a new member's WAL: its member and cluster IDs, bootstrap entries and hard state.
 package struct FirstEntries: Sendable {
     let owner: Metadata
     let entries: [Entry]
@@ -40,34 +37,36 @@ package struct FirstEntries: Sendable {
     }
 }
 
-/// What a start has done about the traces of a crash or of damage.
+/// Something that startup did to clean up after a crash or corruption.
 package enum Repair {
-    /// The newest file of the log now ends at `offset`. `copy` is the path of the file as it was.
+    /// The newest WAL segment was truncated at `offset`. `copy` is the path of a copy taken before the repair.
     case removedTornWrite(offset: Int, reason: String, copy: String)
+    /// A corrupt snapshot file was renamed, so that startup ignores it but an operator can still inspect it.
     case setSnapshotAside(SnapshotFileError)
-    /// The name of a file that an interrupted transfer or defragmentation has left.
+    /// The named file, left over from an interrupted transfer or defragmentation, was deleted.
     case deletedLeftover(String)
 }
 
-/// The open files of a member, and what they will contain after `beginWriting`.
+/// A member's open files, and what they will contain after `beginWriting`.
 package struct MemberStorage<Store: Disk>: ~Copyable {
     private let directory: DataDirectory<Store>
-    /// Nil at a first start, and after `beginWriting`.
+    /// Nil if the WAL doesn't exist yet, or once `beginWriting` has handed it to the writer.
     private var log: WriteAheadLog<Store>?
     package let database: DatabaseFile<Store>
-    /// The identifiers of the member and its cluster.
+    /// The member and cluster IDs.
     package let owner: Metadata
-    /// The content of the log.
+    /// The state that Raft starts from: what's in the WAL, plus any planned writes.
     package private(set) var memory = Raft.PersistentState()
-    /// The snapshot at which the log begins. Without one, the log contains every entry since the first.
+    /// The snapshot that the Raft log starts from, or nil if it goes back to the first entry.
     package private(set) var snapshot: Snapshot?
 
     private var corruptSnapshots: [SnapshotFileError] = []
-    /// The name of `database`, if it is a leader's that has yet to replace the member's own.
+    /// The path of `database`, if it came from a leader and has yet to replace the member's own.
     private var receivedDatabase: String?
+    /// The records that `beginWriting` will append.
     private var writes = LogWrites()
 
-    /// Plans a first start, which writes the first entries to a new or empty log.
+    /// Plans a first start, which writes the first entries to a new or empty WAL.
     fileprivate init(
         _ first: FirstEntries, in directory: DataDirectory<Store>, _ log: consuming WriteAheadLog<Store>?,
         _ database: DatabaseFile<Store>
@@ -82,7 +81,7 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         writes.batch.add(first.state)
     }
 
-    /// Plans a start that continues an existing log.
+    /// Plans a restart from an existing WAL.
     fileprivate init(
         _ stored: StoredLog, in directory: DataDirectory<Store>, _ log: consuming WriteAheadLog<Store>?,
         _ database: DatabaseFile<Store>
@@ -97,7 +96,8 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         receivedDatabase = stored.receivedDatabase
     }
 
-    /// Plans to append a snapshot and entries to the log. `memory` is the content of the log afterwards.
+    /// Plans to append a snapshot and entries to the WAL, as a restore or `--force-new-cluster` does. `memory` is the
+    /// resulting Raft state.
     package mutating func append(_ later: Snapshot?, _ entries: [Entry], leadingTo memory: Raft.PersistentState) {
         if let later { writes.batch.add(later) }
         writes.batch.add(entries)
@@ -106,21 +106,33 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         self.memory = memory
     }
 
-    /// Makes all changes of this start. Afterwards `memory` is durable. Call it once, when all checks have passed.
+    /// Carries out the plan and returns the WAL's writer. When it returns, `memory` is durable. Call it once, after all
+    /// checks have passed.
     package mutating func beginWriting(report: (Repair) -> Void = { _ in }) throws(StorageError) -> LogWriter<Store> {
         let disk = directory.disk
         let folder = directory.snapshotDirectory
+
+        // Clean up first. Temporary files can be deleted, since we hold the database lock and so no other process is
+        // using them. Corrupt snapshot files are evidence, so we only rename those.
         for name in try onDisk(Purge.leftovers(in: folder, on: disk)) { report(.deletedLeftover(name)) }
         for corruption in corruptSnapshots {
             try onDisk(SnapshotFiles.setAside(corruption.file, in: folder, on: disk))
             report(.setSnapshotAside(corruption))
         }
+
+        // Create the WAL, or remove any torn write from the end of the existing one and fsync it. If the previous
+        // process was killed before its last fsync, some of the records we read may exist only in the OS page cache.
         if self.log == nil { self.log = try directory.createLog(of: owner) }
         var log = self.log.take()!
         try inLog(
             log.prepareForAppending { report(.removedTornWrite(offset: $0.offset, reason: $0.row.meaning, copy: $1)) })
-        // A leader's database may replace the old one only now, when the log with its snapshot is durable.
+
+        // Finish installing a leader's snapshot if a crash interrupted that. This has to follow the fsync above, or a
+        // power failure could keep the new database but lose the snapshot record, leaving the database ahead of the
+        // WAL.
         if let receivedDatabase { try directory.install(receivedDatabase) }
+
+        // Finally, write and fsync the planned records. Raft assumes that the state it starts from is already durable.
         var writer = LogWriter(log, in: directory)
         guard !writes.isEmpty else { return writer }
         try writer.write(&writes)
@@ -130,24 +142,35 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
 }
 
 extension DataDirectory {
-    /// Locks and reads the log, and changes nothing. `first` is needed only for a first start. A database without a
-    /// log, or with an empty one, is an error, unless `acceptsAnyDatabase`.
+    /// Locks and reads the WAL without changing anything, and returns the startup plan. `first` is only needed for a
+    /// first start. Throws if the database has data but the WAL is missing or empty, unless `acceptsAnyDatabase` is
+    /// set, as it is for a restore or `--force-new-cluster`.
     package func open(
         _ database: DatabaseFile<Store>, beginningWith first: FirstEntries?, acceptsAnyDatabase: Bool = false
     ) throws(StorageError) -> MemberStorage<Store> {
+        // Choose the snapshot to read the WAL from. If there's no WAL at all, this is a first start.
         let applied = try database.backend().applied
         guard let start = try chooseStart(for: applied, acceptsAnyDatabase: acceptsAnyDatabase) else {
             guard let first else { preconditionFailure("\(path): a first start needs the first entries") }
             return MemberStorage(first, in: self, nil, database)
         }
+
+        // Read the WAL from that snapshot on, and check that it belongs with the database (StoredLog.swift).
         let opened = try inLog(
             WriteAheadLog.open(logDirectory, on: disk, from: start.position, segmentBytes: segmentBytes))
         let stored = try check(opened.contents, from: start, against: applied, acceptsAnyDatabase: acceptsAnyDatabase)
         let log = opened.takeLog()
+
+        // If there's anything in it, this is a restart. A leader's database may still be waiting to be installed, and
+        // in that case we open it where it is, so the caller's checks see the database that the member will really use.
         guard stored.isEmpty else {
             guard let received = stored.receivedDatabase else { return MemberStorage(stored, in: self, log, database) }
             return MemberStorage(stored, in: self, log, try openUnusedDatabase(at: received))
         }
+
+        // The WAL is empty, so a crash interrupted the first start. It's safe to start over: a member fsyncs its first
+        // entries before it sends any message, and the same flags produce the same entries. We do compare the flags
+        // with the member ID in the WAL's header, so that different flags can't hand the directory to another member.
         guard let first, first.owner.nodeID == stored.owner.nodeID else {
             throw wrongMember(stored.owner, first?.owner, isEmpty: !acceptsAnyDatabase)
         }

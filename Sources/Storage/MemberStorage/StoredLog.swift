@@ -1,16 +1,16 @@
-// StoredLog.swift: reads the log of a member, and checks that it belongs with the database.
+// StoredLog.swift: reading a member's WAL and checking that it belongs with the database.
 //
-// Nothing here changes a file, so a start and the tools that give advice take the same steps and reach the same verdict:
+// After a crash, the database is usually behind the WAL, because it's only committed periodically. That's fine, since
+// the member replays the missing entries. But files also get lost, corrupted or mixed up during a restore, and a member
+// that started from those could forget its vote or serve the wrong data. We tell the cases apart in three steps:
 //
-//     1  list the snapshots that the log records, and choose the newest one whose file is intact
-//     2  read the log from there. Recovery.swift decides what a hole in it means
-//     3  compare it with the last entry that the database contains
+//     1  List the snapshots recorded in the WAL, and choose the newest one whose file is intact.
+//     2  Read the WAL from there. If it has a hole (missing bytes), Recovery.swift decides whether that's a torn write.
+//     3  Compare the result with the database's applied index, the last entry whose effects it contains.
 //
-// THE DATABASE LAGS BEHIND THE LOG after a crash, because neither waits for the other. The member applies the missing
-// entries again. If the log begins at a leader's snapshot that the database does not contain yet, the crash interrupted
-// the replacement of the database (`keepDatabase`), and the start completes it.
+// Nothing here changes a file, so diagnostic tools can run the same steps as startup and reach the same verdict.
 //
-// COST       reading the whole log for the list of snapshots, then again from the newest snapshot on for the entries
+// COST       One pass over the whole WAL to list the snapshots, and another from the chosen one to read the entries.
 // READ NEXT  Starting.swift
 
 package import Backend
@@ -22,27 +22,29 @@ package import Raft
 package import RaftMessages
 package import WriteAheadLog
 
-/// What the log of a member contains.
+/// The contents of a member's WAL.
 package struct StoredLog {
-    /// The identifiers of the member and its cluster.
+    /// The member and cluster IDs.
     package let owner: Metadata
-    /// The snapshot at which the log begins. Without one, the log contains every entry since the first.
+    /// The snapshot that the Raft log starts from, or nil if it goes back to the first entry.
     package let snapshot: Snapshot?
-    /// The state from which Raft continues.
+    /// The state that Raft restarts from.
     package let memory: Raft.PersistentState
+    /// Where the valid records end, and why.
     package let end: LogEnd
-    /// Why the snapshot files that are newer than `snapshot` cannot be used.
+    /// The errors from snapshot files that are newer than `snapshot` but unusable.
     let corrupt: [SnapshotFileError]
-    /// Whether it has no snapshot, no entry and no hard state.
+    /// Whether the WAL has no snapshot, entries or hard state.
     let isEmpty: Bool
-    /// The path of a leader's database that has arrived with `snapshot`, but has not replaced the member's own yet.
+    /// The path of a leader's database that arrived with `snapshot` but hasn't replaced the member's own yet.
     package let receivedDatabase: String?
 }
 
-/// The snapshot from which a log is read.
+/// The snapshot to start reading the WAL from.
 struct LogStart {
-    /// All snapshots that the log records.
+    /// The snapshots recorded in the WAL, up to its last commit index.
     let recorded: [LogPosition]
+    /// The newest of those with an intact file, or nil to read from the beginning.
     let snapshot: Snapshot?
     let corrupt: [SnapshotFileError]
 
@@ -51,24 +53,31 @@ struct LogStart {
 }
 
 extension DataDirectory {
-    /// Takes all three steps without locking the log, and throws what a start without flags would throw about it.
-    /// `applied` is the last entry in the database. Returns nil if there is neither a log nor data.
+    /// Runs all three steps without locking the WAL, and throws whatever a startup with no special flags would throw
+    /// about it. `applied` is the last entry applied to the database. Returns nil if there's no WAL and no data.
     package func checkLog(against applied: AppliedState) throws(StorageError) -> StoredLog? {
         guard let start = try chooseStart(for: applied) else { return nil }
         let contents = try inLog(LogReader.read(logDirectory, on: disk, from: start.position))
         let stored = try check(contents, from: start, against: applied)
-        // A start asks this later, in `Member.checkFit`, because --force-new-cluster can extend the log before.
+
+        // The applied index must lie between the snapshot and the last entry. Any lower and we lack the entries to
+        // replay, unless a leader's database is waiting to fill the gap. Any higher and the WAL has lost entries.
+        // Startup checks this later, in `Member.checkFit`, because --force-new-cluster may extend the Raft log first.
         let mismatch = applied.mismatch(withLogAfter: start.position.index, upTo: contents.last.index)
         guard let mismatch, stored.receivedDatabase == nil else { return stored }
         throw StorageError(mismatch.reason, fault: mismatch.fault, advice: mismatch.advice)
     }
 
-    /// Step 1: chooses the snapshot from which the log is read. Returns nil if there is no log.
+    /// Step 1: chooses the snapshot to read the WAL from. Returns nil if there's no WAL.
     func chooseStart(for applied: AppliedState, acceptsAnyDatabase: Bool = false) throws(StorageError) -> LogStart? {
         guard try onDisk(hasLog()) else {
             if !acceptsAnyDatabase { try checkIsEmpty(applied.index, because: "there is no log") }
             return nil
         }
+
+        // We can't just take the newest snapshot file, because the member may have crashed before recording it in the
+        // WAL. So we ask the WAL which snapshots count and try those, newest first. If a file is corrupt we fall back
+        // to an older one, which means reading more of the WAL.
         var corrupt: [SnapshotFileError] = []
         let recorded = try inLog(LogReader.survey(logDirectory, on: disk))
         let snapshot = try inLog(
@@ -76,16 +85,22 @@ extension DataDirectory {
         return LogStart(recorded: recorded, snapshot: snapshot, corrupt: corrupt)
     }
 
-    /// Step 3: throws if the log does not belong with the database.
+    /// Step 3: throws if the WAL doesn't belong with the database, and otherwise returns its contents.
     func check(
         _ contents: LogContents, from start: LogStart, against applied: AppliedState, acceptsAnyDatabase: Bool = false
     ) throws(StorageError) -> StoredLog {
         let owner = try owner(of: contents)
+
+        // Rule out the ways in which two files that each look valid can be wrong together. These are rare, so you can
+        // skip the individual checks on a first read.
         if start.snapshot == nil { try checkHasRestoredKeys(applied, contents, start.recorded) }
         try checkIsNotOldLog(applied, contents)
         try checkHoleWasNotApplied(applied, contents)
         let isEmpty = start.snapshot == nil && contents.entries.isEmpty && contents.state == nil
         if isEmpty, !acceptsAnyDatabase { try checkIsEmpty(applied.index, because: "the log contains no entries") }
+
+        // If the database is older than the snapshot and we have a leader's database for that index, the member crashed
+        // while installing the leader's snapshot (see `keepDatabase`). Startup will finish the installation.
         let received = receivedDatabase(start.position.index)
         let awaitsDatabase = try onDisk(hasContent(received)) && applied.index < start.position.index
         return StoredLog(
@@ -94,8 +109,10 @@ extension DataDirectory {
             receivedDatabase: awaitsDatabase ? received : nil)
     }
 
-    /// Throws if the database contains data, although the state of the log is that of a first start.
+    /// Throws if the database has data even though the WAL looks like a first start.
     private func checkIsEmpty(_ applied: LogIndex, because problem: String) throws(StorageError) {
+        // A member that has applied entries once had a WAL, which also held its vote. If it started over with a new
+        // one, it could vote twice in the same term and help elect two leaders.
         guard applied != .zero else { return }
         throw StorageError(
             "\(path): the database contains everything up to entry \(applied), but \(problem).", fault: .logMissing,
@@ -104,9 +121,12 @@ extension DataDirectory {
                 + "snapshot. To continue with this database in a new cluster, start once with --force-new-cluster.")
     }
 
-    /// Throws if the database contains an entry that has replaced one of the log, and was then lost in a hole. (If the
-    /// log is only too short for the database, `Member.checkFit` notices.)
+    /// Throws if the database proves that a hole in the WAL is corruption rather than a torn write. This covers a lost
+    /// entry that had overwritten an earlier one. If the WAL is simply too short, `Member.checkFit` notices.
     private func checkHoleWasNotApplied(_ applied: AppliedState, _ contents: LogContents) throws(StorageError) {
+        // Say the WAL has entry 7 from term 2, but the database applied entry 7 from term 3. The database on disk never
+        // gets an entry before the WAL on disk does (Member-M6), so the newer entry was fsynced and then lost at or
+        // after the hole. Truncating the WAL there would bring back an entry that was never committed.
         guard contents.end.row.verdict == .repair,
             let entry = contents.entries.first(where: { $0.index == applied.index }), entry.term < applied.term
         else { return }
@@ -116,12 +136,14 @@ extension DataDirectory {
             fault: .logCorrupt, advice: Recovery.rebuild)
     }
 
-    /// Throws if the keys of a restored member are lost. They are only in its database: the log begins with the
-    /// members, and then a snapshot. Without the file of that snapshot, the member would apply its log to an empty
-    /// database.
+    /// Throws if a member that was restored from a backup has lost its database. Only called when there's no usable
+    /// snapshot file.
     private func checkHasRestoredKeys(
         _ applied: AppliedState, _ contents: LogContents, _ recorded: [LogPosition]
     ) throws(StorageError) {
+        // Normally a member can rebuild a lost database by replaying the WAL from the first entry. But restored keys
+        // exist only in the database, so a restored member would silently come up without them. We recognize its WAL by
+        // how it starts: nothing but membership changes, followed by a snapshot.
         guard let restored = recorded.first(where: { $0.index > .zero }), applied.index < restored.index
         else { return }
         let earlier = contents.entries.prefix { $0.index <= restored.index }
@@ -134,11 +156,14 @@ extension DataDirectory {
                 + "again with an empty directory for the data and for the log, or restore the cluster from a snapshot.")
     }
 
-    /// Throws if a restore has written its log to the usual place, and `--wal-dir` still names the log from before. The
-    /// member would repeat the writes that the restore was meant to undo.
+    /// Throws if a restore wrote a new WAL to the default directory but `--wal-dir` still points to the old one. The
+    /// member would replay the very writes that the restore was meant to undo.
     private func checkIsNotOldLog(_ applied: AppliedState, _ contents: LogContents) throws(StorageError) {
         let usual = joinPath(memberDirectory, "wal")
-        // Only the first members are added in term 1, so no leader has written to such a database yet.
+
+        // We look for three signs together. The database is still in term 1, which is only used to add the initial
+        // members, so no leader has written to it. The configured WAL goes past the database. And the default directory
+        // has another WAL that ends exactly where the database does.
         guard usual != logDirectory, applied.term.rawValue == 1,
             let last = contents.entries.last, last.index > applied.index,
             (try? LogReader.read(usual, on: disk))?.entries.last?.index == applied.index
@@ -151,20 +176,24 @@ extension DataDirectory {
                 + "and move \(usual) to its place. If it is a copy of the new log, remove \(usual).")
     }
 
-    /// Returns the state from which Raft continues. The applied index is that of the snapshot, so Raft passes all
-    /// entries after it to the member again, and the member skips those whose effects are already in the database.
+    /// Builds the state that Raft restarts from.
     private static func memory(of contents: LogContents, after snapshot: SnapshotMetadata) -> Raft.PersistentState {
         var memory = Raft.PersistentState()
         memory.hardState = contents.state ?? HardState()
-        // All entries in a snapshot are committed, whatever the last hard state says.
+
+        // Everything in a snapshot is committed, whatever the last hard state says.
         memory.hardState.commit = max(memory.hardState.commit, snapshot.index)
         memory.snapshot = snapshot
         memory.entries = contents.entries
+
+        // Raft resumes from the snapshot even if the database is further along, so it delivers the later committed
+        // entries again. The member skips those already in the database, so each takes effect only once (Member-M1).
         memory.applied = snapshot.index
         memory.confState = snapshot.confState
         return memory
     }
 
+    /// Decodes the member and cluster IDs from the WAL's header.
     private func owner(of contents: LogContents) throws(StorageError) -> Metadata {
         var why = "it does not contain a member ID"
         do {

@@ -1,26 +1,25 @@
-// LogBatch.swift: records collected in memory until the next write to the log.
+// LogBatch.swift: records buffered in memory until the next WAL write.
 //
-// A sync takes about the same time whether it covers one entry or a thousand, so while one sync is in progress, new
-// entries are collected in a batch, and the next write and sync cover all of them.
+// An fsync takes about as long for a thousand entries as it does for one. So while one fsync is in progress, we collect
+// new entries in a batch, and then cover them all with a single write and a single fsync (group commit).
 //
-//     thread that owns the member:   add(entry) add(entry) add(state)     bytes: |entry|entry|state|
-//                                                                         marks:       ^     ^     ^
-//     thread that owns the log:      append(batch): add a frame to each record, then one write
+//     the member's thread:   add(entry) add(entry) add(state)     bytes: |entry|entry|state|
+//                                                                 marks:       ^     ^     ^
+//     the WAL's thread:      append(batch): frame each record, then write them all at once
 //
-// The batch contains bytes, because it is passed from one thread to another. If it contained `Entry` values, both
-// threads would update the same reference counts, which costs more than encoding the entries. Passing a buffer means
-// passing one pointer.
+// A batch holds encoded bytes because it moves between threads. If it held `Entry` values, both threads would update
+// the same reference counts, which costs more than encoding the entries. Handing over a buffer only moves a pointer.
 //
-// It has no checksums yet, because each depends on the record before it in the file. That record is known only when the
-// batch is written, because starting a new file adds records of its own.
+// The records have no checksums yet, because each checksum depends on the previous record in the file. We don't know
+// which record that is until the batch is written, since starting a new WAL segment inserts records of its own.
 //
-// RULES    WriteAheadLog-A1  entries are in index order. An entry whose index is already in the log replaces the old
-//              entry and all entries after it: this is how a new leader overwrites a conflicting log.
-//          WriteAheadLog-A2  the hard state (term, vote and commit index) comes after the entries it refers to, so a
-//              commit index is never in the log before the entry that it commits.
-//          WriteAheadLog-A3  the record of a snapshot includes the cluster's configuration, because etcd 3.5 requires
-//              it.
-// COST     one encoding into a buffer that is reused; no allocations once the buffer has grown.
+// RULES    WriteAheadLog-A1  entries are in index order. An entry whose index is already in the WAL supersedes the old
+//              entry and all later ones. That's how a new leader's entries overwrite conflicting ones (Raft paper,
+//              section 5.3) even though the WAL is append-only.
+//          WriteAheadLog-A2  the hard state (term, vote and commit index) comes after the entries it refers to, so an
+//              interrupted write can't leave a commit index in the WAL without the entry it commits.
+//          WriteAheadLog-A3  a snapshot record includes the cluster configuration, because etcd 3.5 requires it.
+// COST     Each record is encoded once into a reusable buffer. Nothing is allocated once the buffer has grown.
 // READ NEXT Frame.swift.
 
 internal import Bytes
@@ -28,31 +27,33 @@ package import Identifiers
 internal import Protobuf
 package import RaftMessages
 
-/// The index and term of a log entry. The term is needed because entries of different terms can have the same index.
+/// Identifies a Raft log entry. The index isn't enough, because leaders in different terms can put different entries at
+/// the same index.
 package struct LogPosition: Hashable, Sendable, CustomStringConvertible {
     package var term: Term
     package var index: LogIndex
 
-    /// By default the position before the first entry.
+    /// Defaults to the position before the first entry.
     package init(term: Term = .zero, index: LogIndex = .zero) {
         self.term = term
         self.index = index
     }
 
-    /// The last entry that a snapshot includes.
+    /// The position of the last entry that a snapshot covers.
     package init(_ snapshot: SnapshotMetadata) { self.init(term: snapshot.term, index: snapshot.index) }
     package init(_ snapshot: SnapshotRecord) { self.init(term: snapshot.term, index: snapshot.index) }
 
-    /// `7@3` is entry 7 of term 3.
+    /// For example, `7@3` is the entry at index 7, from term 3.
     package var description: String { "\(index)@\(term)" }
 }
 
-/// Records to be written, in order.
+/// An ordered list of records waiting to be written to the WAL.
 package struct LogBatch: ~Copyable, Sendable {
-    /// The encoded data of all records, without frames.
+    /// The records' encoded data, back to back and not yet framed.
     private(set) var bytes = ByteBuffer()
     /// The type of each record, and where its data ends in `bytes`.
     private(set) var marks: [Mark] = []
+    /// The last entry added. This and the next two fields let the WAL track its contents without decoding `bytes`.
     package private(set) var lastEntry: LogPosition?
     package private(set) var lastState: HardState?
     /// The snapshot with the highest index in this batch.
@@ -69,11 +70,11 @@ package struct LogBatch: ~Copyable, Sendable {
 
     package var isEmpty: Bool { marks.isEmpty }
     package var count: Int { marks.count }
-    /// The size of all data in bytes. Used to limit how much memory a slow disk can tie up.
+    /// The total size of the data. Callers use it to limit how much memory a slow disk can tie up.
     package var sizeBytes: Int { bytes.count }
 
     package mutating func add(_ entries: [Entry]) {
-        // The elements of a span are used in place. Those of an array would be copied.
+        // Indexing a span borrows each entry in place, whereas indexing the array would copy it.
         let entries = entries.span
         for offset in entries.indices { add(entries[offset]) }
     }
@@ -92,7 +93,7 @@ package struct LogBatch: ~Copyable, Sendable {
         lastState = state
     }
 
-    /// Records that a snapshot file is durable. Call it only after that file has been synced.
+    /// Adds a record that refers to a snapshot file. That file must be fsynced before the record reaches the WAL.
     package mutating func add(_ snapshot: SnapshotRecord) {
         precondition(
             snapshot.index == .zero || snapshot.confState != nil,
@@ -103,15 +104,15 @@ package struct LogBatch: ~Copyable, Sendable {
         if position.index >= lastSnapshot?.index ?? .zero { lastSnapshot = position }
     }
 
-    /// Adds a snapshot whose file does not exist yet, and its record. Write the files of all `snapshots` before you
-    /// append the batch.
+    /// Adds the record for a snapshot whose file doesn't exist yet, and queues the snapshot in `snapshots`. The caller
+    /// must write those files before appending the batch.
     package mutating func add(_ snapshot: Snapshot) {
         let metadata = snapshot.metadata
         add(SnapshotRecord(index: metadata.index, term: metadata.term, confState: metadata.confState))
         snapshots.append(snapshot)
     }
 
-    /// Adds all records of a later batch after the ones in this batch.
+    /// Merges a later batch into this one, keeping the records in order.
     package mutating func add(_ later: borrowing LogBatch) {
         let start = bytes.count
         bytes.append(later.bytes.view)

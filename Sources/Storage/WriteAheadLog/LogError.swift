@@ -1,7 +1,7 @@
-// LogError.swift: the errors of the write-ahead log, with instructions for the operator.
+// LogError.swift: write-ahead log (WAL) errors, with instructions for the operator.
 //
-// A log that cannot be opened keeps a member from starting, often at the worst time. Each error says what happened,
-// where (file and byte), what it means, and what to do:
+// A member that can't open its WAL can't start, so these errors tend to be read in the middle of an outage. Each one
+// says what happened, where (the file and byte offset), what it means and what to do next:
 //
 //     0000000000000000-0000000000000000.wal, byte 8408: the checksum of the entry record is ..., but it stores ...
 //     (changed-bytes). The record was written completely and has changed since ... Do not truncate or edit ...
@@ -13,48 +13,51 @@ package import Disk
 package import Identifiers
 package import RaftMessages
 
+/// A failure to create, read or write the WAL.
 package enum LogError: Error, Sendable {
-    /// A disk operation failed. The log then writes nothing more, because it cannot know which bytes were saved.
+    /// A disk operation failed. The WAL accepts no more writes after this, since it can't know which bytes were saved.
     case disk(DiskError, doing: String)
+    /// The directory contains no WAL segments.
     case noLog(directory: String)
-    /// The log is damaged, according to this row of the recovery table.
+    /// The WAL is corrupt. Includes the row of the recovery table that rejected it (Recovery.swift).
     case corrupt(RecoveryRow, Corruption)
-    /// Every record is valid, but records or files are missing or do not belong together.
+    /// No checksum failed, but records or segments are missing or don't belong together.
     case disordered(LogInconsistency, file: String, offset: Int)
-    /// Another process has this log open for writing.
+    /// Another process has this WAL open for writing.
     case inUse(file: String)
-    /// An earlier disk error stopped this log. It has to be opened again.
+    /// An earlier disk error stopped this WAL, and it has to be reopened.
     case stopped(because: String)
 
     package struct Corruption: Hashable, Sendable {
         package let file: String
-        /// Where the unreadable record starts: the end of the last valid one.
+        /// The byte offset of the unreadable record, which is also where the last valid one ends.
         package let offset: Int
-        /// What was found there.
+        /// A description of what we found there.
         package let seen: String
     }
 }
 
-/// Why a set of valid records is not a usable log.
+/// Why records that are individually valid don't add up to a usable WAL.
 package enum LogInconsistency: Hashable, Sendable {
-    /// A segment between two others does not exist.
+    /// There's a gap in the segments' sequence numbers.
     case fileMissing(sequence: UInt64)
-    /// No segment begins at or before this index, where the member has to start reading.
+    /// The member has to replay the WAL from this index, but even the oldest segment starts later.
     case startMissing(LogIndex)
+    /// No record identifies the member and its cluster.
     case metadataMissing
     /// Two metadata records name different members or clusters.
     case metadataDiffers
-    /// The checksum is correct, but the data cannot be decoded as its type.
+    /// The checksum matches, but the data can't be decoded as this type of record.
     case undecodable(RecordType, reason: String)
     /// An entry or a hard state has a lower term than the one before it.
     case termDecreases(from: Term, to: Term)
     /// One or more entries are missing before `found`.
     case entryGap(expected: LogIndex, found: LogIndex)
-    /// The log has no record of the snapshot that the member starts from.
+    /// The WAL has no record of the snapshot the member is starting from.
     case snapshotMissing(LogPosition)
-    /// The log records that snapshot with another term.
+    /// The WAL records a snapshot at the right index, but with a different term.
     case snapshotDiffers(wanted: LogPosition, found: LogPosition)
-    /// The hard state says that an entry is committed, but the log ends before it.
+    /// The hard state's commit index is past the last entry, so committed entries are missing.
     case commitBeyondEnd(commit: LogIndex, last: LogIndex)
 }
 
@@ -74,10 +77,10 @@ extension LogError: CustomStringConvertible {
         }
     }
 
-    /// What that means, and what to do. Empty if the reason is enough.
+    /// What the error means and what to do about it. Empty if `reason` says it all.
     package var advice: String {
         switch self {
-        // With a known remedy, such as to change the owner of a file, the disk needs no repair.
+        // This disk error has its own remedy, such as changing a file's owner, so don't suggest replacing the disk.
         case .disk(let error, _) where error.remedy != nil: ""
         case .disk:
             "Data written after the last successful sync may be lost. Stop the member, repair or replace the disk, "

@@ -1,23 +1,25 @@
-// LogReader.swift: reads the log files and reconstructs the member's entries and hard state.
+// LogReader.swift: replaying the write-ahead log (WAL) to rebuild a member's Raft log and hard state.
 //
-// The log is a history. It still contains entries that a new leader replaced later, and every hard state that was
-// ever saved. When a member starts, it chooses the snapshot from which it continues, and applies the records in order:
+// The WAL isn't a copy of the Raft log, but an append-only history of changes to it. It still contains entries that a
+// new leader later overwrote, and old versions of the hard state (term, vote and commit index). To get back to where it
+// left off, a restarting member picks a snapshot and replays the records in order:
 //
-//     record                     effect
-//     metadata                   must be the same in every file; otherwise files of two logs were mixed
+//     record                     what replaying it does
+//     metadata                   must match in every segment, or segments from two WALs have been mixed
 //     entry i                    replaces entry i and all entries after it; a gap is an error
 //     state                      replaces the hard state
-//     the chosen snapshot        must have the same term; may discard entries (`Collector`)
-//     any other snapshot         ignored here; `survey` lists them
-//     a sync mark                none
+//     the chosen snapshot        must have the expected term; may discard conflicting entries
+//     any other snapshot         nothing
+//     a sync mark                nothing
 //
-// Entries up to the newest snapshot are not needed. A snapshot counts only if two things are true. The log has a record
-// of it, which is written after the snapshot file was synced. And its index is not above the last commit index in the
-// log; otherwise the member crashed before it had accepted the snapshot. A member therefore reads its log twice. First,
-// `survey` lists the snapshots that count. The caller picks the newest one with an intact file (SnapshotFiles.swift).
-// Then `read` starts in the last file that begins at or before that snapshot.
+// The member doesn't need the entries its snapshot covers, so it wants the newest snapshot it can use. But only the WAL
+// knows which ones are usable, so we read it twice:
 //
-// COST     the entries after the snapshot are kept in memory, because Raft works on them.
+//     1  `survey` lists the usable snapshots. The caller picks the newest one with an intact file
+//        (SnapshotFiles.swift).
+//     2  `read` replays the WAL from the last segment that starts at or before that snapshot.
+//
+// COST     All entries after the snapshot are loaded into memory, where Raft needs them.
 // READ NEXT LogError.swift.
 // SHOWN BY LogReaderTests, GoldenLogTests.
 
@@ -27,13 +29,13 @@ package import Identifiers
 internal import Protobuf
 package import RaftMessages
 
-/// What a member's log contains after a given snapshot.
+/// The result of replaying a member's WAL from a given snapshot.
 package struct LogContents: Sendable {
-    /// The snapshot before the first entry; index 0 if the log was read from its beginning.
+    /// The snapshot that `entries` follows. Its index is 0 if the WAL was replayed from the beginning.
     package let start: LogPosition
-    /// The identifiers of the member and its cluster, encoded.
+    /// The encoded member ID and cluster ID.
     package let metadata: ByteSlice
-    /// The last hard state; nil if none was ever saved.
+    /// The latest hard state, or nil if none was ever saved.
     package let state: HardState?
     /// The entries after `start`, without gaps.
     package let entries: [Entry]
@@ -45,25 +47,27 @@ package struct LogContents: Sendable {
     }
 }
 
-/// Where the records of a log end, and why.
+/// Where the WAL's valid records end, and why. The writer resumes appending from here.
 package struct LogEnd: Sendable {
-    /// The newest file.
+    /// The newest segment.
     package let segment: SegmentName
-    /// Where its last valid record ends, in bytes.
+    /// The byte offset just past the segment's last valid record.
     package let offset: Int
-    /// The size of the file.
+    /// The segment's file size, including preallocated space.
     package let sizeBytes: Int
     /// The running checksum at `offset`.
     package let checksum: UInt32
-    /// Why the records end there. The row's verdict is never `reject`: that is thrown as an error.
+    /// The recovery table row that explains why the records end here. Its verdict is never `reject`, since the reader
+    /// throws an error in that case.
     package let row: RecoveryRow
-    /// The number of valid records in all files that were read, including sync marks.
+    /// The number of valid records in all the segments we read, including sync marks.
     package let records: Int
 }
 
-/// Reads logs without changing or locking them.
+/// Reads a WAL without modifying or locking it.
 package enum LogReader {
-    /// Reads everything after the snapshot `start`. Throws if the log has no record of that snapshot.
+    /// Returns the hard state and the entries after the snapshot `start`. Throws if the WAL is corrupt or inconsistent,
+    /// or has no record of that snapshot. A torn write at the end is reported in the result, but not repaired.
     package static func read<Store: Disk>(
         _ directory: String, on disk: Store, from start: LogPosition = LogPosition()
     ) throws(LogError) -> LogContents {
@@ -75,11 +79,12 @@ package enum LogReader {
         return try collector.finish(at: end)
     }
 
-    /// Lists the snapshots that a member can start from, in the order they were recorded: those up to the last commit
-    /// index.
+    /// Lists the snapshots a member can safely start from, in the order they were recorded.
     package static func survey<Store: Disk>(
         _ directory: String, on disk: Store
     ) throws(LogError) -> [LogPosition] {
+        // Collect the snapshot records and the latest commit index. We go by the WAL rather than by which snapshot
+        // files exist, because a snapshot's record is only written once its file has been fsynced.
         var snapshots: [LogPosition] = []
         var commit = LogIndex.zero
         let segments = try segments(in: directory, on: disk, reachingBackTo: nil)
@@ -90,15 +95,21 @@ package enum LogReader {
             default: break
             }
         }
+
+        // A snapshot beyond the commit index means the member crashed before it finished accepting that snapshot: the
+        // record reached the disk, but the hard state that goes with it didn't. Leave it out, or the member would start
+        // with more entries applied than it knows to be committed.
         return snapshots.filter { $0.index <= commit }
     }
 
     /// Calls `visit` for every valid record, oldest first, and returns where the records end. Throws if the recovery
-    /// table's verdict is `reject`.
+    /// table rejects a segment. `segments` must not be empty.
     package static func walk<Store: Disk>(
         _ segments: [SegmentName], in directory: String, on disk: Store,
         visit: (SegmentName, LogRecord) throws(LogError) -> Void
     ) throws(LogError) -> LogEnd {
+        // Carry the running checksum from each segment into the next. That way we notice a segment that's valid on its
+        // own but doesn't continue the previous one.
         var checksum: UInt32 = 0
         var records = 0
         for segment in segments {
@@ -113,10 +124,16 @@ package enum LogReader {
                     records += 1
                     try visit(segment, record)
                 case .stop(let finding, let seen):
+                    // This segment has no more valid records. The recovery table tells us whether that's a clean end, a
+                    // torn write or corruption. We never skip a bad record and read on, since it may have held a vote
+                    // or an acknowledged entry.
                     let row = Recovery.row(for: finding, in: place)
                     if row.verdict == .reject {
                         throw .corrupt(row, .init(file: segment.description, offset: scanner.offset, seen: seen))
                     }
+
+                    // An earlier segment only gets here if it ended cleanly, so move on to the next. In the newest
+                    // segment, we've reached the end of the WAL.
                     if place == .earlierFile { break file }
                     return LogEnd(
                         segment: segment, offset: scanner.offset, sizeBytes: scanner.sizeBytes,
@@ -128,7 +145,8 @@ package enum LogReader {
         preconditionFailure("WriteAheadLog-T4: a log without files")
     }
 
-    /// The files to read, oldest first. With an index, starts at the last file that begins at or before it.
+    /// Returns the segments needed to replay the WAL from `index`, oldest first, or all of them if `index` is nil.
+    /// Throws if there are none, if they don't go back far enough, or if there's a gap between them.
     package static func segments<Store: Disk>(
         in directory: String, on disk: Store, reachingBackTo index: LogIndex?
     ) throws(LogError) -> [SegmentName] {
@@ -136,19 +154,24 @@ package enum LogReader {
             try SegmentName.list(in: directory, on: disk)
         }
         guard let oldest = names.first else { throw .noLog(directory: directory) }
+
+        // Start at the last segment whose first index is at or before `index`. For example, if segments start at 0, 51
+        // and 120, a snapshot at 100 only needs the last two.
         if let index {
             guard let first = names.lastIndex(where: { $0.firstIndex <= index }) else {
                 throw .disordered(.startMissing(index), file: oldest.description, offset: 0)
             }
             names.removeFirst(first)
         }
+
+        // From there on, the sequence numbers must be consecutive. A gap among the segments we skipped doesn't matter.
         for (name, next) in zip(names, names.dropFirst()) where next.sequence != name.sequence &+ 1 {
             throw .disordered(.fileMissing(sequence: name.sequence &+ 1), file: next.description, offset: 0)
         }
         return names
     }
 
-    /// Decodes the message in a record whose checksum was verified.
+    /// Decodes the protobuf message in a record whose checksum has already been verified.
     static func decode<Message: WireMessage>(
         _: Message.Type, _ record: LogRecord, _ file: SegmentName
     ) throws(LogError) -> Message {
@@ -161,39 +184,29 @@ package enum LogReader {
     }
 }
 
-/// Runs disk operations. If one fails, the error says what its purpose was.
+/// Runs disk operations, and wraps any failure in an error that says what we were trying to do.
 func onDisk<Result: ~Copyable>(
     _ purpose: @autoclosure () -> String, _ body: () throws(DiskError) -> Result
 ) throws(LogError) -> Result {
     do throws(DiskError) { return try body() } catch { throw .disk(error, doing: purpose()) }
 }
 
-/// Applies the records in order, as the table at the top of this file describes.
-///
-/// Entries can conflict with a snapshot. A member that lags far behind receives a snapshot from the leader. It may have
-/// entries beyond that snapshot which were never committed. Raft's rule (section 7 of the paper) is to keep the
-/// following entries only if the log contains the snapshot's last entry with the same term, and to discard the whole
-/// log otherwise. etcd does not apply this rule when it reads the log after a restart. If a member crashes right after
-/// it received such a snapshot, etcd starts it with a log whose terms decrease, and the member then compares
-/// candidates' logs with the term of an entry that was never committed. We apply the rule here too. For every other
-/// log, the result is the same as etcd's.
-///
-///     entries:    ... 149@3 150@3 151@3 ... 200@3      (149@3 is entry 149 of term 3; 150 to 200 were never committed)
-///     snapshot:   180@5                                 but entry 180 in this log has term 3
-///     result:     start 180@5, no entries
-///     etcd's:     start 180@5, entries 181@3 ... 200@3
+/// Replays WAL records one at a time, following the table at the top of this file.
 private struct Collector {
+    /// The snapshot we're replaying from.
     let start: LogPosition
     var metadata: ByteSlice?
     var state: HardState?
+    /// The Raft log after `start`, as of the last record we replayed.
     var entries: [Entry] = []
-    /// The term of the entry at the start's index, if the log contains that entry.
+    /// The Raft log's term at the snapshot's index, or nil if we have neither that entry nor the snapshot's record yet.
     var termAtStart: Term?
-    /// Whether the log has a record of the snapshot `start`.
+    /// Whether we've seen the record for the snapshot `start`.
     var foundStart = false
 
     init(start: LogPosition) { self.start = start }
 
+    /// Replays the next record. Throws if it's inconsistent with the earlier ones.
     mutating func take(_ record: LogRecord, from file: SegmentName) throws(LogError) {
         switch record.type {
         case .metadata:
@@ -207,6 +220,9 @@ private struct Collector {
             try check(newer.term, follows: state?.term, at: record.offset, of: file)
             state = newer
         case .snapshot:
+            // Only the snapshot we're starting from matters. Snapshots cover committed entries, and a cluster commits
+            // just one entry at each index, so a different term means the snapshot file and the WAL don't belong
+            // together.
             let found = LogPosition(try LogReader.decode(SnapshotRecord.self, record, file))
             guard found.index == start.index else { break }
             guard found.term == start.term else {
@@ -214,46 +230,77 @@ private struct Collector {
                     .snapshotDiffers(wanted: start, found: found), file: file.description, offset: record.offset)
             }
             foundStart = true
+
+            // The entries so far may conflict with the snapshot. When a follower receives a snapshot from the leader,
+            // it can still have uncommitted entries from an old leader that go past it. Raft keeps those only if the
+            // log contains the snapshot's last entry with the same term, and otherwise discards the whole log (Raft
+            // paper, section 7). Discarded entries stay in the WAL, so we have to apply that rule again here. In this
+            // example, 149@3 is entry 149 from term 3:
+            //
+            //     entries:    ... 149@3 150@3 151@3 ... 200@3      150 to 200 were never committed
+            //     snapshot:   180@5                                but the follower's entry 180 has term 3
+            //     result:     start 180@5, no entries
+            //     etcd's:     start 180@5, entries 181@3 ... 200@3
+            //
+            // etcd doesn't apply the rule during replay. If a member crashes right after receiving such a snapshot, it
+            // restarts with a log whose terms decrease, and judges candidates' logs by the term of an entry that was
+            // never committed. For any other log, we get the same result as etcd.
             if start.index > .zero, termAtStart != start.term { entries.removeAll() }
-            // The log may contain a second record of the same snapshot, after more entries. That record must not
-            // discard these entries.
+
+            // From here on, the log agrees with the snapshot. Remember that, because the same snapshot may be recorded
+            // again later, and its second record must not discard the entries in between.
             termAtStart = start.term
         default: break
         }
     }
 
+    /// Replays an entry record, which replaces any entry at the same index and everything after it.
     private mutating func take(_ entry: Entry, at offset: Int, of file: SegmentName) throws(LogError) {
         guard entry.index > start.index else {
-            // An entry at or before the start replaces all entries after it.
+            // The snapshot covers this index, so we don't keep the entry. But writing it still truncated the Raft log,
+            // which makes everything we've collected so far obsolete. If it's at exactly the snapshot's index, save its
+            // term to compare with the snapshot's.
             entries.removeAll()
             termAtStart = entry.index == start.index ? entry.term : nil
             return
         }
-        // Subtract as integers: a damaged file may contain any index, so an addition could overflow.
+
+        // Find where the entry goes in `entries`. It can overwrite an entry or follow the last one, but anything
+        // further means entries are missing. We subtract raw integers because a corrupt file can contain any index, and
+        // adding could overflow.
         let place = entry.index.rawValue - start.index.rawValue - 1
         guard place <= UInt64(entries.count) else {
             let expected = LogIndex(rawValue: start.index.rawValue &+ UInt64(entries.count) &+ 1)
             throw .disordered(
                 .entryGap(expected: expected, found: entry.index), file: file.description, offset: offset)
         }
+
+        // If we already have this index, a new leader overwrote a conflicting part of the log (Raft paper, section
+        // 5.3). The WAL has no record type for truncation, so the repeated index implies it: replaying 4@1 5@1 6@1 5@2
+        // leaves 4@1 5@2.
         entries.removeSubrange(Int(place)...)
         try check(entry.term, follows: entries.last?.term, at: offset, of: file)
         entries.append(entry)
     }
 
-    /// Throws if a term is lower than the one before it. No checksum covers the type of a record, and one flipped bit
-    /// turns an entry into a hard state, or the reverse. The numbers then have other meanings, which usually shows as a
-    /// term that decreases.
+    /// Throws if a term is lower than the one before it, which never happens in Raft.
+    ///
+    /// This covers a blind spot in the checksum, which doesn't include the record's type. One flipped bit can turn an
+    /// entry into a hard state or vice versa. Its fields are then misread, which usually shows up as a decreasing term.
     private func check(_ term: Term, follows earlier: Term?, at offset: Int, of file: SegmentName) throws(LogError) {
         guard let earlier, term < earlier else { return }
         throw .disordered(.termDecreases(from: earlier, to: term), file: file.description, offset: offset)
     }
 
+    /// Checks that nothing essential is missing once all records have been replayed, and returns the result.
     func finish(at end: LogEnd) throws(LogError) -> LogContents {
         let file = end.segment.description
         guard let metadata else { throw .disordered(.metadataMissing, file: file, offset: end.offset) }
         guard foundStart else { throw .disordered(.snapshotMissing(start), file: file, offset: end.offset) }
         let contents = LogContents(start: start, metadata: metadata, state: state, entries: entries, end: end)
+
+        // A hard state is written after the entries it commits (WriteAheadLog-A2), and we stop reading at the first bad
+        // record. So not even a torn write can leave the commit index past the last entry. If it is, we've lost data.
         if let commit = state?.commit, commit > contents.last.index {
             throw .disordered(
                 .commitBeyondEnd(commit: commit, last: contents.last.index), file: file, offset: end.offset)

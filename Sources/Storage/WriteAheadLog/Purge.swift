@@ -1,19 +1,16 @@
-// Purge.swift: deletes log and snapshot files that are no longer needed.
+// Purge.swift: deleting old WAL segments and snapshot files.
 //
-// A new snapshot makes older log files and older snapshots unnecessary. etcd keeps the last five of each (flags
-// --max-wals and --max-snapshots; 0 keeps all) and checks every 30 seconds.
+// A new snapshot makes older WAL segments and snapshots obsolete, and they'd eventually fill the disk if nothing
+// deleted them. etcd purges every 30 seconds and keeps the newest five of each (set with --max-wals and
+// --max-snapshots, where 0 keeps everything).
 //
 //     0-0.wal  1-33.wal  2-7a.wal  3-b0.wal  4-e1.wal  5-120.wal  6-15c.wal       keep 5
 //     ^^^^^^^  ^^^^^^^^                      ~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~        ~ locked by the member
 //     deleted  deleted
 //
-// LOCKS show which files are needed. A member keeps a lock on each log file with entries after its newest snapshot, and
-// `WriteAheadLog.release` unlocks the others. If the purge can lock a file, no member needs it. Even a bug elsewhere
-// cannot make the purge delete a file that is in use.
-//
-// The purge begins with the oldest file and stops at the first locked one, because the sequence numbers of log files
-// must have no gap. The directory is not synced afterwards, so a crash may restore some deleted files. That is
-// harmless: they are older than any entry the member needs, and the next purge deletes them again.
+// The purge knows nothing about Raft, and relies on file locks to tell which segments are still needed. A member holds
+// a lock on every segment with entries after its newest snapshot, and `WriteAheadLog.release` unlocks the rest. So even
+// a buggy caller can't make the purge delete a segment that's in use.
 //
 // READ NEXT LogInvariants.swift.
 // SHOWN BY PurgeTests, CrashTests.
@@ -22,27 +19,35 @@ package import Disk
 package import Identifiers
 
 package enum Purge {
-    /// Deletes the oldest files whose names end in `suffix` until `keep` are left, and returns the names of the deleted
-    /// ones. 0 keeps all files. Stops at the first file that is locked.
+    /// Deletes the oldest files ending in `suffix` until only `keep` remain, stopping early at a locked file. Returns
+    /// the deleted names. A `keep` of 0 keeps everything.
     @discardableResult
     package static func files<Store: Disk>(
         endingIn suffix: String, keeping keep: Int, in directory: String, on disk: Store
     ) throws(DiskError) -> [String] {
         guard keep > 0 else { return [] }
+
+        // The names consist of zero-padded hex numbers, so sorting them as strings puts the oldest first.
         let names = try disk.list(directory).filter { $0.hasSuffix(suffix) }.sorted()
         var removed: [String] = []
         for name in names.dropLast(keep) {
             let path = joinPath(directory, name)
             let file = try disk.open(path, .writing)
+
+            // If we can't get the lock, the member still needs this segment. Stop rather than skip it, because deleting
+            // a later one would leave a gap in the sequence numbers, and a WAL with a gap is rejected at startup.
             guard try file.tryLock(.openFileDescription) else { break }
             try disk.remove(path)
             removed.append(name)
         }
+
+        // We don't fsync the directory, so a crash may bring deleted files back. They're older than any entry the
+        // member needs, and the next purge will delete them again.
         return removed
     }
 
-    /// Deletes temporary files that an interrupted start, defragmentation or snapshot left in the snapshot directory.
-    /// The caller must have locked the database, or these files may belong to another process that is running.
+    /// Deletes temporary files left in the snapshot directory by an interrupted startup, defragmentation or snapshot.
+    /// The caller must hold the database lock, or the files could belong to another running process.
     @discardableResult
     package static func leftovers<Store: Disk>(in directory: String, on disk: Store) throws(DiskError) -> [String] {
         try remove(in: directory, on: disk) {
@@ -50,15 +55,18 @@ package enum Purge {
         }
     }
 
-    /// Deletes databases that were received from a leader with snapshots up to `index`. The member's own database must
-    /// contain everything up to there, so that no start needs them. They remain if Raft ignores the snapshot, for
-    /// example because another member leads by now.
+    /// Deletes database files that a leader sent with snapshots at or before `index`. Such a file is left behind when
+    /// Raft ignores the snapshot, for example because the leader has changed in the meantime.
+    ///
+    /// The member's own database must already contain everything up to `index`, or a restart might need the files.
     @discardableResult
     package static func receivedDatabases<Store: Disk>(
         upTo index: LogIndex, in directory: String, on disk: Store
     ) throws(DiskError) -> [String] {
         try remove(in: directory, on: disk) { name in
             guard name.hasSuffix(".snap.db") else { return false }
+
+            // The rest of the name is the snapshot's index in hex. If it doesn't parse, keep the file.
             let snapshotIndex = UInt64(name.dropLast(8), radix: 16) ?? .max
             return snapshotIndex <= index.rawValue
         }

@@ -1,121 +1,125 @@
-// Recovery.swift: what a crash can leave at the end of the log, and what to do about it.
+// Recovery.swift: deciding whether the WAL ends cleanly, in a torn write or in corruption.
 //
-// When a member starts, it reads its log up to the last valid record, and has to decide why there is no next one.
-// Removing records that were acknowledged loses data. Refusing to start because the last, never acknowledged write is
-// incomplete would make every power failure a job for an operator. This table decides:
+// On startup, a member reads its write-ahead log (WAL) up to the last valid record, then has to work out why there
+// isn't another. A crash may have left a torn write, one that only partly reached the disk. It was never acknowledged,
+// so we can drop it, and refusing to start would mean calling an operator after every power failure. But a corrupt
+// record may have been acknowledged, and dropping it would lose data. This table tells the two apart:
 //
-//     what is found where the next record should start      newest file    any earlier file
-//     ---------------------------------------------------   ------------   ----------------
-//     the file ends exactly there                           end            end
-//     only zeros                                            end            end
-//     a hole: a length word of zero, and then other bytes   repair         reject
-//             a record that the end of the file cuts off    repair         reject
-//             an invalid record with a sector of zeros      repair         reject
-//     a hole, and proof that it had been synced             reject         reject
-//     a length of 10 MiB or more, but no such record        reject         reject
-//     an invalid record, and none of its sectors is zero    reject         reject
-//     a valid record of an unknown type                     reject         reject
-//     a first checksum that does not continue the chain     reject         reject
+//     what we find where the next record should start       newest segment   earlier segment
+//     ---------------------------------------------------   --------------   ---------------
+//     the end of the file                                   end              end
+//     only zeros                                            end              end
+//     a hole: a zero length word, followed by more data     repair           reject
+//             a record cut off by the end of the file       repair           reject
+//             an invalid record with an all-zero sector     repair           reject
+//     a hole, and proof that it had been fsynced            reject           reject
+//     a length of 10 MiB or more, but no such record        reject           reject
+//     an invalid record with no all-zero sector             reject           reject
+//     a valid record of an unknown type                     reject           reject
+//     a first checksum that doesn't continue the chain      reject           reject
 //
-//     end      nothing is wrong: the log ends here, or continues in the next file
-//     repair   copy the file, remove the incomplete write, and start
-//     reject   change nothing, and do not start
+//     end      nothing is wrong: the WAL ends here, or continues in the next segment
+//     repair   back up the segment, remove the torn write and start
+//     reject   change nothing and refuse to start
 //
-// ONE CASE CANNOT BE TOLD APART from a torn write: damage that reaches the last write, so that no later record remains
-// as proof. Small writes can share that last sector, and a newest file that was cut short or deleted has lost all proof.
-// The member then starts without entries that it may have acknowledged, unless its database contains them.
+// There's one blind spot. A hole that reaches the last write leaves no later record to prove it had been fsynced, so it
+// looks exactly like a torn write. Several small writes can share that last sector, and truncating or deleting the
+// newest segment destroys the proof too. The member then starts without entries it may have acknowledged, unless
+// they're already in its backend.
 //
-// RULES    WriteAheadLog-T1  every finding in every place matches exactly one row.
-//          WriteAheadLog-T2  only the newest file is ever changed, and only after the last valid record.
-//          WriteAheadLog-T3  before anything but zeros is removed, the file is copied to a new `.broken` file.
-//          WriteAheadLog-T4  a log that is read has at least one file.
-// IN ETCD    server/storage/wal/wal.go: ReadAll, and Repair in repair.go. It removes every hole in the newest file.
+// RULES    WriteAheadLog-T1  every combination of finding and segment position matches exactly one row.
+//          WriteAheadLog-T2  only the newest segment is ever modified, and only after its last valid record.
+//          WriteAheadLog-T3  before anything but zeros is removed, the segment is copied to a new `.broken` file.
+//          WriteAheadLog-T4  a WAL that's being read has at least one segment.
+// IN ETCD    server/storage/wal/wal.go: ReadAll, and Repair in repair.go. etcd repairs any hole in the newest file.
 // READ NEXT SyncMarks.swift.
-// SHOWN BY RecoveryTableTests (each row, with real bytes), GoldenLogTests (compares the verdicts with etcd).
+// SHOWN BY RecoveryTableTests (each row, with real bytes), GoldenLogTests (compares our verdicts with etcd's).
 
-/// What a reader can find where the next record should start.
+/// What the reader found where it expected the next record.
 package enum Finding: Hashable, Sendable, CaseIterable {
-    /// The file ends there.
+    /// The file ends right after the previous record.
     case fileEnds
-    /// Zeros up to the end of the file: this part was reserved but not written yet.
+    /// Zeros all the way to the end of the file: preallocated space that hasn't been written yet.
     case zeroLength
-    /// A length word of zero, but later bytes are not zero.
+    /// The length word is zero, but there's more data after it.
     case lengthMissing
-    /// One to seven bytes, too few for a length word.
+    /// Only one to seven bytes are left, too few for a length word.
     case wordCut
-    /// A possible length, but the file is shorter.
+    /// The length is plausible, but the file ends before the record does.
     case recordCut
-    /// A length of 10 MiB or more, but the fields of the record do not have this length.
+    /// The length is 10 MiB or more, and what follows isn't a record of that size.
     ///
-    /// A length word is always within one sector (WriteAheadLog-F1), so a torn write cannot produce a wrong length.
-    /// etcd 3.5.1 refuses such a log too; later 3.5 releases repair it.
+    /// A torn write can't produce a wrong length, because length words are aligned to 8 bytes and so never span two
+    /// sectors (WriteAheadLog-F1). etcd 3.5.1 rejects such a WAL too, while later 3.5 releases repair it.
     case lengthAbsurd
-    /// Not a valid record, and one of its sectors is all zero.
+    /// The record is invalid, and one of its sectors is all zeros.
     case sectorMissing
-    /// Bytes are missing in one of these ways, although they had been synced.
+    /// Bytes are missing in one of the ways above, even though they had been fsynced.
     ///
-    /// A member that continued without them could help to elect a leader that lacks acknowledged entries. The paper
-    /// "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018) shows that many systems lose data this way.
+    /// Suppose an entry was committed on two of three members. If one of them carries on without it, it can vote for
+    /// the third, electing a leader that lacks a committed entry. The paper "Protocol-Aware Recovery for
+    /// Consensus-Based Storage" (FAST 2018) shows that many systems lose data this way.
     case syncedBytesMissing
-    /// Not a valid record, although every sector was written.
+    /// The record is invalid even though all its sectors were written, for example because a bit flipped.
     ///
-    /// A flipped bit is not repaired: the record was written completely, so it may have been acknowledged. Without it,
-    /// the member could forget an entry that it confirmed to the leader, or vote twice in one term. A majority that
-    /// counts on this member would then be wrong. Remove the member from the cluster and add it again, so that it
-    /// copies the data from the others.
+    /// We don't repair this, since a completely written record may have been acknowledged. By dropping it, the member
+    /// could forget an entry it acknowledged to the leader or vote twice in one term, undermining any quorum it was
+    /// part of. The fix is to remove the member and add it again, so it gets a fresh copy of the data from the others.
     case bytesChanged
     /// A record with a correct checksum and an unknown type.
     case typeUnknown
-    /// The file's first checksum differs from the running checksum at the end of the previous file.
+    /// The segment's first checksum doesn't match the running checksum at the end of the previous segment.
     case chainBroken
 }
 
+/// Whether a segment is the last one in the WAL, which determines whether a crash can explain a hole in it.
 package enum SegmentPosition: Hashable, Sendable, CaseIterable {
-    /// The file that records are appended to. Only this one can be incomplete after a crash.
+    /// The segment being appended to. It's the only one a crash can leave incomplete.
     case newestFile
-    /// A file that is followed by another one.
+    /// Any segment before the newest.
     ///
-    /// It is never repaired, because a file is synced before the next one gets its final name (L3 in
-    /// LogInvariants.swift). If a sector is missing in an earlier file, the cause was not a crash of this server, and
-    /// the lost records may have been acknowledged.
+    /// We never repair these, because a segment is fsynced before the next one gets its final name (L3 in
+    /// LogInvariants.swift). A crash therefore can't explain a missing sector, and the lost records may have been
+    /// acknowledged.
     case earlierFile
 }
 
+/// What to do about a finding.
 package enum Verdict: Hashable, Sendable {
-    /// Nothing is wrong: the records of this file end here.
+    /// Nothing is wrong. This segment's records simply end here.
     case end
-    /// The hole is what a crash leaves of a write that was not synced yet. Remove it, and everything after it.
+    /// A crash tore a write that hadn't been fsynced yet. Remove the hole and everything after it.
     ///
-    /// A record is acknowledged only after a sync that covers it and all records before it. If a crash has made the
-    /// hole, nothing from there on was acknowledged.
+    /// This is safe because a record is only acknowledged after an fsync that covers it and every record before it. If
+    /// a crash made the hole, nothing from there on was acknowledged, even if later records are intact.
     case repair
-    /// The log is damaged. Change nothing and report an error.
+    /// The WAL is corrupt. Leave it untouched and report an error.
     case reject
 }
 
+/// One row of the recovery table: the verdict for any of `findings` in any of `positions`.
 package struct RecoveryRow: Sendable {
     /// The name used in errors and tests.
     package let name: String
     package let findings: Set<Finding>
     package private(set) var positions: Set<SegmentPosition> = [.newestFile, .earlierFile]
     package let verdict: Verdict
-    /// What happened, for operators.
+    /// An explanation of what happened, for the operator.
     package let meaning: String
-    /// What the operator should do; empty if nothing.
+    /// What the operator should do, or empty if no action is needed.
     package private(set) var remedy = ""
 }
 
 package enum Recovery {
-    /// What to do with a member whose log has lost records.
+    /// Instructions for the operator when a member's WAL has lost records.
     package static let rebuild =
         "Do not truncate or edit the file. If a majority of the members works, remove this one (`etcdctl member remove`), "
         + "add it again (`etcdctl member add`), and start it with an empty data directory. Otherwise stop all members, "
         + "and give their data directories to `etcdutl recover`, which prints the next steps."
     private static let torn = "A crash during a write leaves this, and no later record shows that it had been synced."
 
-    /// The table at the top of this file. One row, `hole-in-earlier-file`, covers all missing bytes in earlier files.
-    ///
-    /// Each row has a name for errors and tests. A test checks that every possible case matches exactly one row.
+    /// The table from the top of this file. A single row, `hole-in-earlier-file`, covers the three kinds of hole in an
+    /// earlier segment. A test checks that every possible case matches exactly one row.
     package static let table: [RecoveryRow] = [
         RecoveryRow(
             name: "end-of-file", findings: [.fileEnds], verdict: .end,
@@ -169,6 +173,7 @@ package enum Recovery {
             remedy: "Put back the files that belong together. If they are lost: " + rebuild),
     ]
 
+    /// Looks up the one row that applies to a finding.
     package static func row(for finding: Finding, in place: SegmentPosition) -> RecoveryRow {
         let rows = table.filter { $0.findings.contains(finding) && $0.positions.contains(place) }
         precondition(rows.count == 1, "WriteAheadLog-T1: \(rows.count) rows for \(finding) in the \(place)")

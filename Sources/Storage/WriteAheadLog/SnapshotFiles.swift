@@ -1,8 +1,9 @@
-// SnapshotFiles.swift: snapshot files, which replace the beginning of the log.
+// SnapshotFiles.swift: snapshot files, which let a member discard the start of its WAL.
 //
-// A log that only grew would take longer to read at every start. From time to time a member saves a snapshot, and the
-// entries up to that point are no longer needed. In etcd, the keys are already in the B+tree file. The snapshot file
-// contains the rest: the cluster's members, as the JSON of etcd's older v2 store. This module does not parse that JSON.
+// If the WAL only ever grew, each restart would take longer than the last. So a member periodically saves a snapshot of
+// its state, and no longer needs the entries up to that point (Raft paper, section 7). etcd's keys are already in the
+// backend's B+tree file, so the snapshot file only holds the rest: the cluster membership, in the JSON format of etcd's
+// older v2 store. This module treats the JSON as opaque bytes.
 //
 //     0000000000000002-00000000000001e4.snap          term 2, index 0x1e4
 //     +---------------------------------------+
@@ -10,17 +11,17 @@
 //     +---------------------------------------+       08, 12, ...: protobuf field tags in hexadecimal (snap.proto)
 //                                 0a JSON   12 {0a configuration  10 index  18 term}
 //
-// OLD ENTRIES ARE DELETED in step 4, after three steps that are each durable before the next one starts:
+// Entries must outlive a crash until their replacement is on disk, so each step is durable before the next starts:
 //
-//     1 commit the B+tree file               it now contains every key up to the index
-//     2 write and sync the snapshot file     and sync its directory
-//     3 append a snapshot record to the log  from now on, the snapshot counts
-//     4 release old log files, then purge    they are no longer needed
+//     1 commit the backend                     it now contains every write up to the snapshot's index
+//     2 write and fsync the snapshot file      and fsync its directory
+//     3 append a snapshot record to the WAL    from now on, a restart can use the snapshot
+//     4 release and purge old WAL segments     only now are any entries deleted
 //
-// RULES    WriteAheadLog-S0  there is no snapshot before the first entry.
-//          WriteAheadLog-S1  a snapshot is used only if the log has a record with the same term and index.
-//          WriteAheadLog-S2  the file's name, its content and the log's record have the same term and index.
-// COST     the whole file is read into memory once; in practice a few kilobytes.
+// RULES    WriteAheadLog-S0  a snapshot file covers at least one entry, so its index is never 0.
+//          WriteAheadLog-S1  a snapshot is only used if the WAL has a snapshot record with the same term and index.
+//          WriteAheadLog-S2  the file's name, its contents and the WAL record all agree on the term and index.
+// COST     The whole file is read into memory once. In practice it's a few kilobytes.
 // READ NEXT Purge.swift.
 // SHOWN BY SnapshotFileTests.
 
@@ -30,13 +31,14 @@ internal import Identifiers
 internal import Protobuf
 package import RaftMessages
 
+/// Explains why a snapshot file's contents can't be used.
 package struct SnapshotFileError: Error, Hashable, Sendable, CustomStringConvertible {
     package enum Kind: Hashable, Sendable {
-        /// The file has no content: writing it was interrupted.
+        /// The file is empty because the write was interrupted.
         case empty
-        /// The content has changed since it was written.
+        /// The contents have been corrupted since they were written.
         case badChecksum(stored: UInt32, computed: UInt32)
-        /// The content cannot be decoded as a snapshot.
+        /// The contents don't decode as a snapshot.
         case notASnapshot(reason: String)
         /// The term and index in the file differ from those in its name.
         case wrongName(contains: LogPosition)
@@ -60,42 +62,44 @@ package struct SnapshotFileError: Error, Hashable, Sendable, CustomStringConvert
 }
 
 package enum SnapshotFiles {
-    /// The largest file that is read. Real snapshot files contain a few kilobytes of JSON.
+    /// The largest file we're willing to read. Real snapshot files hold a few kilobytes of JSON.
     package static let limitBytes = 512 << 20
 
     package static func name(of position: LogPosition) -> String {
         "\(paddedHex(position.term.rawValue))-\(paddedHex(position.index.rawValue)).snap"
     }
 
-    /// The position in a snapshot file's name; nil for other files.
+    /// Parses the term and index from a snapshot file's name. Returns nil for any other file.
     package static func position(named name: String) -> LogPosition? {
-        // Segment names have the same form: two numbers of 16 hex digits.
+        // A WAL segment's name is also two 16-digit hex numbers, so we can reuse its parser.
         guard name.hasSuffix(".snap"), let parts = SegmentName(name.dropLast(5) + ".wal") else { return nil }
         return LogPosition(term: Term(rawValue: parts.sequence), index: parts.firstIndex)
     }
 
-    /// All snapshots with a file in `directory`, newest first: by term, then by index.
+    /// Lists the snapshots that have a file in `directory`, newest first (by term, then by index).
     package static func list<Store: Disk>(in directory: String, on disk: Store) throws(DiskError) -> [LogPosition] {
         try disk.list(directory).compactMap { position(named: $0) }
             .sorted { ($0.term, $0.index) > ($1.term, $1.index) }
     }
 
-    /// Writes a snapshot file. It is durable when this returns. If the file exists already, a crash does not damage it.
-    /// This matters if a member saves a snapshot again that it has just received from a leader: the log before this
-    /// snapshot is gone.
+    /// Writes a snapshot file atomically. The file is durable when this returns.
     ///
-    /// A crash during the write can leave a temporary file. A crash before the log has the snapshot's record leaves a
-    /// complete file that the log does not mention. Neither is in the list of `LogReader.survey`, so neither is ever
-    /// used.
+    /// A crash can leave behind a temporary file, or a complete file that has no record in the WAL yet. Both are
+    /// harmless, because a restart only considers the snapshots that `LogReader.survey` finds in the WAL.
     package static func write<Store: Disk>(
         _ snapshot: Snapshot, in directory: String, on disk: Store
     ) throws(DiskError) {
         let position = LogPosition(snapshot.metadata)
         precondition(position.index > .zero, "WriteAheadLog-S0: a snapshot before the first entry")
+
+        // Write a temporary file and rename it, so that a crash can't corrupt an existing copy. There is one when a
+        // follower saves a snapshot that it has just received from the leader a second time, and that follower has no
+        // earlier entries to fall back on.
         let bytes = encode(snapshot)
         try disk.replace(joinPath(directory, name(of: position)), with: bytes.view, permissions: .shared)
     }
 
+    /// Returns the contents of a snapshot file: the encoded snapshot, wrapped in a message with its checksum.
     package static func encode(_ snapshot: Snapshot) -> ByteSlice {
         let content = snapshot.encoded()
         return SnapshotFile(crc: CRC32C.checksum(content.view), data: content).encoded()
@@ -122,8 +126,8 @@ package enum SnapshotFiles {
         }
     }
 
-    /// Reads one snapshot file and checks that its content matches its name (WriteAheadLog-S2). Throws only if the disk
-    /// fails.
+    /// Reads one snapshot file and checks that its contents match its name (WriteAheadLog-S2). Disk errors are thrown,
+    /// but corruption is returned as a failure so the caller can try another file.
     package static func read<Store: Disk>(
         _ position: LogPosition, in directory: String, on disk: Store
     ) throws(LogError) -> Result<Snapshot, SnapshotFileError> {
@@ -139,9 +143,9 @@ package enum SnapshotFiles {
         } catch { return .failure(error) }
     }
 
-    /// Returns the newest snapshot that is in `recorded` (WriteAheadLog-S1) and has an intact file. If it returns nil,
-    /// the member has to read its log from the beginning. If a file is damaged, it passes the error to
-    /// `reportCorruption` and tries the next older one, which is why several are kept. It changes no file.
+    /// Returns the newest snapshot that has both a WAL record (listed in `recorded`) and an intact file. If there's
+    /// none, it returns nil and the member has to replay its WAL from the beginning. Corrupt files found along the way
+    /// are passed to `reportCorruption`. Nothing on disk is modified.
     package static func newest<Store: Disk>(
         among recorded: [LogPosition], in directory: String, on disk: Store,
         reportCorruption: (SnapshotFileError) -> Void = { _ in }
@@ -149,10 +153,14 @@ package enum SnapshotFiles {
         let known = Set(recorded)
         let present: [LogPosition]
         do throws(DiskError) { present = try list(in: directory, on: disk) } catch {
-            // A start creates a missing directory, but a tool that only checks does not.
+            // The server creates this directory at startup, but a read-only tool may find it missing.
             if error.kind == .notFound { return nil }
             throw .disk(error, doing: "listing \(directory)")
         }
+
+        // Go from newest to oldest, skipping files that the WAL has no record of (WriteAheadLog-S1). The member may
+        // have crashed halfway through saving such a snapshot, so we can't count on the WAL continuing from it. If a
+        // file is corrupt, fall back to the next older one, which is why we keep several.
         for position in present where known.contains(position) {
             switch try read(position, in: directory, on: disk) {
             case .success(let snapshot): return snapshot
@@ -162,7 +170,7 @@ package enum SnapshotFiles {
         return nil
     }
 
-    /// Renames a damaged file to `.broken`, so that no start reads it and an operator can still examine it.
+    /// Gives a corrupt file the suffix `.broken`, so that restarts ignore it but an operator can still inspect it.
     package static func setAside(_ name: String, in directory: String, on disk: some Disk) throws(DiskError) {
         let path = joinPath(directory, name)
         try disk.rename(path, to: disk.unusedBrokenName(for: path))

@@ -1,31 +1,29 @@
-// SyncMarks.swift: how a reader finds out whether a hole in the log had been synced.
+// SyncMarks.swift: finding out whether a hole in the WAL had been fsynced.
 //
-// A power failure can leave a hole of zeros in a write that was never acknowledged. A bad sector leaves the same hole
-// among records that were. The bytes before the hole are equal in both cases, so the evidence has to come after it.
-// Each write therefore begins with a sync mark, which says how far the file was synced at that time:
+// A power failure can leave a hole of zeros in a write that was never acknowledged, and it's safe to truncate the
+// write-ahead log (WAL) there. A bad sector can leave an identical hole among acknowledged records, where truncating
+// would lose data. Everything up to the hole looks the same in both cases, so the evidence has to come after it. That's
+// why we start each write with a sync mark, which records how much of the segment had been fsynced at the time:
 //
-//     byte     0            900                 2100                3000
+//     byte     0             900                  2100                  3000
 //              | ... entry 6 | mark: 900, entry 7 | mark: 2100, entry 8 | zeros
-//                                     ^ hole         ^ proves that the hole had been synced
+//                                        ^ hole     ^ proves that the hole had been fsynced
 //
-// A mark is a record of type `crc` with two numbers as its data: its own offset, and the end of the last sync. etcd
-// accepts such a record anywhere and ignores its data. The offset keeps a copy of a log inside a client's value from
-// counting as evidence. (A value that is built for its exact offset can only make a member refuse a torn write.)
+// A mark is a `crc` record whose data is two numbers: its own offset, and the offset the last fsync reached. etcd
+// accepts a `crc` record anywhere and ignores its data, so it can still read our WAL. It doesn't write marks itself,
+// but we can infer its fsyncs from the order of its records (see `isProof`).
 //
-// etcd writes no marks, but it syncs each write that has entries before it begins the next one, and ends a write with
-// the hard state. From etcd, an entry, a hard state and one more record in a row prove a sync in the same way.
-// A commit index proves nothing, because one write can carry entries and their commit.
-//
-// COST      at most 32 bytes per write. A start reads the unused part of the newest file.
+// COST      At most 32 bytes per write. On startup, we also read the unused part of the newest segment.
 // READ NEXT LogReader.swift.
-// SHOWN BY  SyncMarkTests, CrashTests (no crash looks like damage), DamagedLogTests (no damage looks like a crash).
+// SHOWN BY  SyncMarkTests, CrashTests (crashes don't look like corruption), DamagedLogTests (and vice versa).
 
 package import Bytes
 internal import Disk
 package import RaftMessages
 
 extension ByteBuffer {
-    /// Appends the mark that will be at `offset` in a file whose first `synced` bytes are durable.
+    /// Appends a sync mark saying that the segment's first `synced` bytes are durable. `offset` is where the mark
+    /// itself will be in the segment. The running checksum is stored unchanged.
     mutating func appendSyncMark(at offset: Int, synced: Int, checksum: UInt32) {
         let dataBytes = varintSize(UInt64(offset)) + varintSize(UInt64(synced))
         let padding = appendFrameHead(.crc, checksum: checksum, dataBytes: dataBytes)
@@ -35,15 +33,16 @@ extension ByteBuffer {
     }
 }
 
-/// What a file contains after its last valid record.
+/// What a segment contains after its last valid record.
 enum Remains: Equatable {
+    /// Only zeros, or nothing at all.
     case zeros
-    /// Other bytes, which a torn write may have left.
+    /// Some data, but no proof of an fsync, so it could be left over from a torn write.
     case unsynced
-    /// The record at this offset was written after the hole had been synced.
+    /// The record at this offset was written after the bytes in the hole had been fsynced.
     case synced(provedAt: Int)
 
-    /// Searches from the hole to the end of the file.
+    /// Scans from the offset `hole` to the end of the file, stopping at the first proof of an fsync.
     init(of file: some DiskFile, after hole: Int) throws(DiskError) {
         let partBytes = 256 << 10
         var search = SyncEvidenceSearch(hole: hole)
@@ -51,7 +50,8 @@ enum Remains: Equatable {
         self = .zeros
         for start in stride(from: hole, to: try file.size(), by: partBytes) {
             buffer.removeAll()
-            // The parts overlap, so that the head of each frame is complete in one of them.
+
+            // Read a little past each chunk, so we don't miss a frame header that straddles two chunks.
             _ = try file.read(partBytes + FrameHead.longestBytes, at: start, into: &buffer)
             if buffer.view.isAllZero { continue }
             self = .unsynced
@@ -64,14 +64,20 @@ enum Remains: Equatable {
 }
 
 extension Frame {
-    /// Whether a power failure explains the invalid frame at `hole`: a sector of it is missing, and nothing proves a sync.
+    /// Whether a power failure could explain the invalid frame at `hole`. Used when salvaging a corrupt WAL, where the
+    /// whole segment is already in memory.
     package static func mayBeTorn(at hole: Int, in file: ByteView) -> Bool {
+        // First, the frame has to look torn: either its length word is zero, or it has a plausible length and an
+        // all-zero sector.
         let start = hole + wordBytes
         guard start < file.count else { return false }
         let length = split(file.littleEndian(at: hole)).recordBytes
         guard length < min(unusualBytes, file.count - start),
             length == 0 || hasZeroSector(file[start..<start + length], at: start)
         else { return false }
+
+        // Second, nothing after it may prove that it had been fsynced. Skipping all-zero blocks is just an
+        // optimization.
         var search = SyncEvidenceSearch(hole: hole)
         return stride(from: hole, to: file.count, by: 4096).allSatisfy { block in
             let end = min(block + 4096, file.count)
@@ -80,21 +86,20 @@ extension Frame {
     }
 }
 
-/// Searches the frames after a hole for proof that the hole had been synced. Their checksums cannot be compared,
-/// because the hole has broken the chain.
-/// The proof is a sync mark, or a record that follows a complete write of etcd. Both count in every file, because etcd
-/// may have taken over from this server inside the hole. Our own writes do not look like etcd's: what follows their
-/// hard state is the mark of the next write. A torn write can look like them if a client's value contains a log of
-/// etcd. The member then refuses to start, which loses nothing.
+/// Searches the frames after a hole for proof that the hole had been fsynced. Feed it the segment's bytes in order.
 private struct SyncEvidenceSearch {
     let hole: Int
-    /// Where the last entry ends, and the last hard state that directly follows an entry.
+    /// Where the most recent entry ends.
     var entryEnd: Int?
+    /// Where the most recent hard state that directly follows an entry ends. In etcd, that's the end of a write.
     var writeEnd: Int?
 
-    /// Returns the offset of the first proof that begins before `end`. `bytes` are those of the file from `start` on.
+    /// Returns the offset of the first frame that starts before `end` and proves an fsync, or nil if there is none.
+    /// `bytes` holds the file's contents from the offset `start` on.
     mutating func proof(in bytes: ByteView, at start: Int, before end: Int) -> Int? {
-        // The lengths in the hole are lost, so a frame can begin at any multiple of 8 (WriteAheadLog-F1).
+        // We can't hop from frame to frame, because the length words in the hole are lost. But frames are aligned to 8
+        // bytes (WriteAheadLog-F1), so we try every multiple of 8. We can't verify checksums either, since the hole
+        // broke their chain, so we recognize a frame by its header alone.
         let first = start + Frame.paddingBytes(after: start)
         for offset in stride(from: first, to: end, by: 8) {
             if let head = FrameHead(bytes.dropFirst(offset - start)), isProof(head, at: offset) { return offset }
@@ -102,12 +107,29 @@ private struct SyncEvidenceSearch {
         return nil
     }
 
+    /// Whether this frame, together with the ones before it, proves that the hole had been fsynced.
     private mutating func isProof(_ head: FrameHead, at offset: Int) -> Bool {
+        // A sync mark is proof if the fsync it reports went past the start of the hole. The mark also has to be at the
+        // offset it claims, or we'd be fooled by a client that stored a copy of a WAL as a value. A value crafted for
+        // its exact offset can still fool us, but that only makes the member refuse to repair a torn write.
         if head.type == .crc {
             var data = ByteCursor(head.data)
             guard (try? data.readVarint()) == UInt64(offset), let synced = try? data.readVarint() else { return false }
             return synced > UInt64(hole)
         }
+
+        // etcd doesn't write marks, but it ends a write with the hard state, and it fsyncs any write with entries
+        // before starting the next. So an entry, a hard state and one more record, back to back, also prove an fsync:
+        //
+        //     | hole | ... | entry | hard state | any record |
+        //                                       ^ etcd fsynced here
+        //
+        // The hard state's commit index proves nothing, because one write can both carry entries and commit them.
+        //
+        // We look for this pattern even in a segment with marks, since etcd may have taken over from this server
+        // somewhere inside the hole. Our own writes don't match it: their hard state is followed by the next write's
+        // mark, which was handled above. A torn write can match if a client's value contains an etcd WAL. The member
+        // then refuses to start, but no data is lost.
         if offset == writeEnd { return true }
         if head.type == .state, offset == entryEnd { writeEnd = offset + head.frameBytes }
         if head.type == .entry { entryEnd = offset + head.frameBytes }
@@ -115,26 +137,33 @@ private struct SyncEvidenceSearch {
     }
 }
 
-/// The beginning of a frame whose length word agrees with the fields of its record. Other bytes rarely look like that.
+/// A frame's header (its length word and the fields before its data), parsed without verifying the checksum.
 package struct FrameHead {
-    /// Enough for any head, and for a whole sync mark.
+    /// Enough bytes to hold any frame header, or a whole sync mark.
     static let longestBytes = 64
 
     package let type: RecordType
-    /// As stored in the record.
+    /// The checksum stored in the record.
     package let checksum: UInt32
+    /// The size of the whole frame, including its length word and padding.
     package let frameBytes: Int
     /// As much of the record's data as `bytes` contains.
     package let data: ByteView
 
+    /// Parses the header at the start of `bytes`, or returns nil if it doesn't look like one.
     package init?(_ bytes: ByteView) {
         guard bytes.count > Frame.wordBytes else { return nil }
+
+        // After the length word, expect the record's three protobuf fields, each introduced by its tag: 0x08 for the
+        // type, 0x10 for the checksum and 0x1A for the data, which starts with its own length.
         var record = ByteCursor(bytes.dropFirst(Frame.wordBytes))
         guard (try? record.readByte()) == 0x08, let number = try? record.readByte(),
             let type = RecordType.named.first(where: { $0.rawValue == number }),
             (try? record.readByte()) == 0x10, let checksum = try? record.readVarint(),
             (try? record.readByte()) == 0x1A, let length = try? record.readVarint(), length < 1 << 30
         else { return nil }
+
+        // The size those fields add up to must match the length word. Arbitrary bytes rarely pass both tests.
         let recordBytes = record.position + Int(length)
         guard bytes.littleEndian(at: 0) == Frame.lengthWord(recordBytes: recordBytes) else { return nil }
         self.type = type

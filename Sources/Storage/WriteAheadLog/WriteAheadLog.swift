@@ -1,74 +1,75 @@
-// WriteAheadLog.swift: the log that preserves a member's state through a crash or a power failure. START HERE.
+// WriteAheadLog.swift: the write-ahead log (WAL), which lets a member survive a crash or power failure. START HERE.
 //
-// Raft requires that a member never loses its log entries, its term or its vote. Each change is therefore first written
-// to a log file, and the file is synced before the member sends any message that depends on the change. This is what
-// databases call a write-ahead log (WAL). After a crash, the member reads the file and continues from there.
+// Raft is only safe if a member remembers its log entries, term and vote (Raft paper, figure 2). One that forgot them
+// could vote twice in a term, or lose an entry that the leader has counted toward a quorum. So the member appends each
+// change to the WAL, and calls fsync to force it to disk before sending any message that depends on it. After a crash,
+// it replays the WAL and carries on. The WAL is split into files called segments, so that old ones can be deleted.
 //
-//     append(batch)   encode the records in memory, then one write     not durable yet
-//     sync()          one sync for everything appended so far          now durable: the member may reply
+//     append(batch)   encode the records, then write them all at once    not durable yet
+//     sync()          one fsync for everything appended so far           durable, so the member can reply
 //
-//     file:   | records, synced           | records, appended | zeros, reserved in advance ....... |
-//             0                           durable             offset                               64 MB
+//     segment:   | records, fsynced          | records, appended | preallocated zeros ............... |
+//                0                           syncedOffset        offset                               64 MB
 //
-// There are two steps because an append takes microseconds, and a sync takes between a tenth of a millisecond and ten
-// milliseconds. While one sync is in progress, the caller can collect more batches and cover all of them with the next
-// sync. This is called group commit. The StorageThreads module does it with threads, the simulator without them.
+// The steps are separate because an append takes microseconds, while an fsync takes 0.1 to 10 milliseconds. During one
+// fsync, the caller can collect more batches and cover them all with the next, which is known as group commit. The
+// StorageThreads module does this with threads, and the simulator does it without them.
 //
-// DISK ERRORS stop the log permanently. After a failed write or sync, the log cannot know which bytes were saved, and
-// a second sync may report success without saving them. The member has to restart and read what is on the disk.
+// A failed write or fsync stops the WAL for good. We can't know which bytes were saved, and a retried fsync may report
+// success without saving them. The member has to restart and read what's on disk.
 //
-// RULES     LogInvariants.swift lists the rules of this module, which have names such as WriteAheadLog-F1.
-// COST      append: one checksum, two copies of the data, one system call. Memory: the size of the batch.
+// RULES     LogInvariants.swift lists this module's rules, which have names like WriteAheadLog-F1.
+// COST      An append takes one checksum pass, two copies of the data and one system call. Memory: the batch's size.
 // IN ETCD    server/storage/wal/wal.go: WAL.
 // READ NEXT LogBatch.swift.
-// SHOWN BY  WriteAheadLogTests, CrashTests (a crash at every write and sync), RealServerTests (etcd reads it).
+// SHOWN BY  WriteAheadLogTests, CrashTests (crashes at every write and fsync), RealServerTests (etcd reads our WAL).
 
 package import Bytes
 package import Disk
 package import Identifiers
 internal import RaftMessages
 
-/// A log that is open for writing. It keeps its files locked until it is destroyed.
+/// A WAL that's open for writing. Its segments stay locked until they're released or this value is destroyed.
 package struct WriteAheadLog<Store: Disk>: ~Copyable {
-    /// The size at which a new file is started, in bytes. The same as etcd's.
-    ///
-    /// The size is a parameter of a log only so that tests can start a new file after a few kilobytes.
+    /// The size at which we start a new segment, the same as in etcd. It can be overridden, but only so that tests can
+    /// fill a segment with a few kilobytes.
     package static var segmentBytes: Int { 64_000_000 }
-    /// Writes start and end at multiples of this.
+    /// Every write starts and ends on a multiple of this size.
     static var pageBytes: Int { 4096 }
 
     private let disk: Store
     package let directory: String
+    /// This WAL's segment size. It's a soft limit, since a segment keeps growing until the next `sync`.
     private let limitBytes: Int
-    /// The identifiers of the member and its cluster, encoded. Every file repeats these bytes.
+    /// The encoded member ID and cluster ID, which are repeated in every segment's header.
     package let metadata: ByteSlice
 
-    /// The files that this log keeps locked, oldest first. Records are written to the last one.
+    /// The segments we hold locks on, oldest first. The last is the current segment, where new records go.
     private var held: [Held]
-    /// The next file, if it was prepared in advance.
+    /// The file that will become the next segment, if it has been preallocated.
     private var spare: Spare?
-    /// False after preparing the next file failed, until the next `cut`.
+    /// False if preallocating the spare failed, so we don't keep retrying. The next `cut` resets it.
     private var mayPrepare = true
-    /// Where the records end in the last file, in bytes.
+    /// The byte offset just past the last record in the current segment.
     private var offset: Int
-    /// Where they ended at the last sync.
+    /// The value of `offset` at the last fsync. Everything before it is durable.
     private var syncedOffset = 0
-    /// What `open` has found at the end of the newest file, until `prepareForAppending` has dealt with it.
+    /// What `open` found at the end of the newest segment, or nil once `prepareForAppending` has dealt with it.
     private var foundEnd: LogEnd?
-    /// The checksum over all records up to `offset` (Frame.swift).
+    /// The running checksum of the records up to `offset` (Frame.swift).
     private var checksum: UInt32
-    /// The bytes of the last file from the start of the page that contains `offset`. New records are added here.
+    /// The write buffer. Between writes, it holds the current segment's last, partly filled page, up to `offset`.
     private var tail = ByteBuffer()
-    /// The last hard state that was appended. Each new file starts with a copy of it.
+    /// The last hard state (term, vote and commit index) appended. It's copied to the start of each new segment.
     private var state: HardState?
-    /// Whether a record was appended that has to be durable before the member may act on it. A change of the commit
-    /// index alone does not count: after a crash, the next leader determines it again.
+    /// Whether we've appended something that must be fsynced before the member acts on it. A change to the commit index
+    /// alone doesn't count.
     package private(set) var needsSync = false
     /// The last entry that was appended, durable or not.
     package private(set) var appended: LogPosition
-    /// The last entry that is known to be durable. Entries up to here may be acknowledged.
+    /// The last entry known to be durable. The member may acknowledge entries up to this one.
     package private(set) var durable: LogPosition
-    /// The disk error that stopped the log, if there was one.
+    /// The disk error that stopped the WAL, if any.
     private var failure: String?
 
     fileprivate struct Held {
@@ -81,7 +82,7 @@ package struct WriteAheadLog<Store: Disk>: ~Copyable {
         let file: Store.File
     }
 
-    /// The newest file and where its records end, in bytes. For metrics and diagrams.
+    /// The current segment and the byte offset where its records end, for metrics and diagrams.
     package var position: (segment: SegmentName, offset: Int) { (held[held.count - 1].name, offset) }
 }
 
@@ -92,14 +93,14 @@ extension WriteAheadLog.Spare: Sendable where Store.File: Sendable {}
 // MARK: - Creating and opening
 
 extension WriteAheadLog {
-    /// Creates a new log in `directory`, which must not exist yet; its parent must. When this returns, the log is
-    /// durable. After a crash before that, `directory` either does not exist or is a complete log.
+    /// Creates a WAL in `directory`, which must not exist yet, although its parent must. The WAL is durable when this
+    /// returns. Creation is atomic: after a crash, `directory` is either missing or a complete WAL.
     package static func create(
         _ directory: String, on disk: Store, metadata: ByteSlice, segmentBytes limit: Int = segmentBytes
     ) throws(LogError) -> WriteAheadLog {
         do throws(DiskError) {
-            // The log is created under a temporary name, so that a partly written log is never found. An earlier start
-            // may have left one there.
+            // Build the WAL in a temporary directory, so that a restart never finds a half-written one. If an earlier
+            // attempt crashed and left that directory behind, reuse it.
             let temporary = directory + ".tmp"
             if try disk.status(of: temporary) == nil {
                 try disk.createDirectory(temporary, permissions: .privateDirectory)
@@ -111,11 +112,16 @@ extension WriteAheadLog {
                 held: [Held(name: name, file: file)], offset: 0, checksum: 0, appended: LogPosition(),
                 durable: LogPosition())
             log.appendHead()
-            // Without any snapshot record, a reader could not tell a new log from a damaged one.
+
+            // Record an empty snapshot at index 0 for replay to start from. If a new WAL had no snapshot record, a
+            // reader couldn't tell it from a corrupt one.
             var first = LogBatch()
             first.add(SnapshotRecord())
             log.frame(first)
             try log.writeTail()
+
+            // Fsync the segment, and then its directory, since fsyncing a file doesn't make its name durable. Only then
+            // is it safe to rename the WAL into place. Fsyncing the parent keeps a crash from undoing the rename.
             try file.syncData()
             try disk.syncDirectory(temporary)
             try disk.rename(temporary, to: directory)
@@ -126,18 +132,23 @@ extension WriteAheadLog {
         } catch { throw .disk(error, doing: "creating \(directory)") }
     }
 
-    /// Locks the files of an existing log and reads them from `start`. It changes nothing, so the caller can still
-    /// refuse to start. Otherwise its next call is `prepareForAppending`.
+    /// Locks an existing WAL and reads it from `start`. Nothing is modified, so the caller can still refuse to start
+    /// after seeing the contents. To go ahead, it must call `prepareForAppending` next.
     package static func open(
         _ directory: String, on disk: Store, from start: LogPosition = LogPosition(),
         segmentBytes limit: Int = segmentBytes
     ) throws(LogError) -> Opened {
+        // Lock the segments before reading them, so that another process can't append to them or purge them while we
+        // read. Segments before the one containing `start` aren't needed, and stay unlocked.
         let names = try LogReader.segments(in: directory, on: disk, reachingBackTo: start.index)
         var held: [Held] = []
         for name in names { held.append(try hold(name, in: directory, on: disk)) }
         let contents = try LogReader.read(directory, on: disk, from: start)
         let end = contents.end
         precondition(end.segment == names[names.count - 1], "the log changed although its files are locked")
+
+        // Resume from the offset and checksum of the last valid record. A torn write may follow it, and what we read
+        // may not be durable yet, so `foundEnd` forbids writing until `prepareForAppending` has fixed both.
         var log = WriteAheadLog(
             disk: disk, directory: directory, limitBytes: limit, metadata: contents.metadata, held: held,
             offset: end.offset, checksum: end.checksum, state: contents.state, appended: contents.last,
@@ -146,15 +157,16 @@ extension WriteAheadLog {
         return Opened(log: log, contents: contents)
     }
 
-    /// An open log and the records that were read from it.
+    /// An open WAL and the records that were read from it.
     package struct Opened: ~Copyable {
         package var log: WriteAheadLog
         package let contents: LogContents
 
-        /// Moves the log out and drops the contents.
+        /// Returns the WAL and discards the contents.
         package consuming func takeLog() -> WriteAheadLog { log }
     }
 
+    /// Opens and locks a segment. Throws instead of waiting if someone else holds the lock.
     private static func hold(_ name: SegmentName, in directory: String, on disk: Store) throws(LogError) -> Held {
         let path = joinPath(directory, name.description)
         let (file, locked) = try onDisk("locking \(name)") { () throws(DiskError) in
@@ -165,11 +177,13 @@ extension WriteAheadLog {
         return Held(name: name, file: file)
     }
 
-    /// Repairs the end of the newest file if that is the verdict of Recovery.swift, and makes everything durable that
-    /// `open` has read. Before a repair, it copies the file and calls `report`.
+    /// Finishes crash recovery by removing a torn (partly saved) write, if there is one, and making everything that
+    /// `open` read durable. Before a repair, it backs up the segment and calls `report` with the backup's path.
     package mutating func prepareForAppending(report: (LogEnd, _ copy: String) -> Void = { _, _ in }) throws(LogError) {
         guard let end = foundEnd.take() else { return }
         do throws(DiskError) {
+            // Recovery.swift has already decided whether the segment ends in a torn write. Corruption can occasionally
+            // look just like one, so save a copy for the operator before erasing anything (WriteAheadLog-T3).
             if end.row.verdict == .repair {
                 let path = joinPath(directory, end.segment.description)
                 let copy = try disk.unusedBrokenName(for: path)
@@ -181,31 +195,36 @@ extension WriteAheadLog {
         } catch { throw stop(error, "repairing \(end.segment)") }
     }
 
-    /// Leaves only zeros after the last record, and makes everything before that durable.
-    ///
-    /// A torn write may have saved later sectors than the one with the hole. A new record could end right before such a
-    /// remnant, and the next reader would take the remnant for a record.
-    ///
-    /// If the process was killed between an append and its sync, the records that we just read may exist only in the
-    /// operating system's cache. `durable` will include them, so they have to be on the disk.
+    /// Zeroes everything after the last valid record, and makes everything up to there durable.
     private mutating func clearEnd() throws(DiskError) {
         let newest = held[held.count - 1].file
+
+        // Load the last, partly filled page, because the next append will write that whole page again.
         let pageStart = offset - offset % Self.pageBytes
         let got = try newest.read(offset - pageStart, at: pageStart, into: &tail)
         guard got == offset - pageStart else { throw DiskError(.read, newest.path, .inputOutput) }
+
+        // Zero the rest of the segment by truncating it and extending it again. Sectors can reach the disk in any
+        // order, so a torn write may have left data beyond its hole. If a new record happened to end right before that
+        // data, the next reader would mistake it for a record.
         try newest.truncate(to: offset)
         try newest.preallocate(limitBytes)
+
+        // Fsync even if there was nothing to repair. If the process was killed between an append and its fsync, the
+        // records we just read may exist only in the OS page cache. They count as `durable` now, so the member could
+        // acknowledge them and then lose them in a power failure.
         try newest.sync()
         syncedOffset = offset
-        // The names of the files have to be durable too. `cut` and `create` rename a file and then sync its directory,
-        // and the process may have been killed between the two.
+
+        // The same goes for file names. `cut` and `create` both rename something and then fsync the directory it's in,
+        // and the process may have been killed in between.
         try disk.syncDirectory(directory)
         try disk.syncDirectory(parentPath(of: directory))
     }
 }
 
 extension Disk {
-    /// A name for the copy of a damaged file. It never replaces an earlier copy, because that is evidence too.
+    /// Returns an unused path for keeping a corrupt file. Earlier copies are evidence too, so we never overwrite one.
     func unusedBrokenName(for path: String) throws(DiskError) -> String {
         var name = path + ".broken"
         var number = 1
@@ -220,21 +239,26 @@ extension Disk {
 // MARK: - Appending and syncing
 
 extension WriteAheadLog {
-    /// Appends a batch with one write. Nothing in it may be acknowledged before the next `sync` returns.
+    /// Appends a batch in a single write. Nothing in it may be acknowledged until the next `sync` returns.
     package mutating func append(_ batch: borrowing LogBatch) throws(LogError) {
         try checkRunning()
         guard !batch.isEmpty else { return }
+
+        // Start with a sync mark, a small record that says how much of the segment has been fsynced. If recovery later
+        // finds a hole in that part, the mark proves it's corruption rather than a torn write (SyncMarks.swift).
         tail.appendSyncMark(at: offset, synced: syncedOffset, checksum: checksum)
         frame(batch)
         do throws(DiskError) { try writeTail() } catch { throw stop(error, "appending to \(directory)") }
     }
 
-    /// Makes everything appended so far durable, and starts a new file if the current one is full. Returns the last
-    /// entry of the log: entries up to it may now be acknowledged.
+    /// Makes everything appended so far durable, and starts a new segment if the current one is full. Returns the last
+    /// entry in the WAL. The member may now acknowledge entries up to that one.
     @discardableResult
     package mutating func sync() throws(LogError) -> LogPosition {
         try checkRunning()
         do throws(DiskError) {
+            // `cut` fsyncs the full segment before starting the next, so the records are durable either way. We never
+            // retry a failure: Linux may already treat the unsaved pages as written, and report success next time.
             if offset >= limitBytes { try cut() } else { try held[held.count - 1].file.syncData() }
         } catch { throw stop(error, "syncing \(directory)") }
         needsSync = false
@@ -243,24 +267,27 @@ extension WriteAheadLog {
         return durable
     }
 
-    /// Creates the next file in advance, so that `cut` does not have to wait for it. Call it when the disk is idle.
-    /// Does nothing if the file is ready.
-    ///
-    /// An error is ignored here, because the current file still has space. `cut` tries again and reports the error.
+    /// Preallocates the next segment, unless it's already there, so that `cut` won't have to wait for it. Call it when
+    /// the disk is idle. This is an optimization that you can skip on a first read.
     package mutating func prepareNextSegment() {
         guard failure == nil, spare == nil, mayPrepare else { return }
         do throws(DiskError) {
             spare = try Self.reserve(sparePath, bytes: limitBytes, on: disk)
         } catch {
+            // This isn't fatal, because the current segment still has room. `cut` will try again, and report the error
+            // if it persists.
             mayPrepare = false
-            // A partly reserved file would only take disk space that is needed elsewhere.
+
+            // A partly allocated file would only waste disk space.
             do throws(DiskError) { try disk.remove(sparePath) } catch {}
         }
     }
 
-    /// Unlocks the files that are no longer needed because a snapshot covers their entries; the next purge may delete
-    /// them. Keeps the file that contains `index` and all later ones.
+    /// Unlocks the segments that a durable snapshot at `index` has made obsolete, so the next purge can delete them.
     package mutating func release(upTo index: LogIndex) {
+        // Keep the segment that contains `index`, where a restart will begin reading, and all later ones. If segments
+        // start at entries 0, 50 and 120, a snapshot at 100 releases only the first. Dropping a segment from the array
+        // closes its file, which releases the lock.
         guard let first = held.lastIndex(where: { $0.name.firstIndex <= index }) else { return }
         held.removeFirst(first)
     }
@@ -270,13 +297,14 @@ extension WriteAheadLog {
         if let failure { throw .stopped(because: failure) }
     }
 
+    /// Remembers a disk error so that every later `append` and `sync` fails too, and returns the error to throw.
     private mutating func stop(_ error: DiskError, _ purpose: String) -> LogError {
         let failure = LogError.disk(error, doing: purpose)
         self.failure = failure.description
         return failure
     }
 
-    /// Encodes the records of a batch and adds them to `tail`.
+    /// Frames a batch's records into `tail`, and updates `needsSync`, `state` and `appended` to match. Does no I/O.
     private mutating func frame(_ batch: borrowing LogBatch) {
         let data = batch.bytes.view
         var start = 0
@@ -284,8 +312,10 @@ extension WriteAheadLog {
             tail.appendFrame(mark.type, data[start..<mark.end], continuing: &checksum)
             start = mark.end
         }
-        // Entries, snapshots, terms and votes must be durable before the member replies. Losing a commit index is
-        // harmless.
+
+        // Decide whether the batch needs an fsync. Other members rely on this one's entries, snapshots, term and vote,
+        // so those must be durable before it replies. A new commit index can wait, because a member that loses it in a
+        // crash learns it again from the leader (Raft thesis, section 3.8).
         if batch.lastEntry != nil || batch.lastSnapshot != nil { needsSync = true }
         if let new = batch.lastState {
             Invariants.check(from: state, to: new)
@@ -293,53 +323,57 @@ extension WriteAheadLog {
             if new.term != old.term || new.vote != old.vote { needsSync = true }
             state = new
         }
+
+        // Track where the Raft log ends. The index can go down when a new leader overwrites conflicting entries.
         if let entry = batch.lastEntry { appended = entry }
-        // A snapshot from the leader may be ahead of the last entry in this log. The log then continues after it.
+
+        // A follower that's far behind may get a snapshot from the leader that's beyond its last entry. Its Raft log
+        // then continues from the snapshot.
         if let snapshot = batch.lastSnapshot, snapshot.index > appended.index { appended = snapshot }
     }
 
-    /// Writes `tail`, padded to whole pages, and then keeps only the page that is not full yet.
-    ///
-    /// Every write starts and ends at a multiple of 4096 bytes. The last, partly filled page is kept in memory (`tail`)
-    /// and is written again when more records have been added to it. The operating system therefore never has to read a
-    /// page from disk in order to change part of it. Rewriting is safe, even if a power failure interrupts the write (a
-    /// "torn" write): each sector then has its old or its new contents, and the old records are the same in both.
-    ///
-    ///     page 7               page 8               page 9
-    ///     |rrrrrrrrrrrrrrr.....|                                   before: these 15 `r` are in `tail`
-    ///     |rrrrrrrrrrrrrrr#####|####################|######.......| one write of three pages
+    /// Writes `tail` to the current segment, without an fsync, and advances `offset` past the new records.
     private mutating func writeTail() throws(DiskError) {
+        // Always write whole 4096-byte pages, so the OS never has to read a page from disk just to change part of it.
+        // That means starting with the old records (r) in the last page, and padding the new ones (#) with zeros:
+        //
+        //     page 7               page 8               page 9
+        //     |rrrrrrrrrrrrrrr.....|                                          already written, and still in `tail`
+        //     |rrrrrrrrrrrrrrr#####|####################|######..............| one write of three pages
+        //
+        // The old records may have been acknowledged, but overwriting them is safe even if the power fails mid-write.
+        // Each sector ends up with either its old or its new contents, and those records are identical in both.
         let pageStart = offset - offset % Self.pageBytes
         let bytes = tail.count
         let padding = -bytes & (Self.pageBytes - 1)
         tail.append(zeros: padding)
         try held[held.count - 1].file.write(lastPages: tail.view, at: pageStart)
+
+        // Drop the padding and the full pages. What's left (the start of page 9 above) begins the next write.
         tail.truncate(to: bytes)
         tail.consume(bytes - bytes % Self.pageBytes)
         tail.shrink(to: 4 << 20)
-        // Check the length of the new frames, not the offset at which they end: another program may have written the
-        // frames before them, and those can end at any offset.
+
+        // Our frames must be a multiple of 8 bytes long (WriteAheadLog-F1). Check their length rather than the final
+        // offset, because another program may have written the earlier frames, and those can end anywhere.
         let end = pageStart + bytes
         precondition((end - offset).isMultiple(of: 8), "WriteAheadLog-F1: frames of \(end - offset) bytes")
         offset = end
     }
 
-    /// Completes the current file and starts the next one.
-    ///
-    /// When the records of a file reach 64,000,000 bytes, the next sync starts a new file. The order of the steps
-    /// matters. The right column shows which files exist if the member crashes after the step:
-    ///
-    ///     1 truncate the file after its last record, sync   the old file, complete
-    ///     2 write the head of the new file to N.tmp, sync   the old file, and a spare file that is never read
-    ///     3 rename N.tmp to its final name                  the old file, with or without the new one: both are valid
-    ///     4 sync the directory                              both files: entries in the new one can now be acknowledged
+    /// Finishes the current segment and starts the next, which etcd calls cutting the WAL. `sync` does this once a
+    /// segment is full, normally at 64,000,000 bytes. A crash at any point leaves a valid WAL.
     private mutating func cut() throws(DiskError) {
         let full = held[held.count - 1]
-        // 1. From now on this file is complete. A reader treats missing bytes in it as damage.
+
+        // 1. Truncate the old segment after its last record and fsync it. This has to come first, because recovery only
+        //    repairs the newest segment. Once the next one exists, a torn write in this one would count as corruption
+        //    and the member would refuse to start.
         try full.file.truncate(to: offset)
         try full.file.syncData()
 
-        // 2. Spare files are never read, so a torn write here is harmless.
+        // 2. Set up the new segment under a temporary name. Recovery never reads temporary files, so a crash during
+        //    this step just leaves the old segment as the newest, even if the write is torn.
         if spare == nil { spare = try Self.reserve(sparePath, bytes: limitBytes, on: disk) }
         let next = spare!
         spare = nil
@@ -348,6 +382,9 @@ extension WriteAheadLog {
         held.append(Held(name: name, file: next.file))
         tail.removeAll()
         offset = 0
+
+        // Write and fsync the header: the running checksum, the metadata and the latest hard state. Older segments will
+        // be purged eventually, and without this copy they could take the only record of the term and vote with them.
         appendHead()
         if let state {
             var head = LogBatch()
@@ -357,32 +394,36 @@ extension WriteAheadLog {
         try writeTail()
         try next.file.syncData()
 
-        // 3. and 4. Until the directory is synced, a crash can undo the renaming, and the entries in the new file
-        // would be lost. `sync` therefore returns only after this.
+        // 3. Rename the segment, which atomically adds it to the WAL. A crash can still undo the rename, but the
+        //    segment has no entries yet, so the WAL is valid with or without it.
         try disk.rename(next.path, to: joinPath(directory, name.description))
+
+        // 4. Fsync the directory to make the rename durable. Otherwise the member could acknowledge entries in the new
+        //    segment and then lose them all when a crash turns it back into a temporary file.
         try disk.syncDirectory(directory)
     }
 
-    /// `0.tmp` and `1.tmp` in turn, as in etcd, so that a new spare file never has the name that the last one had
-    /// before it was renamed.
+    /// The path for the next spare file. As in etcd, it alternates between `0.tmp` and `1.tmp`, so a new spare never
+    /// reuses the name that the previous one had before it was renamed.
     private var sparePath: String { joinPath(directory, "\((held[held.count - 1].name.sequence + 1) & 1).tmp") }
 
-    /// Creates a locked file of zeros. Appends within the reserved size cannot run out of disk space, and do not change
-    /// the file size.
-    ///
-    /// When a write makes a file longer, the next sync has to save the new file size as well as the data, which is
-    /// about twice the work for the disk. Here the file has its full length from the start. The zeros also mark the end
-    /// of the log: after the last record, a reader finds a record length of zero.
+    /// Creates a locked, zero-filled file. Writes within its first `bytes` bytes can't run out of disk space.
     private static func reserve(_ path: String, bytes: Int, on disk: Store) throws(DiskError) -> Spare {
         precondition(bytes.isMultiple(of: pageBytes), "a log file must consist of whole pages")
-        // `.replacing` empties the file: one left by an earlier run of this member may already contain records.
+
+        // `.replacing` empties the file, in case an earlier run left one behind with records in it.
         let file = try disk.open(path, .replacing)
         guard try file.tryLock(.openFileDescription) else { throw DiskError(.lock, path, .other) }
+
+        // Give the file its full size up front. If every append grew the file, every fsync would have to save the new
+        // size as well as the data, which is about twice the work for the disk. The zeros also mark the end of the WAL,
+        // because a reader finds a length of 0 after the last record.
         try file.preallocate(bytes)
         return Spare(path: path, file: file)
     }
 
-    /// The records with which every file begins.
+    /// Buffers the two records that start every segment: the running checksum, which links it to the previous segment,
+    /// and the metadata.
     private mutating func appendHead() {
         tail.appendFrame(.crc, nil, continuing: &checksum)
         tail.appendFrame(.metadata, metadata.view, continuing: &checksum)

@@ -1,29 +1,28 @@
-// Check.swift: checking the structure of a whole file.
+// Check.swift: verifying the structure of a whole file.
 //
-// A B+tree with a subtle error still returns correct results for most keys, so the error can remain unnoticed for a
-// long time. These are all the rules that the tree code relies on. They can be checked on a frozen version while
-// the member is running, on a file that no process has open, and in tests on the writer's own state after each
-// step:
+// A subtly corrupt B+tree still gives the right answer for most keys, so the problem can go unnoticed for a long time.
+// The checker finds it by visiting every node and verifying all the invariants the tree code relies on:
 //
-//     BoltFile-C1  Every reference leads to a page below the high-water mark, and no page is reached twice.
-//     BoltFile-C2  Each page contains its own number and is a branch or a leaf. Each element is inside its page.
-//     BoltFile-C3  Keys are in strictly ascending order within a node. The keys of a child are >= its key in the branch
-//         and < the next key there.
-//     BoltFile-C4  The key of a child in a branch is the first key of that child.
-//     BoltFile-C5  All leaves of a bucket are at the same depth. Only a root may be empty. A branch below the root has
-//         at least two children.
-//     BoltFile-C6  (writer only) Each page is reached, free, or waiting to become free.
+//     BoltFile-C1  Every reference points below the high-water mark (the end of the allocated pages), and no page is
+//         reachable twice.
+//     BoltFile-C2  Each page records its own page number and is a branch or a leaf. Its elements lie within it.
+//     BoltFile-C3  A node's keys are in strictly ascending order. They're >= the node's separator (its key in the
+//         parent branch) and < the next separator.
+//     BoltFile-C4  A child's separator is equal to its first key.
+//     BoltFile-C5  All of a bucket's leaves are at the same depth. Only a root may be empty, and every branch below
+//         the root has at least two children.
+//     BoltFile-C6  (writer only) Every page is either reachable, free or pending (waiting to become free).
 //
-// The check continues after the first problem, because an operator needs to know whether one page is damaged or a
-// thousand. It skips the subtree below a page that cannot be read.
+// You can check a file that no process has open, or a running member's frozen version (a read-only snapshot of the
+// tree). Tests also check the writer's own state after each step.
 //
-// COST     Reads every page of the tree once. Needs one bit of memory per page.
-// READ NEXT  Copying.swift: copying a file while it is in use.
+// COST     Reads each of the tree's pages once, and needs one bit of memory per page.
+// READ NEXT  Copying.swift: copying a file while it's in use.
 
 import Bytes
 
 extension FrozenVersion {
-    /// Returns at most `limit` problems; none if the version is intact.
+    /// Checks this version and returns up to `limit` problems. An empty result means its structure is intact.
     package func check(limit: Int = 100) -> [BoltError] {
         var checker = Checker(source: source, limit: limit)
         checker.run(root: meta.root)
@@ -32,11 +31,15 @@ extension FrozenVersion {
 }
 
 extension BoltFile {
-    /// Checks the state of the current transaction, including its free pages. Call it right after `freeze` or
-    /// before any change, because only then are the bucket headers up to date.
+    /// Checks the current transaction's tree and the freelist. Only call it right after `freeze` or before making any
+    /// changes, because the bucket headers are out of date at other times.
     package func check(limit: Int = 100) -> [BoltError] {
         var checker = Checker(source: source, limit: limit)
         checker.run(root: buckets[0].root)
+
+        // We now know which pages the tree uses. Adding the free and pending ones should account for every page exactly
+        // once (BoltFile-C6). A page that shows up twice could be allocated and overwritten while it's in use, and one
+        // that never shows up has leaked.
         var known = checker.used
         func account(_ page: UInt64) {
             if !known.insert(page) { checker.report(BoltError(.freePageInUse, page: page)) }
@@ -48,16 +51,16 @@ extension BoltFile {
     }
 }
 
-/// One walk over all pages of a version.
+/// A depth-first traversal of a version's pages that collects the problems it finds.
 struct Checker {
     private let source: PageSource
     private let limit: Int
     private(set) var problems: [BoltError] = []
     /// The pages visited so far, including the two meta pages.
     private(set) var used = PageSet()
-    /// Roots of buckets that were found but not visited yet.
+    /// The root pages of buckets we've discovered but haven't visited yet.
     private var pending: [UInt64] = []
-    /// The depth of the leaves of the current bucket; nil until the first leaf is reached.
+    /// The depth of the current bucket's leaves, or nil until we reach the first one.
     private var leafDepth: Int?
 
     init(source: PageSource, limit: Int) {
@@ -71,6 +74,8 @@ struct Checker {
     }
 
     mutating func run(root: UInt64) {
+        // Each bucket is a separate tree with its own height. We start with the root bucket and discover the others in
+        // its leaves.
         pending = [root]
         while let next = pending.popLast(), problems.count < limit {
             leafDepth = nil
@@ -78,15 +83,23 @@ struct Checker {
         }
     }
 
-    /// Checks a page and everything below it. Its first key must be `lower`, and all its keys must be < `upper`.
+    /// Checks the subtree at `page`. Its first key must equal `lower`, and all its keys must be less than `upper`. A
+    /// nil bound isn't checked.
     private mutating func visit(_ page: UInt64, depth: Int, lower: ByteView?, upper: ByteView?) {
         guard problems.count < limit else { return }
         do throws(BoltError) {
             guard depth < Node.maximumDepth else { throw BoltError(.treeTooDeep, page: page) }
+
+            // Load the node, which validates its header if it comes from the file, and mark its pages as used. If one
+            // is already marked, then two references share a node, two nodes overlap or the tree has a cycle.
             let node = try source.node(page)
             for offset in 0..<UInt64(source.pages(of: node)) {
                 guard used.insert(page + offset) else { throw BoltError(.pageUsedTwice, page: page + offset) }
             }
+
+            // Check the node itself, then each child against the bounds that its separators give it. With separators
+            // "a" and "m", the first child must start at "a" and stay below "m", and the second must start at "m" and
+            // stay below our own `upper`. A search would never find a key that's in the wrong child.
             try checkShape(node, depth: depth)
             try checkOrder(node, lower: lower, upper: upper)
             guard !node.isLeaf else { return try checkBuckets(in: node) }
@@ -95,10 +108,13 @@ struct Checker {
                 visit(node.child(index), depth: depth + 1, lower: try node.key(index), upper: next)
             }
         } catch {
+            // We can't trust this node, so skip whatever is below it. The rest of the tree still gets checked, because
+            // an operator needs to know whether one page is corrupt or a thousand.
             report(error)
         }
     }
 
+    /// Checks that the node has enough elements and, if it's a leaf, is as deep as the other leaves (BoltFile-C5).
     private mutating func checkShape(_ node: Node, depth: Int) throws(BoltError) {
         if depth > 0, node.count < (node.isLeaf ? 1 : 2) { throw BoltError(.emptyNode, page: node.page, at: 10) }
         guard node.isLeaf else { return }
@@ -106,6 +122,7 @@ struct Checker {
         leafDepth = depth
     }
 
+    /// Checks that the node's elements lie within it, and that its keys ascend from `lower` and stay below `upper`.
     private func checkOrder(_ node: Node, lower: ByteView?, upper: ByteView?) throws(BoltError) {
         var last: ByteView?
         for index in 0..<node.count {
@@ -121,6 +138,8 @@ struct Checker {
         }
     }
 
+    /// Queues the buckets in `leaf` for a visit. A root page of 0 means an inline bucket, whose only leaf is stored in
+    /// the value itself, so we check that one right away.
     private mutating func checkBuckets(in leaf: Node) throws(BoltError) {
         for index in 0..<leaf.count where leaf.isBucket(index) {
             let root = try leaf.bucketRoot(index)

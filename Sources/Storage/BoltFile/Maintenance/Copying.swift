@@ -1,23 +1,23 @@
-// Copying.swift: copying a whole file while the writer continues.
+// Copying.swift: copying the whole file without blocking the writer.
 //
-// A new member receives the state as a copy of this file, and a backup is such a copy too. The copy consists of the
-// pages of a pinned version, from the first one to the high-water mark, free pages included. Nothing is searched or
-// converted, so copying is as fast as the disk and the network. Only the two meta pages are created anew, because
-// the writer may be overwriting one of those in the file at this moment:
+// Both a backup and the snapshot sent to a new member are copies of the database file. A plain file copy could mix
+// pages from different transactions, so we copy a pinned version: a read-only snapshot of the B+tree, whose pages the
+// writer won't reuse. We send every page up to its high-water mark (the end of the allocated pages), even the free
+// ones. There's nothing to traverse or convert, so copying runs as fast as the disk and network allow:
 //
-//     page 0   the pinned meta, transaction T
-//     page 1   the same, but with transaction T - 1, so that a reader of the copy chooses page 0
-//     page 2.. the bytes of the mapping
+//     page 0   the pinned version's meta page, for transaction T
+//     page 1   the same, but labeled as transaction T - 1
+//     page 2.. straight from the memory-mapped file
 //
-// The writer may overwrite free pages while they are being sent. Their content does not matter, because the tree of
-// the copy does not refer to them.
+// The writer may overwrite a free page while we're sending it. That's harmless, because nothing in the copied tree
+// refers to it.
 //
-// COST     The returned pieces are views of the mapping; only the meta pages take memory.
-// READ NEXT  RawPages.swift: reading a file whose tree is damaged.
+// COST     Only the meta pages take memory. All other chunks are views (borrowed bytes) of the mapping.
+// READ NEXT  RawPages.swift: reading a file whose tree is corrupt.
 
 package import Bytes
 
-/// Returns a pinned version as the bytes of a file, piece by piece. Keep the version pinned until the end.
+/// Streams a pinned version as a database file, one chunk at a time. Keep the version pinned until you're done.
 package struct CopyStream: Sendable {
     private let version: FrozenVersion
     private let metas: ByteSlice
@@ -26,6 +26,10 @@ package struct CopyStream: Sendable {
 
     package init(_ version: FrozenVersion) {
         self.version = version
+
+        // Pinning doesn't protect the two meta pages. Every commit overwrites one of them, so the ones in the file
+        // could be half written or point to a newer tree. We generate our own instead, and give page 1 the lower
+        // transaction number so that whoever opens the copy picks page 0.
         var older = version.meta
         if older.transaction > 0 { older.transaction -= 1 }
         var bytes = ByteBuffer(capacity: 2 * older.pageSize)
@@ -37,8 +41,8 @@ package struct CopyStream: Sendable {
     /// The length of the whole copy.
     package var byteCount: Int { version.byteCount }
 
-    /// The next bytes, at most `limit`; nil at the end. Valid as long as this stream exists and the version is
-    /// pinned.
+    /// Returns the next chunk of up to `limit` bytes, or nil at the end. The chunk is valid as long as this stream
+    /// exists and the version stays pinned.
     package mutating func next(upTo limit: Int) -> ByteView? {
         precondition(limit > 0, "a piece of \(limit) bytes")
         guard position < byteCount else { return nil }

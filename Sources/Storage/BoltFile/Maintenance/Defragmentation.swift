@@ -1,27 +1,29 @@
-// Defragmentation.swift: making the file smaller while it is in use.
+// Defragmentation.swift: shrinking the file while it's in use.
 //
-// After many deletions, there are free pages all over the file, and some leaves are half empty. New keys will use
-// this space, but an operator may want it back. Only the end of a file can be cut off, so the space has to be
-// moved there:
+// Deleting a lot of data leaves free pages scattered through the file, and some leaves half empty. New keys will reuse
+// that space, but an operator may want it back. A file can only be truncated at the end, so we first have to move the
+// data out of the way:
 //
 //     before     [ meta | a | . | . | b | . | c | . | . | d | . | e ]       . is a free page
 //     move       [ meta | a | c | d | b | e | . | . | . | . | . | . ]       copy the last pages to the first free ones
-//     cut off    [ meta | a | c | d | b | e ]                               and erase the free pages that remain
+//     truncate   [ meta | a | c | d | b | e ]                               and erase any free pages that remain
 //
-// etcd copies all keys to a second file instead. That needs space for a second database, and writes have to wait until
-// the end. Here, each move is an ordinary change: the leaf is copied to another page, and so is the path above it
-// (CopyOnWrite.swift). Readers and writers continue between two slices, and a crash at any time leaves a valid file.
+// etcd copies all the keys to a new file instead, which needs disk space for a second database and blocks writes until
+// it's done. Here, each move is an ordinary copy-on-write change to a leaf and the branches above it
+// (CopyOnWrite.swift), so a crash at any point leaves a valid file. We work in slices (bounded pieces of work), and
+// reads and writes continue in between. There are two phases:
 //
-// DISK SPACE. Packing needs new pages before the old ones are free, so a commit follows after 1/16 of the file, or
-// 2,048 pages, have been copied. A backup or another reader can keep old pages in use (Versions.swift). While more than
-// 1/16 of the file is waiting for such a reader, nothing is copied. The work ends only after all readers that began
-// before it have finished.
+//     walking    Visit every leaf. Pack sparse leaves into fewer pages, and move leaves away from the end.
+//     settling   Commit until the old pages are free. Then either walk again, or truncate the file and erase.
 //
-// NOT MOVED: buckets inside other buckets. etcd does not use them.
+// A reader such as a backup holds on to old pages by pinning a version, which is a read-only snapshot of the tree
+// (Versions.swift). A defragmentation can't finish until all the readers that started before it have.
 //
-// COST     A slice examines and copies at most a few hundred pages: less than a millisecond. Together, all slices read
-//          every leaf about twice and write at most as much as there is data, plus the branches in each commit.
-// READ NEXT  Erasing.swift: what happens to the free pages that remain.
+// We don't look for nested buckets to move, since etcd doesn't use them.
+//
+// COST     A slice examines and copies at most a few hundred pages, which takes less than a millisecond. In total, we
+//          read every leaf about twice and write at most the size of the data, plus the branches in each commit.
+// READ NEXT  Erasing.swift: what happens to the remaining free pages.
 
 import Bytes
 package import Work
@@ -30,40 +32,42 @@ package import Work
 package struct Defragmentation: Sendable {
     /// What has to happen before the next slice.
     package enum Pause: Sendable {
-        /// The caller commits, and waits until the batch is durable.
+        /// The caller has to commit and wait for the batch to become durable.
         case forCommit
-        /// A pinned version keeps too many pages, or some that must be erased. It has to be released.
+        /// A pinned version has to be released. It's holding on to too many pages, or ones we need to truncate or
+        /// erase.
         case forReaders
     }
 
-    /// Nil if the next slice may follow at once.
+    /// What we're waiting for, or nil if the next slice can run right away.
     package private(set) var pause: Pause?
 
     private enum Phase {
         case walking
-        /// The walk has ended and its changes are committed. This many commits have followed since.
+        /// The walk is over and its changes are committed. The value counts the additional commits since then.
         case settling(Int)
     }
 
-    /// When this many pages have changed since the last commit, the next one is due.
+    /// We ask for a commit after replacing this many pages, or sooner in a small file.
     private static let pagesPerCommit = threshold(2048, atLeast: 4)
-    /// Copying a page, in the units of a `Budget`.
+    /// The cost of copying one page, in the work units that a `Budget` counts.
     fileprivate static let costOfPage = 4
     private static let maximumWalks = 6
 
     private var phase = Phase.walking
     private var walks = 0
-    /// The bucket that is being visited. -1 before a walk.
+    /// The index of the bucket we're visiting, or -1 before a walk starts.
     private var bucket = -1
-    /// The first key that was not visited yet. Empty at the start of a bucket.
+    /// The key to resume from, or empty at the start of a bucket. A page number wouldn't do, since clients can change
+    /// the tree between slices.
     private var next = ByteSlice()
-    /// Leaves at this page or after it are moved.
+    /// Where the file would end if it had no free pages. We try to move every leaf at or beyond this page.
     private var end: UInt64 = 0
-    /// The high-water mark before the walk.
+    /// The high-water mark (the end of the allocated pages) when the current walk started.
     private var before: UInt64 = 0
-    /// The pages changed since the last commit.
+    /// The number of pages we've replaced since we last asked for a commit.
     private var changed = 0
-    /// The transaction in which the work began. Pages that it or an earlier one has freed are erased.
+    /// The transaction in which we started. Pages freed by it or any earlier transaction must be erased.
     private var firstTransaction: UInt64 = 0
 
     package init() {}
@@ -73,28 +77,51 @@ package struct Defragmentation: Sendable {
         pause = nil
         switch phase {
         case .walking:
+            // A copy needs a new page right away, but the old page stays pending until the commit is durable and no
+            // reader needs it. If we ran too far ahead, we'd grow the file we're trying to shrink. So we pause if
+            // there's a reader and over 1/16 of the file is pending, and we commit after replacing 1/16 of the file or
+            // 2,048 pages, whichever is less.
             let limit = max(64, Int(file.highWater) / 16)
             if !file.pins.isEmpty, file.freePages.pendingCount > limit { return wait(.forReaders) }
             guard changed < min(limit, Self.pagesPerCommit) else {
                 changed = 0
                 return wait(.forCommit)
             }
+
+            // Pack or move the next few leaves. After the last one, commit so that their old pages become free.
             if try walk(in: &file, &budget) { return .unfinished }
             phase = .settling(0)
             return wait(.forCommit)
         case .settling(let commits):
-            // The first commit has freed the old pages. The second one lowers the high-water mark, and the third one
-            // shortens the file and erases free pages. If there are many, further commits erase the rest.
+            // It takes three commits to shrink the file safely:
+            //
+            //     1  Commit the walk's changes, which frees the old pages.       Afterward, `commits` is 0.
+            //     2  Lower the high-water mark past the free pages at the end.   Afterward, `commits` is 1.
+            //     3  Truncate the file and start erasing free pages.             Afterward, `commits` is 2.
+            //
+            // The last two can't be combined. Until the lower mark is durable, a crash would take us back to a state
+            // that expects the longer file (Commit.swift).
+            //
+            // After the second commit we can see how much the walk achieved. It usually takes another walk to move the
+            // leaves that we just packed, and those we couldn't find a free page for.
             if commits == 1, isWorthRepeating(in: file) {
                 phase = .walking
                 bucket = -1
                 return .unfinished
             }
+
+            // After the third commit, only erasing is left. If there are many free pages, that takes more commits.
             guard commits < 2 else { return file.erasing.isFinished ? .finished : wait(.forCommit) }
+
+            // Before the third commit, wait for older readers. Their pages can't be truncated or erased, so going ahead
+            // could leave the file too long, or with deleted values still in it.
             if commits == 1 {
                 if isHeldBackByReader(in: file) { return wait(.forReaders) }
                 file.beginErasing()
             }
+
+            // Ask for the next commit. `isShortening` makes it happen even if no page has changed, and it only
+            // truncates as much as is safe by then.
             phase = .settling(commits + 1)
             file.isShortening = true
             return wait(.forCommit)
@@ -106,7 +133,7 @@ package struct Defragmentation: Sendable {
         return .unfinished
     }
 
-    /// Whether a pinned version may use pages that are to be cut off or erased.
+    /// Whether a pinned version may still be using pages that we want to truncate or erase.
     private func isHeldBackByReader(in file: borrowing BoltFile) -> Bool {
         let highWater = file.highWater
         return file.pins.contains { $0.highWater > highWater || $0.transaction < firstTransaction }
@@ -117,24 +144,18 @@ package struct Defragmentation: Sendable {
         let free = file.freePageCount
         let all = Int(file.highWater)
         guard walks < Self.maximumWalks, free > all / 64 + 4 else { return false }
-        // Clients that write during a walk can take the free pages that its last leaves would need. If the file has not
-        // become smaller for this reason, another walk is useful only if more than a quarter of the file is free.
+
+        // There's enough free space left to matter, so always try a second walk, and keep going while the file shrinks.
+        // A walk can also fail to shrink it because concurrent writes took the free pages its last leaves needed. We
+        // only retry that if more than a quarter of the file is free.
         return walks == 1 || file.highWater < before || free > all / 4
     }
 
-    /// Visits the next leaves. Returns false at the end of the last bucket.
-    ///
-    /// A walk visits all leaves in key order, those below one branch at a time:
-    ///
-    ///     pack    If this saves more than an eighth of the leaves, their keys and values are copied to new, full
-    ///             leaves.
-    ///     move    Otherwise, each leaf beyond the END is copied to a free page closer to the start of the file. The
-    ///             end is where the file would end if it had no free pages.
-    ///
-    /// After a leaf is copied, its old page becomes free with the next commit. Usually a second walk moves the leaves
-    /// for which there was no free page, and also those that the first walk has packed. Then the file is shortened
-    /// (Commit.swift).
+    /// Continues the walk over all leaves until the budget runs out. Returns false once it has finished the last
+    /// bucket.
     private mutating func walk(in file: inout BoltFile, _ budget: inout Budget) throws(BoltError) -> Bool {
+        // A new walk starts by setting its target. If 600 of 1,000 pages are free, the data should fit in the first
+        // 400, so any leaf at page 400 or later has to move.
         if bucket < 0 {
             try file.openAllBuckets()
             bucket = 0
@@ -144,7 +165,13 @@ package struct Defragmentation: Sendable {
             before = file.highWater
             end = before - UInt64(file.freePageCount)
         }
+
+        // The allocator normally continues from the last page it handed out. Rewind it so our copies land in the
+        // earliest free pages.
         file.freePages.restartSearch()
+
+        // Go through each bucket in key order, handling one branch's leaves at a time. The pages we replace become
+        // pending, which gives us a way to count them.
         let pending = file.freePages.pendingCount
         while !budget.isSpent, bucket < file.buckets.count {
             if let key = try file.tidy(bucket, from: next.view, end: end, budget: &budget) {
@@ -160,7 +187,7 @@ package struct Defragmentation: Sendable {
 }
 
 extension BoltFile {
-    /// Continues a defragmentation by one slice. Other changes and commits are possible between two slices.
+    /// Runs one slice of a defragmentation. The caller is free to make other changes and commit between slices.
     package mutating func defragment(_ work: inout Defragmentation, _ budget: inout Budget) throws(BoltError)
         -> Completion
     {
@@ -169,7 +196,7 @@ extension BoltFile {
         do throws(BoltError) { return try work.runSlice(in: &self, &budget) } catch { throw noteFailure(error) }
     }
 
-    /// Opens the buckets in the root bucket, so that each has a `BucketState`.
+    /// Opens every top-level bucket. The walk only visits open buckets, which are the ones with a `BucketState`.
     fileprivate mutating func openAllBuckets() throws(BoltError) {
         var names: [ByteSlice] = []
         var cursor = try tree(of: .root).cursor()
@@ -181,12 +208,15 @@ extension BoltFile {
         for name in names { _ = try openBucket(name.view) }
     }
 
-    /// Packs or moves the leaves below one branch, beginning with the leaf for `key`. Returns the key at which to
-    /// continue, or nil at the end of the bucket.
+    /// Packs or moves the leaves under one branch: the parent of the leaf for `key`. Returns the key to resume from, or
+    /// nil at the end of the bucket.
     fileprivate mutating func tidy(
         _ bucket: Int, from key: ByteView, end: UInt64, budget: inout Budget
     ) throws(BoltError) -> ByteSlice? {
         defer { budget.spend(Defragmentation.costOfPage) }
+
+        // Small buckets have no branches. An inline bucket (root page 0) has no pages of its own to move, and a bucket
+        // with a single leaf can be moved but not packed.
         guard buckets[bucket].root != 0 else { return nil }
         let root = try source.node(buckets[bucket].root)
         guard !root.isLeaf else {
@@ -195,19 +225,30 @@ extension BoltFile {
             buckets[bucket].root = page
             return nil
         }
+
+        // Inspect the branch read-only first, since making it writable copies the whole path from the root.
         let found = try findBranch(for: key, below: root, end: end)
         let branch = found.branch
         let isLoose = try canSavePages(below: branch)
-        // In a file with large pages, a branch can have thousands of leaves. Examining them must not use up the budget,
-        // or no leaf would ever be moved.
+
+        // Cap what we charge for the inspection. With large pages a branch can have thousands of leaves, and if looking
+        // at them used up the budget, we'd never get to move one.
         budget.spend(min(branch.count, budget.left / 4))
+
+        // If the leaves aren't worth packing, we only go on if a leaf or a branch on the path is past the target end,
+        // and there's a free page before the target to move it to.
         let isBeyond = found.isBeyond || (0..<branch.count).contains { branch.child($0) >= end }
         if !isLoose {
             guard isBeyond, let free = freePages.find(1), free < end else { return found.next }
         }
 
+        // Making the path writable copies its branches to new pages, which is how branches get moved. Leaves that are
+        // already well filled are then moved as they are.
         let writable = try touchBranch(for: key, in: bucket)
         guard isLoose else { return try lowerLeaves(of: writable, from: key, end: end, &budget) ?? found.next }
+
+        // Sparse leaves are packed instead. The branch ends up with fewer children, so just as after a deletion, it may
+        // have to merge with a sibling or, if it's the root, be replaced by its only child.
         budget.spend(writable.count * Defragmentation.costOfPage)
         try pack(writable)
         try shrinkBranch(path.depth, in: bucket)
@@ -217,8 +258,8 @@ extension BoltFile {
 
     // MARK: Finding leaves
 
-    /// The branch above the leaf for `key`, the first key after this branch, and whether a branch on the path is beyond
-    /// the end.
+    /// Finds the parent of the leaf for `key`. Also returns the first key after that branch's subtree, if any, and
+    /// whether any branch on the path is at or beyond page `end`.
     private func findBranch(
         for key: ByteView, below root: Node, end: UInt64
     ) throws(BoltError) -> (branch: Node, next: ByteSlice?, isBeyond: Bool) {
@@ -229,6 +270,9 @@ extension BoltFile {
             let index = try node.childIndex(for: key)
             let child = try source.node(node.child(index))
             if child.isLeaf { return (node, next.map { ByteSlice(copying: $0) }, isBeyond) }
+
+            // The separator to the right of the child we follow is where the next subtree starts. Each level down gives
+            // a closer one, unless we follow the last child, in which case the one from above still applies.
             if index + 1 < node.count { next = try node.key(index + 1) }
             isBeyond = isBeyond || child.page >= end
             node = child
@@ -236,7 +280,8 @@ extension BoltFile {
         throw BoltError(.treeTooDeep, page: node.page)
     }
 
-    /// Makes the branch above the leaf for `key` writable. Afterwards, `path` leads to it and not to a leaf.
+    /// Makes the parent of the leaf for `key` writable, along with every branch above it. Note that this leaves `path`
+    /// ending at that branch, rather than at a leaf as usual.
     private mutating func touchBranch(for key: ByteView, in bucket: Int) throws(BoltError) -> DirtyNode {
         path.forget()
         buckets[bucket].isDirty = true
@@ -260,8 +305,8 @@ extension BoltFile {
 
     // MARK: Moving
 
-    /// Moves the leaves of a branch that are beyond the end. Returns the key at which to continue if the budget was not
-    /// sufficient.
+    /// Moves the branch's leaves that are at or beyond page `end`, starting with the leaf for `key`. Returns the key to
+    /// resume from if the budget runs out, or nil when the branch is done.
     private mutating func lowerLeaves(
         of branch: DirtyNode, from key: ByteView, end: UInt64, _ budget: inout Budget
     ) throws(BoltError) -> ByteSlice? {
@@ -272,23 +317,28 @@ extension BoltFile {
         return nil
     }
 
-    /// Moves a leaf that is beyond the end to free pages closer to the start of the file, if there are any. Returns its
-    /// page.
+    /// Moves a leaf at or beyond page `end` closer to the start of the file, if there's room. Returns its page number,
+    /// whether or not it moved. A leaf that's already writable stays put, since `touch` wouldn't copy it again.
     private mutating func lower(_ page: UInt64, end: UInt64, budget: inout Budget) throws(BoltError) -> UInt64 {
         guard page >= end, memory.writable(page) == nil else { return page }
         let count = source.pages(of: try source.node(page))
-        // Finding several free pages in a row takes longer than finding one.
+
+        // A multi-page leaf costs extra, because a run of consecutive free pages takes longer to find.
         budget.spend((count == 1 ? 1 : count + 16) * Defragmentation.costOfPage)
+
+        // A move is just a copy-on-write that changes nothing. Ask the allocator where the copy would go first, or we
+        // might move the leaf the wrong way or even grow the file.
         guard let free = freePages.find(count), free + UInt64(count) <= page else { return page }
         return try touch(page).page
     }
 
     // MARK: Packing
 
-    /// Whether packing the leaves of a branch would save more than an eighth of them. Simulates `pack`, because the
-    /// sizes of the elements determine how well they fill a page. Also checks that the branch has space for the new
-    /// separators.
+    /// Whether packing would save more than an eighth of the branch's single-page leaves, and the branch has room for
+    /// the resulting separator keys.
     private func canSavePages(below branch: Node) throws(BoltError) -> Bool {
+        // Do a dry run of `pack`. We can't just divide the total size by the page size, because packing doesn't split
+        // elements: ten that each take 60% of a page need ten pages, not six.
         var old = 0
         var new = 0
         var space = 0
@@ -312,22 +362,31 @@ extension BoltFile {
                 space -= size
             }
         }
+
+        // The new leaves start at different keys, which may be longer, so fewer separators can still take more space.
+        // They have to fit, because `pack` never splits the branch.
         return old - new > old / 8 && separators <= branch.bytes.count
     }
 
-    /// Copies the elements of a branch's leaves to new leaves, which become full. A leaf of several pages contains
-    /// large values and stays as it is.
+    /// Rewrites a branch's leaves into fewer, full ones. The caller must check `canSavePages` first.
     private mutating func pack(_ branch: DirtyNode) throws(BoltError) {
+        // Empty the branch, then rebuild it from left to right as we go through its old children.
         let children = (0..<branch.count).map { branch.node.child($0) }
         branch.reset()
         var target: DirtyNode?
         for page in children {
             let leaf = try source.node(page)
+
+            // A multi-page leaf holds large values, and we keep it as it is. We also have to stop filling the leaf
+            // before it, since adding later keys there would put them out of order.
             guard leaf.bytes.count == pageSize else {
                 branch.insert(at: branch.count, key: try leaf.key(0), child: page, scratch: &scratch)
                 target = nil
                 continue
             }
+
+            // Append each element to the leaf we're filling. When one doesn't fit, it starts a new leaf, and its key
+            // becomes that leaf's separator in the branch.
             for index in 0..<leaf.count {
                 if let target, target.fits(leaf.size(index)) {
                     try target.append(leaf, index, scratch: &scratch)

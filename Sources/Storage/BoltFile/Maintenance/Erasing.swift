@@ -1,19 +1,20 @@
-// Erasing.swift: making sure that a deleted value leaves the file.
+// Erasing.swift: making sure deleted values are really gone from the file.
 //
-// An operator who has stored a password by mistake deletes it, compacts the history and defragments. Afterwards,
-// neither the file nor a backup may contain the password. etcd gets this for free, because it copies the remaining keys
-// to a new file. We defragment in place, so we have to overwrite the two places where old bytes can stay:
+// Suppose an operator stores a password by accident, then deletes it, compacts the history and defragments. After that,
+// the password must not be in the file or in any new backup. etcd gets this for free because it copies the live keys to
+// a new file. We defragment in place, so we have to zero both kinds of space where old bytes can linger:
 //
 //     [ meta | a | old page | b   old value   c | d ]
 //                  ^              ^
 //                  |              a hole in a node (DirtyNode.swift)
 //                  a free page
 //
-// RULES    BoltFile-E1  When a node is written, its unused bytes are zero.
-//          BoltFile-E2  A defragmentation ends by erasing the pages that were freed before it began. These writes are
-//              part of ordinary batches, and are as safe as any other use of a free page (BoltFile-F1).
+// RULES    BoltFile-E1  A node's unused bytes are zeroed before it's written.
+//          BoltFile-E2  A defragmentation ends by erasing the pages that were freed before it started. These writes go
+//              into ordinary batches. They're as safe as any other reuse of a page, because a page only becomes free
+//              once neither a reader nor crash recovery can need it (BoltFile-F1).
 //
-// NOT ERASED: the write-ahead log, older backups, and blocks that the file system has taken back. The same holds for etcd.
+// Like etcd, we don't erase the WAL, older backups or disk blocks that the file system has reclaimed.
 //
 // READ NEXT  Reachability.swift: finding the free pages when a file is opened.
 
@@ -22,12 +23,12 @@ import Work
 
 /// The free pages that a defragmentation still has to overwrite.
 struct Erasing {
-    /// How many pages one batch erases. The batch also carries the changes of clients, so it has to stay short.
+    /// The most pages that one batch erases. The batch also carries clients' changes, so it has to stay small.
     fileprivate static let pagesPerBatch = threshold(2048, atLeast: 4)
 
-    /// The part of the file that no batch has examined yet.
+    /// The range of pages we haven't searched for free ones yet.
     fileprivate var rest: Range<UInt64> = 0..<0
-    /// One page, which all these writes share.
+    /// A page of zeros, shared by all the writes.
     fileprivate let zeros: ByteSlice
 
     init(pageSize: Int) { zeros = ByteSlice([UInt8](repeating: 0, count: pageSize)) }
@@ -36,16 +37,22 @@ struct Erasing {
 }
 
 extension BoltFile {
-    /// Makes the next batches erase the free pages.
+    /// Starts a sweep over everything after the two meta pages. Each commit from now on erases some of the free pages,
+    /// until the sweep is done.
     mutating func beginErasing() { erasing.rest = 2..<UInt64(fileLength / pageSize) }
 
-    /// Adds zeros for the next free pages to the writes of a batch.
+    /// Adds writes to a batch that zero the next group of free pages, keeping `writes` in file order.
     ///
-    /// The pages are chosen at a commit, and not during a transaction. A transaction can take a free page and return it
-    /// without ever writing it (BoltFile-F2), and such a page would be missed.
+    /// This has to happen at commit time. A transaction can allocate a page and free it again without ever writing it
+    /// (BoltFile-F2). If we looked in between, we'd skip the page as being in use, and its old contents would survive.
     mutating func addErasedPages(to writes: inout [PageWrite]) {
         guard !erasing.isFinished else { return }
+
+        // The file may have been truncated since the sweep started, and writing past its end would grow it again.
         let end = min(erasing.rest.upperBound, UInt64(fileLength / pageSize))
+
+        // Pick up where the last batch stopped. It's fine to skip pages that have been reused in the meantime, because
+        // writing a node replaces all of their old contents.
         var page = nextUnusedPage(from: erasing.rest.lowerBound)
         for _ in 0..<Erasing.pagesPerBatch where page < end {
             writes.append(PageWrite(offset: Int(page) * pageSize, bytes: erasing.zeros.view))
@@ -55,7 +62,7 @@ extension BoltFile {
         writes.sort { $0.offset < $1.offset }
     }
 
-    /// The first free page from `page` on. Pages after the high-water mark count, too, because they were free when the
-    /// mark was lowered.
+    /// Returns the first unused page at or after `page`. That includes pages past the high-water mark (the end of the
+    /// allocated pages), which left the freelist when the mark was lowered but may still hold old data.
     private func nextUnusedPage(from page: UInt64) -> UInt64 { freePages.free.next(from: page) ?? max(page, highWater) }
 }

@@ -1,15 +1,16 @@
 // PageSet.swift: a set of page numbers, stored as one bit per page.
 //
-// Such sets record which pages are free, which pages a transaction has changed, and which pages a tree walk has
-// visited. A bit set is small: 10 million keys in a file of 3.5 GB are 900,000 pages. The set for them takes 110
-// KB, while a list of 64-bit page numbers could take 7 MB. Iterating over it returns the pages in ascending order,
-// which is also the best order for writing them to disk.
+// We need to track which pages are free, which ones a transaction has modified and which ones a tree walk has visited.
+// These sets can be large: a 3.5 GB file with 10 million keys has 900,000 pages. A list of 64-bit page numbers could
+// take 7 MB, whereas a bit set takes 110 KB. A bit set also iterates in ascending order, which is the best order for
+// writing pages to disk.
 //
-// COST     `insert`, `remove` and `contains` access one word. Searching for the next page in the set skips 64 pages
-//          per step.
+// COST     `insert`, `remove` and `contains` each access a single word. Searching for the next page in the set covers
+//          64 pages per step.
 // READ NEXT  FreePages.swift: when a free page can be reused.
 
 struct PageSet {
+    /// Page p is bit p % 64 of word p / 64, written below as `page & 63` and `page >> 6`. The array grows on demand.
     private var words: [UInt64] = []
     /// The number of pages in the set.
     private(set) var count = 0
@@ -21,7 +22,7 @@ struct PageSet {
         return word < words.count && (words[word] >> (page & 63)) & 1 != 0
     }
 
-    /// Returns false if the page was already in the set.
+    /// Adds a page. Returns false if it was already in the set.
     @discardableResult
     mutating func insert(_ page: UInt64) -> Bool {
         let word = Int(page >> 6)
@@ -38,7 +39,7 @@ struct PageSet {
         for offset in 0..<UInt64(length) { insert(page + offset) }
     }
 
-    /// Returns false if the page was not in the set.
+    /// Removes a page. Returns false if it wasn't in the set.
     @discardableResult
     mutating func remove(_ page: UInt64) -> Bool {
         guard contains(page) else { return false }
@@ -53,10 +54,12 @@ struct PageSet {
         count = 0
     }
 
-    /// The first page in the set that is >= `page`.
+    /// Returns the first page in the set at or after `page`, or nil if there isn't one.
     func next(from page: UInt64) -> UInt64? {
         var word = Int(page >> 6)
         guard word < words.count else { return nil }
+
+        // Mask off the pages before `page` in its word, then skip empty words. The lowest set bit is the page we want.
         var bits = words[word] & (~0 << (page & 63))
         while bits == 0 {
             word += 1
@@ -66,10 +69,12 @@ struct PageSet {
         return UInt64((word << 6) + bits.trailingZeroBitCount)
     }
 
-    /// The start of the first `length` consecutive pages in the set. Only runs that begin at or after `page` count.
+    /// Finds the first run of `length` consecutive pages at or after `page`, and returns where it starts.
     func run(of length: Int, from page: UInt64) -> UInt64? {
         var start = next(from: page)
         while let first = start {
+            // Count the consecutive pages from this candidate. If we hit a gap too soon, any other start before that
+            // gap would hit it too, so the next candidate is the first page after it.
             var found = 1
             while found < length, contains(first + UInt64(found)) { found += 1 }
             if found == length { return first }
@@ -83,6 +88,7 @@ struct PageSet {
         for word in words.indices {
             var bits = words[word]
             while bits != 0 {
+                // Visit the lowest set bit, then clear it. For example, 0b1100 & 0b1011 leaves 0b1000.
                 try body(UInt64((word << 6) + bits.trailingZeroBitCount))
                 bits &= bits - 1
             }

@@ -1,29 +1,27 @@
 // Cursor.swift: reading a bucket in key order.
 //
-// A cursor stores its path from the root to the current leaf: for each branch, the page and the child taken. `next`
-// usually just moves to the next element of the leaf. At the end of the leaf it climbs to the nearest branch that
-// has another child and descends from there to the nearest leaf.
+// To scan a range of keys, we have to get from one leaf to the next. A textbook B+tree links its leaves together, but
+// that doesn't work with copy-on-write: moving a leaf would change the leaf that points to it, then the one before
+// that, and so on. Instead, a cursor remembers its path from the root, and backtracks along it when it reaches the end
+// of a leaf. For the tree in Tree.swift:
 //
 //     path  [ page 24, child 0 ]                        next() at k: climb to page 24, take child 1,
 //     leaf  page 12, index 3 (k)                        descend along its left edge: m
 //
-// DAMAGED FILES. Damaged branches may share children or form a cycle. The depth is therefore limited, and each leaf
-// that a cursor enters must begin after the key that it left (BoltFile-S1). Every scan ends, because it visits each
-// leaf at most once.
-//
-// RULES    BoltFile-S1  Keys ascend from leaf to leaf, and from the first to the last key of each leaf.
+// RULES    BoltFile-S1  Keys ascend from leaf to leaf, and from each leaf's first key to its last. The cursor checks
+//              this and limits its depth, so a scan terminates even if the file is corrupt.
 //          BoltFile-S2  A cursor, its key and its value are valid until the writer's next change. On a pinned version
-//              (Versions.swift) they are valid until it is unpinned.
+//              (a read-only snapshot, see Versions.swift), they're valid until it's unpinned.
 // COST     A step within a leaf takes two loads and a comparison. The path is a fixed-size array inside the cursor,
 //          so nothing is allocated.
-// IN ETCD    cursor.go in the library bbolt: Cursor.
+// IN ETCD    bbolt's cursor.go: Cursor.
 // READ NEXT  DirtyNode.swift: changing a node in memory.
 
 package import Bytes
 
-/// A position in a bucket.
+/// Iterates over a bucket's elements in key order.
 package struct Cursor {
-    /// A branch on the path, and the child taken there.
+    /// A branch on the path, and the index of the child we followed.
     private struct Step {
         var page: UInt64 = 0
         var index = 0
@@ -39,7 +37,7 @@ package struct Cursor {
     /// Whether the cursor is at an element. If not, `key`, `value` and `isBucket` are meaningless.
     package private(set) var isValid = false
     package private(set) var key = ByteView()
-    /// The value of the current element. If `isBucket` is true, it is the bucket's header.
+    /// The current element's value. If `isBucket` is true, it describes a nested bucket: open it with `bucket`.
     package private(set) var value = ByteView()
     package private(set) var isBucket = false
 
@@ -69,32 +67,35 @@ package struct Cursor {
     /// Moves to the first element whose key is >= `wanted`. Returns false if there is no such element.
     @discardableResult
     package mutating func seek(_ wanted: ByteView) throws(BoltError) -> Bool {
+        // Descend to the leaf where the key belongs, as a lookup would, and record the path for `next`.
         depth = 0
         var node = try tree.rootNode
         while !node.isLeaf { node = try down(from: node, to: try node.childIndex(for: wanted)) }
         leaf = node
         let (index, _) = try leaf.find(wanted)
         if index < leaf.count || depth == 0 { return try move(to: index) }
-        // Every key in this leaf is smaller, so the result is the first element of the next leaf.
+
+        // Every key in this leaf is smaller, as when we seek "l" and the leaves are [a c f k] and [m p z]. The answer
+        // is the next leaf's first element, so go to the end of this leaf and take one more step.
         guard try move(to: leaf.count - 1) else { return false }
         return try next()
     }
 
-    /// Moves to the next element. After the last one it returns false, and the cursor is no longer valid.
+    /// Advances to the next element. At the end of the bucket, returns false and invalidates the cursor.
     @discardableResult @inline(__always)
     package mutating func next() throws(BoltError) -> Bool {
         guard isValid else { return false }
         return index + 1 < leaf.count ? try move(to: index + 1) : try enterNextLeaf()
     }
 
-    /// The bucket at the cursor. Returns nil if the current element is a value.
+    /// Opens the nested bucket at the cursor, or returns nil if the cursor isn't at a bucket.
     package func bucket() throws(BoltError) -> Tree? {
         isValid && isBucket ? try Tree(source: tree.source, bucketValue: value) : nil
     }
 
     // MARK: Steps
 
-    /// Reads element `index` of the leaf. Returns false, and makes the cursor invalid, if there is no such element.
+    /// Loads element `index` of the current leaf. If there is none, returns false and invalidates the cursor.
     @inline(__always)
     private mutating func move(to index: Int) throws(BoltError) -> Bool {
         guard index >= 0, index < leaf.count else {
@@ -110,7 +111,7 @@ package struct Cursor {
         return true
     }
 
-    /// Descends one level and adds it to the path.
+    /// Pushes `node` onto the path and returns its child at `index`.
     private mutating func down(from node: Node, to index: Int) throws(BoltError) -> Node {
         guard depth < Node.maximumDepth else { throw BoltError(.treeTooDeep, page: node.page) }
         path[depth] = Step(page: node.page, index: index)
@@ -120,23 +121,29 @@ package struct Cursor {
         return child
     }
 
-    /// Descends to the first or the last leaf below `start`.
+    /// Descends to the first or last leaf under `start`.
     private mutating func descend(from start: Node, toLast: Bool) throws(BoltError) {
         var node = start
         while !node.isLeaf { node = try down(from: node, to: toLast ? node.count - 1 : 0) }
         leaf = node
     }
 
-    /// Climbs to the nearest branch that has another child, and descends from there to the next leaf.
+    /// Moves to the next leaf's first element. If there is no next leaf, returns false and invalidates the cursor.
     private mutating func enterNextLeaf() throws(BoltError) -> Bool {
         let left = key
+
+        // Climb until we find a branch with another child to the right of the one we came from. The next leaf is the
+        // leftmost one under that child.
         while depth > 0 {
             let step = path[depth - 1]
             let branch = try tree.source.node(step.page)
             depth -= 1
             guard step.index + 1 < branch.count else { continue }
             try descend(from: try down(from: branch, to: step.index + 1), toLast: false)
-            // Check that the scan makes progress (BoltFile-S1).
+
+            // In a corrupt file, branches may share children or form a cycle, which would send us through the same
+            // leaves over and over. So the new leaf must start after the key we just left, and its last key must come
+            // after its first (BoltFile-S1). That way we can't visit any leaf twice.
             let first = try leaf.key(0)
             let last = try leaf.key(leaf.count - 1)
             guard left < first, leaf.count == 1 || first < last else {
@@ -144,10 +151,12 @@ package struct Cursor {
             }
             return try move(to: 0)
         }
+
+        // Every branch up to the root was already at its last child, so that was the last leaf.
         isValid = false
         return false
     }
 }
 
-/// The leaf of a cursor that has not been positioned yet.
+/// A placeholder leaf for cursors that haven't been positioned yet.
 private let emptyLeaf = ByteSlice([0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0])

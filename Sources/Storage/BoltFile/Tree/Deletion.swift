@@ -1,34 +1,32 @@
-// Deletion.swift: deleting a key, and merging nodes that have become small.
+// Deletion.swift: deleting a key, and merging underfull nodes.
 //
-// etcd deletes old revisions when it compacts its history. Without merging, this would leave many pages with one
-// key each. After a deletion, a leaf that uses a quarter of a page or less, or has only one key left, is merged with a
-// neighbour if that saves a page. The same applies to a branch that has lost a child. A root with a single child is
-// removed, and the child becomes the root:
+// etcd deletes old revisions when it compacts its history. If we only removed the keys, we'd be left with lots of pages
+// that hold one key each. So when a leaf becomes underfull, we merge it with a sibling, as long as that saves a page:
 //
 //     [ a | g | m ]                  [ a | m ]
 //       |   |   |           ==>        |    |
 //     [a c] [g] [m p z]            [a c g] [m p z]
 //
-// THE LIMIT IS A QUARTER because a split produces leaves that are about half full. If they were merged as soon as they
-// are less than half full, two of them would make a full leaf, and the next insertion would split it again. With a
-// quarter, a leaf must lose about half of its content between a split and a merge.
+// A merge takes a child away from the parent, which may become underfull too, so merges can cascade upward. If the root
+// ends up with a single child, that child becomes the new root.
 //
-// RULES    BoltFile-X1  Only a root may be an empty leaf or a branch with one child. A branch left with a single child
-//              is merged even if the result needs two pages.
-//          BoltFile-X2  Separators remain first keys (BoltFile-N2): when a leaf loses its first key, the branches above
-//                       it are updated.
+// RULES    BoltFile-X1  Only the root may be an empty leaf or a branch with one child. Any other branch that's down to
+//              one child is merged, even if the result needs two pages.
+//          BoltFile-X2  When a leaf loses its first key, the branches above it are updated, so that each separator (a
+//              key in a branch) still equals its child's first key (BoltFile-N2).
 //
-// COST     That of an insertion. A merge also copies the elements of two nodes.
+// COST     The same as an insertion. A merge also copies the elements of up to two nodes.
 // READ NEXT  Buckets.swift: several trees in one file.
 
 package import Bytes
 
 extension BoltFile {
-    /// Deletes `key`. Returns false if it does not exist.
+    /// Deletes `key`, or returns false if it doesn't exist. Throws if the key names a bucket.
     @discardableResult
     package mutating func delete(_ key: ByteView, in bucket: BucketHandle) throws(BoltError) -> Bool {
         if let failure { throw failure }
-        // Look the key up first, so that deleting a missing key copies no page.
+
+        // Do a read-only lookup first, so that deleting a missing key doesn't copy any pages.
         guard let element = try tree(of: bucket).element(for: key) else { return false }
         guard !element.isBucket else { throw BoltError(.elementIsBucket) }
         do throws(BoltError) {
@@ -39,26 +37,38 @@ extension BoltFile {
         return true
     }
 
-    /// Removes an element that is known to exist.
+    /// Removes an element that's known to exist, and rebalances the tree.
     mutating func remove(_ key: ByteView, in bucket: Int) throws(BoltError) {
+        // Make the path to the key's leaf writable, and find the key in it.
         try seek(key, in: bucket)
         let leaf = path.leaf
         let (index, isExact) = try leaf.node.find(key)
-        // `delete` has found the key with InterpolationSearch. This binary search does not find it only if the keys in the
-        // leaf are out of order.
+
+        // `delete` already found the key by interpolation search. This binary search can only disagree if the file is
+        // corrupt and its keys are out of order.
         guard isExact else { throw BoltError(.keysOutOfOrder, page: leaf.page) }
+
+        // Remove the element. An empty leaf is dropped from the tree, and a multi-page leaf gives back the pages it no
+        // longer needs. A root leaf may stay empty, and has no siblings or separators to worry about.
         leaf.remove(index)
         if leaf.count == 0, path.depth > 0 { return try dropLeaf(in: bucket) }
         try shrinkLeaf(in: bucket)
         guard path.depth > 0 else { return }
+
+        // The leaf is underfull if it's down to one key or a quarter of a page. Why not half? A split leaves two leaves
+        // about half full, so one deletion could merge them and the next insertion would split them again. With a
+        // quarter, a leaf has to lose about half its contents between a split and a merge.
         let isSmall = path.leaf.used <= pageSize / 4 || path.leaf.count == 1
-        // A merge may move the leaf to more pages, so its new first key is copied.
+
+        // If we deleted the leaf's first key, the separators above it need its new one (BoltFile-X2). Copy that key
+        // before merging, which may move the leaf. If the leaf is merged into its left sibling, its separator goes away
+        // with it, and there's nothing to update.
         let first = index == 0 ? ByteSlice(copying: try path.leaf.node.key(0)) : ByteSlice()
         let wasMerged = isSmall ? try merge(path.depth, in: bucket) : false
         if index == 0, !wasMerged { try updateSeparators(at: first.view, in: bucket) }
     }
 
-    /// Removes the current leaf, which is empty, from the tree.
+    /// Removes the current leaf, which must be empty, from the tree.
     private mutating func dropLeaf(in bucket: Int) throws(BoltError) {
         let leaf = path.leaf
         let parent = path.parent.node
@@ -66,39 +76,52 @@ extension BoltFile {
         discard(leaf.page, bytes: leaf.capacity)
         parent.remove(index)
         guard parent.count > 0 else { throw BoltError(.emptyNode, page: parent.page) }
-        // `shrinkBranch` may free the parent by merging it, so its new first key is copied.
+
+        // The parent has lost a child, so it may need merging. If that was its first child, it also has a new first key
+        // to pass on to its ancestors. Copy that key now, because a merge may free the parent.
         let first = index == 0 ? ByteSlice(copying: try parent.node.key(0)) : ByteSlice()
         try shrinkBranch(path.depth - 1, in: bucket)
         path.forget()
         if index == 0 { try updateSeparators(at: first.view, in: bucket) }
     }
 
-    /// Merges the node at `level` with a neighbour if that saves a page, or if the node is a branch with a single
-    /// child (BoltFile-X1). Returns true if the node was merged into its left neighbour and no longer exists.
+    /// Tries to merge the node at `level` with a sibling. Returns true only if it was merged into its left sibling and
+    /// no longer exists. A merge in either direction invalidates the path.
     private mutating func merge(_ level: Int, in bucket: Int) throws(BoltError) -> Bool {
         let node = path[level].node
         let parent = path[level - 1].node
         let index = path[level - 1].index
         guard parent.count > 1 else { return false }
+
+        // Pick the left sibling, or the right one if this node is the first child.
         let isRight = index > 0
         let neighbor = try source.node(parent.node.child(isRight ? index - 1 : index + 1))
         guard neighbor.isLeaf == node.isLeaf else { throw BoltError(.wrongPageType, page: neighbor.page, at: 8) }
+
+        // Merge only if it saves a page. Otherwise the node stays underfull: unlike a textbook B+tree, we don't borrow
+        // elements from the sibling. The exception is a branch with a single child, which must always be merged
+        // (BoltFile-X1).
         let other = neighbor.packedSize
         guard savesPage(joining: node.used, with: other) || (!node.isLeaf && node.count < 2) else { return false }
         let total = node.used + other - Node.headerBytes
 
+        // Append the right node to the left one, then remove it from the parent. In this direction the surviving node
+        // keeps its first key, so it can keep its separator. We only read the right node, so it needn't be writable.
         let leftIndex = isRight ? index - 1 : index
         let left = isRight ? try touch(neighbor.page) : node
         let right = isRight ? node.node : neighbor
         parent.setChild(leftIndex, try join(left, with: right, total: total).page)
         parent.remove(leftIndex + 1)
         discard(right.page, bytes: right.bytes.count)
+
+        // The parent now has one child fewer, so repeat the process one level up.
         try shrinkBranch(level - 1, in: bucket)
         path.forget()
         return isRight
     }
 
-    /// Appends the elements of `right` to `left`. If they do not fit, both are copied to a new, larger node.
+    /// Appends `right`'s elements to `left` and returns the result, which takes `total` bytes. If that doesn't fit in
+    /// `left`, it's freed and replaced by a larger node.
     private mutating func join(_ left: DirtyNode, with right: Node, total: Int) throws(BoltError) -> DirtyNode {
         var target = left
         if total > left.capacity {
@@ -110,12 +133,15 @@ extension BoltFile {
         return target
     }
 
-    /// Merges a branch that has lost a child, or removes it if it is a root with a single child.
+    /// Rebalances a branch that has lost a child, by merging it if it's underfull or removing it if it's a redundant
+    /// root.
     mutating func shrinkBranch(_ level: Int, in bucket: Int) throws(BoltError) {
         let branch = path[level].node
         if level > 0 {
             if branch.count < 2 || branch.used <= pageSize / 4 { _ = try merge(level, in: bucket) }
         } else if branch.count == 1 {
+            // A root with one child is just an extra hop, so promote the child. The tree only ever loses a level at the
+            // top, which keeps all the leaves at the same depth.
             buckets[bucket].root = branch.node.child(0)
             discard(branch.page, bytes: branch.capacity)
         }

@@ -1,32 +1,27 @@
-// DirtyNode.swift: a tree node that a transaction changes in memory.
+// DirtyNode.swift: editing a tree node in memory.
 //
-// The page format does not prescribe where keys and values are stored: each element contains the distance to its
-// key. This makes changes cheap. Elements are added from the front of the page and data from the back, with free
-// space (the gap) in between:
+// We edit nodes directly in their on-disk format. If keys and values had to be stored in order, every insertion would
+// have to shift all the data after it. But only the 16-byte elements need to be sorted, because each one records the
+// distance to its key (`pos`). So we use a slotted page: elements grow from the front, data grows from the back, and
+// the free space is the gap between them. Removing an element leaves a hole in the data, which we reclaim later.
 //
 //     0        16                elementsEnd        dataStart                     capacity
 //     +--------+-----------------+------------------+-----------------------------+- - - - - -+
 //     | header | elements ->     |       gap        | <- keys and values, holes   |  trailer  |
 //     +--------+-----------------+------------------+-----------------------------+- - - - - -+
 //
-//     insert   The data is written just below dataStart. The elements after the new one move up by
-//              16 bytes. Since `pos` counts from the element itself, 16 is subtracted from each of theirs.
-//     remove   The elements after the removed one move down by 16 bytes. Its data is a hole until the commit.
-//     compact  If the gap is too small but gap and holes together are large enough, the data is packed again.
+// The trailer is 16 extra bytes that only exist in memory. It holds `dataStart` and `live`, the number of data bytes in
+// use. Without it, we'd have to add up the sizes of all the elements to tell whether another one fits.
 //
-// The trailer is 16 bytes of memory after the page, which are never written to disk. It stores dataStart and
-// `live`, the number of data bytes in use. Without it, checking whether one more element fits would mean adding up
-// the sizes of all elements.
-//
-// RULES    BoltFile-D1  elementsEnd <= dataStart <= capacity, and the data of every element is in dataStart..<capacity.
-//          BoltFile-D2  live is the sum of the sizes of all keys and values, and elementsEnd + live <= capacity.
-//          BoltFile-D3  The bytes passed to an insertion must not be in the node itself.
+// RULES    BoltFile-D1  elementsEnd <= dataStart <= capacity, and every element's data is in dataStart..<capacity.
+//          BoltFile-D2  live is the total size of all keys and values, and elementsEnd + live <= capacity.
+//          BoltFile-D3  A key or value that's being inserted must not point into the node itself.
 // COST     An insertion into a leaf with 256-byte values copies about 300 bytes and moves up to 14 elements.
-// READ NEXT  CopyOnWrite.swift: how a transaction gets such a node.
+// READ NEXT  CopyOnWrite.swift: how a transaction gets a writable node.
 
 import Bytes
 
-/// A view of the node's memory. Copies of this value refer to the same node.
+/// A node that the current transaction can modify. It only borrows its memory, so copies refer to the same node.
 struct DirtyNode {
     /// The extra bytes after each node, for `dataStart` and `live`.
     static let trailerBytes = 16
@@ -37,7 +32,7 @@ struct DirtyNode {
     @inline(__always)
     init(_ memory: WritableView) { self.memory = memory }
 
-    /// Writes the header of an empty node into new memory.
+    /// Initializes `memory` as an empty node. Node.swift shows the header layout.
     static func make(in memory: WritableView, page: UInt64, isLeaf: Bool, pageSize: Int) -> DirtyNode {
         let node = DirtyNode(memory)
         memory.store(littleEndian: page, at: 0)
@@ -48,15 +43,17 @@ struct DirtyNode {
         return node
     }
 
-    /// Checks every element of a node that was read from the file, so that changes can rely on BoltFile-D1 and
-    /// BoltFile-D2. Returns the values for the trailer.
+    /// Validates a node from the file and computes its trailer. Edits can then assume that all data lies between the
+    /// elements and the end of the node (BoltFile-D1), and that it fits when packed (BoltFile-D2).
     static func measure(_ node: Node) throws(BoltError) -> (dataStart: Int, live: Int) {
         let elementsEnd = Node.elementOffset(of: node.count)
         var dataStart = node.bytes.count
         var live = 0
         for index in 0..<node.count {
             let elementStart = Node.elementOffset(of: index)
-            // Reading an element checks that it ends inside the node.
+
+            // Reading an element checks that its data ends inside the node. We also have to check that it starts after
+            // the element array, or moving elements would change it.
             if node.isLeaf { _ = try node.element(index) } else { _ = try node.key(index) }
             let position = Int(node.bytes.littleEndian(at: elementStart + (node.isLeaf ? 4 : 0), as: UInt32.self))
             let start = elementStart + position
@@ -65,14 +62,16 @@ struct DirtyNode {
             dataStart = min(dataStart, start)
             live += length
         }
-        // Elements must not share bytes. Compacting would copy the shared bytes twice and run out of space.
+
+        // In a corrupt node, several elements may point to the same bytes. Compacting would give each its own copy and
+        // could run out of space, so make sure the total fits.
         guard elementsEnd + live <= node.bytes.count else {
             throw BoltError(.elementOutsideNode, page: node.page, at: Node.headerBytes)
         }
         return (dataStart, live)
     }
 
-    /// Copies a node, which `measure` has checked, and gives it a new page number.
+    /// Copies a node that `measure` has validated into `memory`, and gives it a new page number.
     static func copy(of node: Node, measured: (dataStart: Int, live: Int), in memory: WritableView, page: UInt64)
         -> DirtyNode
     {
@@ -88,7 +87,7 @@ struct DirtyNode {
     var page: UInt64 { memory.littleEndian(at: 0) }
     @inline(__always) var isLeaf: Bool { memory.littleEndian(at: 8, as: UInt16.self) == Node.leafFlag }
     @inline(__always) var count: Int { Int(memory.littleEndian(at: 10, as: UInt16.self)) }
-    /// The bytes that the node can use in the file: its size in whole pages.
+    /// The node's size on disk in bytes, which is always a multiple of the page size.
     @inline(__always) var capacity: Int { memory.count - Self.trailerBytes }
     /// A read-only view of the node.
     @inline(__always) var node: Node { Node(checked: memory[0..<capacity], page: page) }
@@ -97,9 +96,9 @@ struct DirtyNode {
     private var dataStart: Int { Int(memory.littleEndian(at: capacity, as: UInt64.self)) }
     private var live: Int { Int(memory.littleEndian(at: capacity + 8, as: UInt64.self)) }
 
-    /// The bytes that the node needs when packed.
+    /// The number of bytes in use, not counting the gap or holes.
     @inline(__always) var used: Int { elementsEnd + live }
-    /// Whether one more element of `size` bytes fits. The size includes the element's 16-byte entry.
+    /// Whether there's room for another element. `size` includes the 16-byte element itself, its key and its value.
     @inline(__always)
     func fits(_ size: Int) -> Bool { used + size <= capacity && count < 0xFFFE }
 
@@ -121,11 +120,15 @@ struct DirtyNode {
     func insert(
         at index: Int, flags: UInt32, key: ByteView, value: ByteView, scratch: inout ScratchMemory
     ) {
+        // Write the key and value at the end of the gap, wherever the key sorts. Existing data doesn't have to move.
         let size = key.count + value.count
         openGap(Node.elementBytes + size, scratch: &scratch)
         let data = dataStart - size
         memory.copy(key, to: data)
         memory.copy(value, to: data + key.count)
+
+        // The elements do have to stay sorted, so open a slot at `index` and point it at the data. Each store writes
+        // two 32-bit fields: first the flags and `pos`, then the key and value sizes.
         openSlot(index)
         let elementStart = Node.elementOffset(of: index)
         memory.store(littleEndian: UInt64(flags) | UInt64(data - elementStart) << 32, at: elementStart)
@@ -133,7 +136,7 @@ struct DirtyNode {
         note(dataStart: data, live: live + size)
     }
 
-    /// Inserts an element into a branch. It must fit.
+    /// Inserts an element into a branch, in the same way as for a leaf. It must fit.
     func insert(at index: Int, key: ByteView, child: UInt64, scratch: inout ScratchMemory) {
         openGap(Node.elementBytes + key.count, scratch: &scratch)
         let data = dataStart - key.count
@@ -145,7 +148,7 @@ struct DirtyNode {
         note(dataStart: data, live: live + key.count)
     }
 
-    /// Appends a copy of an element of another node of the same kind. It must fit.
+    /// Appends a copy of element `index` from `other`. It must fit, and the nodes must both be leaves or both branches.
     func append(_ other: Node, _ index: Int, scratch: inout ScratchMemory) throws(BoltError) {
         if other.isLeaf {
             let element = try other.element(index)
@@ -158,20 +161,25 @@ struct DirtyNode {
     func remove(_ index: Int) {
         let size = node.size(index) - Node.elementBytes
         let last = count - 1
+
+        // Shift the later elements down over this one. Each ends up 16 bytes further from its data, so its `pos` grows
+        // by that much.
         let elementStart = Node.elementOffset(of: index)
         memory.move(from: elementStart + Node.elementBytes, to: elementStart, count: (last - index) * Node.elementBytes)
         shiftPositions(index..<last, by: Node.elementBytes)
         memory.store(littleEndian: UInt16(last), at: 10)
+
+        // Leave the key and value behind as a hole. We'll reclaim it when an insertion needs the space, or at commit.
         if last == 0 { reset() } else { note(dataStart: dataStart, live: live - size) }
     }
 
-    /// Makes element `index` of a branch refer to another page.
+    /// Points a branch's element `index` at a different page.
     @inline(__always)
     func setChild(_ index: Int, _ page: UInt64) {
         memory.store(littleEndian: page, at: Node.elementOffset(of: index) + 8)
     }
 
-    /// Replaces a value by one of the same length.
+    /// Overwrites a value in place. The new value must be the same length.
     func overwriteValue(_ index: Int, with value: ByteView, flags: UInt32) {
         let elementStart = Node.elementOffset(of: index)
         let key = elementStart + Int(memory.littleEndian(at: elementStart + 4, as: UInt32.self))
@@ -179,11 +187,15 @@ struct DirtyNode {
         memory.copy(value, to: key + Int(memory.littleEndian(at: elementStart + 8, as: UInt32.self)))
     }
 
-    /// Packs the data at the end of the node, so that all free space is in the gap.
+    /// Packs the data at the end of the node, so all the free space is in the gap. Overwrites `scratch`.
     func compact(scratch: inout ScratchMemory) {
+        // The data is in no particular order, so packing it in place could overwrite bytes that we haven't moved yet.
+        // Read from a copy instead.
         let old = scratch.copy(memory[0..<capacity])
         let positionAt = isLeaf ? 4 : 0
         let before = node
+
+        // Starting `live` bytes from the end, lay out the data back to back and point each element at its new location.
         var data = capacity - live
         note(dataStart: data, live: live)
         for index in 0..<before.count {
@@ -196,22 +208,24 @@ struct DirtyNode {
         }
     }
 
-    /// Overwrites what removed elements and the previous use of the memory have left (BoltFile-E1).
+    /// Zeroes the node's unused bytes, so that deleted values and leftovers in recycled memory don't reach the disk
+    /// (BoltFile-E1).
     func eraseUnusedBytes(scratch: inout ScratchMemory) {
+        // We don't track where the holes are, but compacting folds them into the gap, leaving one range to clear.
         if dataStart + live < capacity { compact(scratch: &scratch) }
         memory.clear(from: elementsEnd, count: dataStart - elementsEnd)
     }
 
     // MARK: Elements and gap
 
-    /// Makes sure that the gap has at least `size` bytes.
+    /// Ensures that the gap has at least `size` bytes, compacting the node if too much of its free space is in holes.
     @inline(__always)
     private func openGap(_ size: Int, scratch: inout ScratchMemory) {
         precondition(fits(size), "BoltFile-D2: \(size) bytes do not fit into page \(page)")
         if dataStart - elementsEnd < size { compact(scratch: &scratch) }
     }
 
-    /// Moves the elements from `index` on up by one position and increments the count.
+    /// Opens a slot at `index` by shifting the later elements up, and increments the count.
     @inline(__always)
     private func openSlot(_ index: Int) {
         let count = count
@@ -219,10 +233,12 @@ struct DirtyNode {
         memory.move(
             from: elementStart, to: elementStart + Node.elementBytes, count: (count - index) * Node.elementBytes)
         memory.store(littleEndian: UInt16(count + 1), at: 10)
+
+        // `pos` is relative to the element, and the ones we moved are now 16 bytes closer to their data.
         if index < count { shiftPositions((index + 1)..<(count + 1), by: -Node.elementBytes) }
     }
 
-    /// Adjusts `pos` of elements that moved: a positive distance means that their data is now further away.
+    /// Adds `distance` to `pos` in elements that have moved, so they still point at their data.
     private func shiftPositions(_ range: Range<Int>, by distance: Int) {
         let positionAt = isLeaf ? 4 : 0
         let delta = UInt32(truncatingIfNeeded: distance)

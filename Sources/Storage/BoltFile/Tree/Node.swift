@@ -1,8 +1,8 @@
-// Node.swift: the layout of one tree node, and how to search it.
+// Node.swift: the layout of a B+tree node, and how to search it.
 //
-// A node is one page, or several consecutive pages if a value is large. Its bytes are the same on disk, in the
-// mapping and in the memory of a transaction, so nothing has to be decoded: a search compares keys directly in the
-// page.
+// A lookup only needs a few keys from each node, so deserializing whole nodes would be wasteful. Instead, a node has
+// the same layout on disk, in the memory mapping and in a transaction's memory, and we compare keys right in the page.
+// A node normally takes one page, but a large value can make it overflow into the following ones.
 //
 //     byte  0         8       10      12           16
 //           +---------+-------+-------+------------+----------------------------------------------+
@@ -13,20 +13,21 @@
 //     leaf element     flags u32 | pos u32   | key size u32 | value size u32     (flag 1: a bucket)
 //     branch element   pos u32   | key size u32 | page u64
 //
-// `pos` is the distance from the element itself to its key; the value follows the key. Keys and values can
-// therefore be stored in any order within the page. DirtyNode.swift relies on that.
+// Keys and values vary in length, but the elements that describe them don't, which is what makes binary search
+// possible. An element's `pos` is the distance from the element to its key, and the value follows the key. So the data
+// can be stored in any order within the page, which DirtyNode.swift takes advantage of.
 //
-// RULES    BoltFile-N1  The keys of a node are in strictly ascending order.
-//          BoltFile-N2  Key i of a branch is the first key of its child i. bbolt finds a child's entry in its
-//              parent by comparing for equality, so `<=` is not enough in files that bbolt may write to.
-//          BoltFile-N3  A search in a branch descends into the last child whose key is <= the wanted key, or into the
-//              first child if there is no such key.
+// RULES    BoltFile-N1  A node's keys are in strictly ascending order.
+//          BoltFile-N2  A branch's key i (a separator) equals the first key of child i. A lower bound would be enough
+//              for searching, but bbolt may write to our files, and it finds a child in its parent by exact match.
+//          BoltFile-N3  A search follows a branch's last child whose key is <= the search key, or the first child if
+//              there is none.
 // COST     A search takes log2(count) comparisons, without allocation or reference counting.
 // READ NEXT  PageSource.swift: how a page number becomes a node.
 
 import Bytes
 
-/// One element of a leaf: a key with its value.
+/// A key-value pair in a leaf. The key and value are views: they borrow the node's bytes instead of copying them.
 struct LeafElement {
     let flags: UInt32
     let key: ByteView
@@ -36,33 +37,34 @@ struct LeafElement {
     var isBucket: Bool { flags & Node.bucketFlag != 0 }
 }
 
-/// A view of a node whose header has been checked.
+/// A read-only view of a node whose header has been validated.
 ///
-/// `PageSource` checks the page header when it creates a node. Each element is checked when it is read, which costs two
-/// additions and a comparison. A damaged page therefore causes an error, never a trap, and no page has to be scanned in
-/// advance.
+/// `PageSource` validates the header when it creates a node. Elements are bounds-checked as they're read, at the cost
+/// of two additions and a comparison. That way, a corrupt page causes an error instead of a crash, and we don't have to
+/// scan pages up front.
 struct Node {
     static let branchFlag: UInt16 = 0x01
     static let leafFlag: UInt16 = 0x02
     static let metaFlag: UInt16 = 0x04
     static let freeListFlag: UInt16 = 0x10
-    /// The flag of a leaf element whose value is a bucket.
+    /// Marks a leaf element whose value is a nested bucket. The flags above are page types.
     static let bucketFlag: UInt32 = 1
     /// The size of the header that comes before the elements.
     static let headerBytes = 16
     /// The size of one element, in leaves and in branches.
     static let elementBytes = 16
-    /// No real tree is deeper: with only two children per branch, 32 levels already hold four billion leaves.
+    /// A deeper tree must be corrupt: even with only two children per branch, 32 levels hold four billion leaves.
     static let maximumDepth = 32
 
     /// The whole node, header included.
     let bytes: ByteView
-    /// The node's first page; 0 for an inline bucket, which is stored inside a value.
+    /// The node's first page, or 0 for an inline bucket, which is stored inside a value.
     let page: UInt64
+    /// The number of elements: key-value pairs in a leaf, or children in a branch.
     let count: Int
     let isLeaf: Bool
 
-    /// `bytes` must have a valid header, and `count` elements must fit into it.
+    /// Wraps `bytes` without validating them. They must have a valid header and room for all `count` elements.
     @inline(__always)
     init(checked bytes: ByteView, page: UInt64) {
         self.bytes = bytes
@@ -72,7 +74,7 @@ struct Node {
         count = Int(word >> 16)
     }
 
-    /// The leaf of an inline bucket. It is stored in the bucket's value, after the bucket header.
+    /// Reads and validates an inline bucket's leaf, which follows the bucket header in `value`.
     init(inlineIn value: ByteView) throws(BoltError) {
         guard value.count >= 2 * Self.headerBytes else { throw BoltError(.badBucketHeader) }
         let bytes = value.dropFirst(Self.headerBytes)
@@ -90,23 +92,29 @@ struct Node {
     @inline(__always)
     func key(_ index: Int) throws(BoltError) -> ByteView {
         let position = Self.elementOffset(of: index)
-        // `pos` and the key size are adjacent in both kinds of node, but four bytes later in a leaf.
+
+        // `pos` and the key size are adjacent, so one load gets both. In a leaf, they come after four bytes of flags.
         let word = bytes.littleEndian(at: position + (isLeaf ? 4 : 0), as: UInt64.self)
-        // In a browser, a damaged number may not fit into an `Int`.
+
+        // Use 64-bit arithmetic. In the browser (WebAssembly), `Int` has 32 bits, and a corrupt field could overflow
+        // it.
         let start = Int64(position) + Int64(word & 0xFFFF_FFFF)
         let end = start + Int64(word >> 32)
         guard end <= Int64(bytes.count) else { throw BoltError(.elementOutsideNode, page: page, at: position) }
         return bytes[Int(start)..<Int(end)]
     }
 
-    /// The page of child `index`. Only for branches.
+    /// Returns the page number of child `index`. The node must be a branch.
     @inline(__always)
     func child(_ index: Int) -> UInt64 { bytes.littleEndian(at: Self.elementOffset(of: index) + 8) }
 
-    /// The key and the value at `index`. Only for leaves.
+    /// Returns the key-value pair at `index`. The node must be a leaf.
     @inline(__always)
     func element(_ index: Int) throws(BoltError) -> LeafElement {
         let position = Self.elementOffset(of: index)
+
+        // Two loads get all four fields: the flags and `pos`, then the key and value sizes. They're unsigned and the
+        // value follows the key, so if the value ends inside the node, everything is in bounds.
         let low = bytes.littleEndian(at: position, as: UInt64.self)
         let high = bytes.littleEndian(at: position + 8, as: UInt64.self)
         let start = Int64(position) + Int64(low >> 32)
@@ -118,7 +126,7 @@ struct Node {
             value: bytes[Int(middle)..<Int(end)])
     }
 
-    /// The bytes taken by element `index`: the 16 bytes of the element itself, its key and, in a leaf, its value.
+    /// The size of element `index` in bytes: 16 for the element itself, plus its key and, in a leaf, its value.
     func size(_ index: Int) -> Int {
         let position = Self.elementOffset(of: index)
         let keySize = Int(bytes.littleEndian(at: position + (isLeaf ? 8 : 4), as: UInt32.self))
@@ -126,21 +134,22 @@ struct Node {
         return Self.elementBytes + keySize + valueSize
     }
 
-    /// The bytes that the node needs when there are no gaps between its keys and values.
+    /// The node's size in bytes, not counting unused space.
     var packedSize: Int {
         var sum = Self.headerBytes
         for index in 0..<count { sum += size(index) }
         return sum
     }
 
-    /// The first element whose key is >= `key`, and whether it is equal.
+    /// Returns the index of the first key that's >= `key` (or `count` if there is none), and whether it's an exact
+    /// match.
     @inline(__always)
     func find(_ key: ByteView) throws(BoltError) -> (index: Int, isExact: Bool) {
         try find(key, from: 0, to: count)
     }
 
-    /// Searches only `low..<high`. All keys before `low` must be < `key`, and all keys from `high` on must be >=
-    /// `key`.
+    /// Binary-searches `low..<high`. The keys before `low` must be less than `key`, and those from `high` onward must
+    /// be greater.
     @inline(__always)
     func find(_ key: ByteView, from low: Int, to high: Int) throws(BoltError) -> (index: Int, isExact: Bool) {
         var low = low
@@ -151,12 +160,17 @@ struct Node {
             if order == 0 { return (middle, true) }
             if order < 0 { low = middle + 1 } else { high = middle }
         }
+
+        // The key isn't here. Everything before `low` is smaller and the rest is larger, so this is where it would go.
         return (low, false)
     }
 
-    /// The child whose subtree contains `key` if the key exists (BoltFile-N3).
+    /// Returns the index of the child that would contain `key`.
     @inline(__always)
     func childIndex(for key: ByteView) throws(BoltError) -> Int {
+        // Without an exact match, `find` returns the first child that starts after the key, so we want the one before
+        // it: in [ a | m ], "f" is under "a". A key that sorts before all of them goes to the first child
+        // (BoltFile-N3).
         let (index, isExact) = try find(key)
         return isExact || index == 0 ? index : index - 1
     }
