@@ -1,28 +1,27 @@
-// Alarms.swift: problems of one member that stop the writes of the whole cluster. START HERE.
+// Alarms.swift: blocking writes cluster-wide when one member is in trouble. START HERE.
 //
-// There are two problems that a member cannot solve alone:
+// A member can run into two problems that it can't fix by itself:
 //
-//     NOSPACE   its database has reached its quota. If it grew, the disk could fill up, and the member would stop.
-//     CORRUPT   its data differs from that of the other members. Each write could spread the damage.
+//     NOSPACE   Its database has hit the storage quota. Growing further could fill the disk and take the member down.
+//     CORRUPT   Its data doesn't match the other members'. Every further write could spread the corruption.
 //
-// If only this member rejected writes, the others would still accept them, and its data would differ even more. An
-// alarm is therefore an entry in Raft's log, like a write. After this entry, all members reject the same commands,
-// until an operator has solved the problem and clears the alarm:
+// The member can't simply stop applying writes, because the others would carry on and their data would diverge. So an
+// alarm goes through the Raft log, just like a write. From that entry on, every member rejects the same commands until
+// an operator fixes the problem and clears the alarm:
 //
-//     entry 41   raise NOSPACE of member 7     by member 7, when a write would exceed its quota
+//     entry 41   raise NOSPACE for member 7    proposed by member 7 when a write would exceed its quota
 //     entry 42   put a                         rejected on every member
-//     entry 43   delete b                      applied, because a later compaction can then free the space of b
-//     entry 44   clear NOSPACE of member 7     `etcdctl alarm disarm`
+//     entry 43   delete b                      applied, so that a later compaction can reclaim b's space
+//     entry 44   clear NOSPACE for member 7    `etcdctl alarm disarm`
 //     entry 45   put a                         applied
 //
-// StateMachine/AlarmRules.swift lists which commands each alarm rejects. An alarm also appears in `/health`, in the
-// response to `Status`, and in the messages that every member logs for its operator.
+// StateMachine/AlarmRules.swift lists the commands each alarm blocks. Operators can see active alarms in `/health`, in
+// the `Status` response and in every member's server logs.
 //
-// STORAGE. Each active alarm is a key in the bucket `alarm`, a named tree in the database file. The key is an encoded
-// `AlarmMember`, and its value is empty. One database transaction writes the alarm and the index of its log entry, so a
-// crash cannot lose only one of them. Snapshots for other members contain the alarms, too.
+// Alarms are stored in the backend's `alarm` bucket (a named B+tree in the database file), so they survive restarts and
+// are included in snapshots sent to other members.
 //
-// RULES    Alarms-A1  `active` has the same alarms as the bucket, each once, ordered by type and then by member.
+// RULES    Alarms-A1  `active` holds the same alarms as the bucket, without duplicates, sorted by type and then member.
 // IN ETCD    server/etcdserver/api/v3alarm/alarms.go: AlarmStore.
 // SHOWN BY   StateMachineTests, QuotaTests
 
@@ -34,17 +33,17 @@ package import Identifiers
 internal import Protobuf
 package import Trace
 
-/// The active alarms of the cluster.
+/// The cluster's active alarms.
 package struct Alarms {
-    /// See Alarms-A1.
+    /// An in-memory copy of the bucket, sorted by alarm type and then by member (Alarms-A1).
     package private(set) var active: [AlarmMember] = []
-    /// Whether any alarm is active. This is stored, because it is read before every write is applied.
+    /// Whether any alarm is active. It's cached because we check it before applying every write.
     package private(set) var areActive = false
-    /// The alarm that the last request has raised or cleared; nil if it changed nothing.
+    /// The alarm that the most recent request raised or cleared, or nil if that request changed nothing.
     package private(set) var changed: AlarmMember?
     package var trace: Tracer
 
-    /// Reads the alarms from the database. Returns nil if the bucket contains something else.
+    /// Loads the alarms from the backend. Returns nil if the bucket holds a key that doesn't decode as an alarm.
     package init?(restoring backend: borrowing Backend, trace: Tracer) throws(BoltError) {
         self.trace = trace
         var cursor = try backend.tree(.alarm).cursor()
@@ -65,17 +64,18 @@ package struct Alarms {
         areActive && active.contains(AlarmMember(memberID: member, alarm: type))
     }
 
-    /// Applies a request. Returns the alarms for its response: all of the requested type, or the one that is raised or
-    /// cleared.
+    /// Applies a committed alarm request and returns the alarms to put in its response: every alarm of the requested
+    /// type for a query, or otherwise the one that was raised or cleared.
     package mutating func apply(
         _ request: AlarmRequest, to backend: inout Backend
     ) throws(BoltError) -> [AlarmMember] {
         changed = nil
         let alarm = AlarmMember(memberID: request.memberID, alarm: request.alarm)
         switch request.action {
-        // As in etcd, the member in the request is ignored.
+        // As in etcd, a query ignores the request's member ID, and `.noAlarm` means "any type".
         case .get: return active.filter { request.alarm == .noAlarm || $0.alarm == request.alarm }
         case .activate where request.alarm != .noAlarm:
+            // Raising an alarm is idempotent: a duplicate request succeeds without adding a second copy.
             if !active.contains(alarm) { try raise(alarm, in: &backend) }
             return [alarm]
         case .deactivate where active.contains(alarm):
@@ -86,6 +86,8 @@ package struct Alarms {
     }
 
     private mutating func raise(_ alarm: AlarmMember, in backend: inout Backend) throws(BoltError) {
+        // The encoded alarm is the key, and the value is empty. It's committed in the same backend transaction as the
+        // applied index, so after a crash we either have the alarm or replay the entry that raised it.
         let key = alarm.encoded()
         try backend.put(key.view, ByteView(), in: .alarm)
         active.insert(alarm, at: active.firstIndex { Self.isBefore(alarm, $0) } ?? active.count)
@@ -99,6 +101,7 @@ package struct Alarms {
         note(alarm, isActive: false)
     }
 
+    /// Updates the derived state and emits a trace event after `active` has changed.
     private mutating func note(_ alarm: AlarmMember, isActive: Bool) {
         areActive = !active.isEmpty
         changed = alarm
@@ -113,7 +116,8 @@ package struct Alarms {
 }
 
 extension AlarmMember {
-    /// The text in the response to `Status`, such as `memberID:5 alarm:NOSPACE `. Go prints messages in this way.
+    /// The alarm as it appears in a `Status` response, such as `memberID:5 alarm:NOSPACE `. This matches the way Go
+    /// prints a protobuf message, including the trailing space.
     package var text: String { (memberID == .none ? "" : "memberID:\(memberID.rawValue) ") + "alarm:\(alarm.name) " }
 }
 

@@ -1,26 +1,27 @@
 // Auth.swift: users, roles and permissions. START HERE.
 //
-// Without auth, every client may read and change everything. With it, each request belongs to a user. A user has roles,
-// and a role has permissions for ranges of keys:
+// With auth disabled, any client can read and write anything. Enabling it turns on role-based access control: every
+// request is made by a user, users are granted roles, and roles are granted permissions on key ranges.
 //
 //     user alice ---- role web ------ READ       [config/, config0)     all keys with the prefix config/
 //                \                    READWRITE  sessions
 //                 --- role backup --- READ       [a, (end))             all keys from a on
 //     user root ----- role root                                         may do everything
 //
-// `[a, b)` is the range from a up to, but not including, b. The character after / is 0, so `[config/, config0)`
-// contains exactly the keys with the prefix config/.
+// `[a, b)` is the range from a up to but not including b. In ASCII, 0 comes right after /, so `[config/, config0)`
+// covers exactly the keys that start with config/.
 //
-// Users and roles are replicated like keys: each change is an entry in Raft's log, so all members have the same users,
-// and decide in the same way whether a request is allowed.
+// Users and roles are replicated the same way as keys, with every change going through the Raft log. At any given log
+// index all members have the same permissions, so they agree on whether a write is allowed.
 //
-// THE AUTH REVISION counts all changes of users and roles. Each entry contains the revision at which its user was
-// identified, and is rejected if the revision has increased before it is applied (`revision` has an example).
+// Permissions can change while a request is in flight, so we version them with a counter, the auth revision. Each log
+// entry records the auth revision at which its user was identified, and it's denied access to keys if the revision has
+// moved on by the time it's applied. See `revision` for an example.
 //
-// RULES    Auth-P1  `users` and `roles` have the same records as the buckets, ordered by name.
-//          Auth-P2  each change of a user, role or permission increases `revision` by one. So does disabling auth.
+// RULES    Auth-P1  `users` and `roles` hold the same records as their buckets, sorted by name.
+//          Auth-P2  a command that changes users, roles or permissions, or disables auth, increments `revision` once.
 //          Auth-P3  a rejected change has no effect.
-//          Auth-P4  while auth is enabled, the user root exists and has the role root.
+//          Auth-P4  while auth is enabled, the root user exists and has the root role.
 // IN ETCD    server/auth/store.go: authStore.
 // READ NEXT  Users.swift
 // SHOWN BY   AuthTests, PermissionTests; Tests/Processes/API (the same commands and buckets as etcd)
@@ -32,20 +33,25 @@ package import EtcdAPI
 internal import Protobuf
 package import Trace
 
-/// The users and roles of the cluster.
+/// The cluster's users and roles.
 ///
-/// A bucket is a named tree in the database file. As in etcd, the buckets `authUsers` and `authRoles` have one record
-/// per name, and `auth` has the revision and whether auth is enabled. A user's password is stored as a bcrypt hash. All
-/// records are also kept in memory, because every request needs them.
+/// As in etcd, they're stored in three buckets (named B+trees in the database file). `authUsers` and `authRoles` hold
+/// one record per name, and `auth` holds the auth revision and the enabled flag. Passwords are stored as bcrypt hashes.
+/// Since every request needs these records, we also keep them all in memory.
 ///
-/// While auth is disabled, a request costs one branch. Otherwise it costs two binary searches: for the user and the
-/// key.
+/// A command is applied in two steps. A method such as `grantRole` validates it and updates memory, and then the caller
+/// persists the result with `save`. Validation always comes first, so a rejected change has no effect (Auth-P3).
+///
+/// With auth disabled, checking a request costs one branch. Otherwise it takes two binary searches, one for the user
+/// and one for the key.
 package struct Auth {
     package internal(set) var isEnabled = false
-    /// Counts the changes, from 1 (Auth-P2).
+    /// The auth revision, which starts at 1 and goes up by one with each change (Auth-P2). It's unrelated to the
+    /// key-value store's revision.
     ///
-    /// It solves a race. Suppose that alice sends a write, and that an administrator revokes her permission before the
-    /// write is applied. If the revocation comes first in the log, all members must reject the write:
+    /// It detects requests that race with an auth change. Suppose alice sends a write, and an administrator revokes her
+    /// permission before it's applied. If the revocation comes first in the Raft log, every member must reject the
+    /// write:
     ///
     ///     entry 50   put a, by alice at 7      applied
     ///     entry 51   revoke role web           the revision becomes 8
@@ -54,31 +60,33 @@ package struct Auth {
     package internal(set) var revision: UInt64 = 1
     var users = Records<User>()
     var roles = Records<Role>()
-    /// The tokens that this member accepts. They are kept in memory only.
+    /// The simple tokens this member accepts. They're never written to the backend.
     package var tokens = Tokens()
 
-    /// Hashes a password that is in the log as plain text (Users.swift). The default makes such a password unusable.
+    /// Hashes a password that etcd 3.4 put in the Raft log as plain text (Users.swift). The default returns an empty
+    /// hash, so nobody can log in with that password.
     package var hashPassword: (ByteSlice) -> ByteSlice = { _ in ByteSlice() }
 
-    /// What the last command has changed, until `save` has written it.
+    /// What the current command has changed in memory and `save` has yet to write.
     private var unsaved: [Change] = []
-    /// Whether the database contains the revision.
+    /// Whether the auth revision has been written to the backend. False for a brand-new database.
     private var hasRevision = false
     package var trace: Tracer
 
+    /// Something that needs saving: a user or role that was added, modified or deleted, or the enabled flag.
     enum Change: Equatable {
         case user(ByteSlice), role(ByteSlice)
         case enabled, disabled
     }
 
-    /// The name of the user and of the role that may do everything.
+    /// The name of both the superuser and the role that's allowed to do everything.
     package static let root: ByteSlice = "root"
     private static let enabledKey: ByteSlice = "authEnabled"
     private static let revisionKey: ByteSlice = "authRevision"
 
-    // MARK: The database
+    // MARK: Loading and saving
 
-    /// Reads the users and roles. Returns nil if a record cannot be decoded.
+    /// Loads the auth state from the backend. Returns nil if a record can't be decoded.
     package init?(restoring backend: borrowing Backend, trace: Tracer) throws(BoltError) {
         self.trace = trace
         isEnabled = try backend.get(Self.enabledKey.view, in: .auth).map { $0.count == 1 && $0[0] == 1 } ?? false
@@ -101,20 +109,27 @@ package struct Auth {
             roles.insert(Role(role))
             try cursor.next()
         }
+
+        // Each user's merged key ranges are a cache that isn't stored. Rebuild them now that all the roles are loaded.
         mergeRanges { _ in true }
     }
 
-    /// Writes the first revision to a new database, as etcd does.
+    /// Writes the initial auth revision to a new database, as etcd does.
     package mutating func prepare(_ backend: inout Backend) throws(BoltError) {
         if !hasRevision { try saveRevision(to: &backend) }
     }
 
-    /// Writes the changes of the last command to the database.
+    /// Writes the last command's changes to the backend and advances the auth revision. Call it once after each
+    /// command. It does nothing if the command changed nothing.
     package mutating func save(to backend: inout Backend) throws(BoltError) {
         let changes = unsaved
         unsaved = []
         guard !changes.isEmpty else { return }
         for change in changes { try save(change, to: &backend) }
+
+        // The revision goes up once per command, however many records it touched (Auth-P2). Enabling auth doesn't
+        // count, because it doesn't in etcd. The revision decides which writes are rejected, so a member that counted
+        // differently from the rest of its cluster would end up with different data.
         if changes != [.enabled] { revision += 1 }
         try saveRevision(to: &backend)
         trace.emit(AuthChanged(revision: Int(revision), enabled: isEnabled))
@@ -128,6 +143,7 @@ package struct Auth {
         }
     }
 
+    /// Stores `record` under `name`, or deletes the stored record if `record` is nil.
     private func save(
         _ record: ByteSlice?, as name: ByteSlice, in bucket: BackendBucket, _ backend: inout Backend
     ) throws(BoltError) {
@@ -147,14 +163,17 @@ package struct Auth {
 
     // MARK: Limits
 
-    /// Estimates the work of a command about existing users or roles. In the worst case, it concerns all of them.
-    /// Stops counting at `limit`.
+    /// Estimates the cost, in work units, of a command on existing users or roles. Stops counting once it reaches
+    /// `limit`, so that the estimate itself stays cheap.
     package func costOfChange(limit: Int) -> Int {
+        // Assume the worst case, in which the command visits every user, role, token and permission.
         var cost = users.count + roles.count + tokens.count
         for role in roles.all {
             guard cost < limit else { break }
             cost += role.cost
         }
+
+        // It may also have to rebuild every user's merged ranges, so count each role again for every user who has it.
         for user in users.all {
             guard cost < limit else { break }
             for name in user.roles where cost < limit {
@@ -165,16 +184,18 @@ package struct Auth {
         return cost
     }
 
-    /// The error for a new user or role whose name cannot be a key of the database. Such a request must not enter the
-    /// log: every member would stop when it applies the entry, and again at each start. That is also true for etcd.
+    /// Returns an error if a new user or role name is too long to be a backend key.
+    ///
+    /// Call this before proposing the request. If it got into the Raft log, every member would stop when applying it,
+    /// and again on every restart. The same is true of etcd.
     package static func check(newName name: String) -> APIError? {
         ByteSlice(wire: name).count > BoltFile.longestKey ? .requestTooLarge : nil
     }
 
     // MARK: Enabling
 
-    /// Enables auth, if the user root has the role root. From then on, neither can be deleted, and the role cannot be
-    /// revoked from this user, so an administrator always exists (Auth-P4).
+    /// Enables auth, provided the root user exists and has the root role. From then on neither can be deleted and root
+    /// can't lose the role, so the cluster always has an administrator (Auth-P4).
     package mutating func enable() throws(APIError) {
         if isEnabled { return }
         guard let root = users[Self.root.view] else { throw .rootUserNotExist }
@@ -183,7 +204,7 @@ package struct Auth {
         changed(.enabled)
     }
 
-    /// Disables auth. All tokens become invalid.
+    /// Disables auth and invalidates all tokens.
     package mutating func disable() {
         guard isEnabled else { return }
         isEnabled = false
@@ -191,5 +212,6 @@ package struct Auth {
         changed(.disabled)
     }
 
+    /// Queues a change for the next `save`.
     mutating func changed(_ change: Change) { unsaved.append(change) }
 }

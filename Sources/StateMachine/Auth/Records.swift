@@ -1,7 +1,8 @@
-// Records.swift: users or roles in the order of their names.
+// Records.swift: a collection of users or roles, sorted by name.
 //
-// In one sorted array, an insertion would move all later records. They are kept in short arrays instead, called chunks.
-// A lookup finds the chunk by its first name, and then the record:
+// We need to look records up by name and list them in order. A single sorted array could do both, but every insertion
+// would shift all the records after it. So we split the array into short chunks, much like the leaves of a B+tree, and
+// an insertion only shifts records within one chunk:
 //
 //     [ alice bob carol ]  [ dave erin ]  [ frank grace heidi ivan ]          a full chunk is split into two
 //
@@ -15,20 +16,24 @@ protocol AuthRecord {
     var name: ByteSlice { get }
 }
 
+/// A sorted map from names to records.
 struct Records<Record: AuthRecord> {
-    /// Valid until a record is added or removed.
+    /// Where a record is stored. Adding or removing any record invalidates it.
     struct Position {
         fileprivate var chunk = 0
         fileprivate var index = 0
     }
 
+    /// The maximum number of records in a chunk.
     private let chunkSize = threshold(256, atLeast: 2)
-    /// None of them is empty.
+    /// Chunks are never empty, because lookups rely on each one's first name.
     private var chunks: [[Record]] = []
     private(set) var count = 0
 
-    /// The position of the record with this name, or the position at which to insert it. There must be a chunk.
+    /// Returns where the named record is, or where it would be inserted. There must be at least one chunk.
     private func position(for name: ByteView) -> Position {
+        // Binary search for the last chunk that starts at or before `name`, then search within that chunk. A name that
+        // sorts before every record belongs in the first chunk.
         let chunk = max(0, chunks.countLeading { $0[0].name.view <= name } - 1)
         return Position(chunk: chunk, index: chunks[chunk].countLeading { $0.name.view < name })
     }
@@ -47,7 +52,7 @@ struct Records<Record: AuthRecord> {
         _modify { yield &chunks[position.chunk][position.index] }
     }
 
-    /// All records in order, as they are at this moment.
+    /// A snapshot of all the records in name order. It's safe to modify the collection while iterating over it.
     var all: some Sequence<Record> { chunks.joined() }
 
     mutating func update(_ name: ByteView, _ change: (inout Record) -> Void) {
@@ -64,6 +69,8 @@ struct Records<Record: AuthRecord> {
         guard !chunks.isEmpty else { return chunks.append([record]) }
         let position = position(for: record.name.view)
         chunks[position.chunk].insert(record, at: position.index)
+
+        // If the chunk has overflowed, split it in half so that insertions stay cheap.
         guard chunks[position.chunk].count > chunkSize else { return }
         let full = chunks[position.chunk]
         let half = chunkSize / 2
@@ -74,13 +81,17 @@ struct Records<Record: AuthRecord> {
         guard let position = find(name) else { return }
         count -= 1
         chunks[position.chunk].remove(at: position.index)
+
+        // Drop an empty chunk, since it has no first name to search by. Unlike a B+tree, we don't merge small ones.
         if chunks[position.chunk].isEmpty { chunks.remove(at: position.chunk) }
     }
 }
 
 extension Array {
-    /// How many elements pass a test, found by a binary search. They must come before all others.
+    /// Counts the elements that satisfy a predicate, using binary search. They must all come before the elements that
+    /// don't, so the result is also the index of the first one that fails (the partition point).
     func countLeading(where passes: (Element) -> Bool) -> Int {
+        // Everything before `low` passes and everything from `high` on fails. Halve the gap until the two meet.
         var low = 0
         var high = count
         while low < high {

@@ -1,7 +1,10 @@
 // Roles.swift: creating, changing and deleting roles.
 //
-// A role is a list of permissions. Each allows READ, WRITE or READWRITE for one key or a range of keys. Granting
-// another permission for the same range replaces the first one. Deleting a role also revokes it from all users.
+// A role is a named list of permissions, each of which allows READ, WRITE or READWRITE access to a key or key range.
+// Granting a permission on the same range again replaces the earlier one.
+//
+// Requests are checked against each user's cached key ranges rather than against the roles themselves. So whenever a
+// role changes, we call `mergeRanges` for the users who have it. Otherwise a revoked permission would keep working.
 //
 // READ NEXT  Permissions.swift
 
@@ -9,12 +12,12 @@ import Bytes
 package import EtcdAPI
 internal import Protobuf
 
-/// A role in memory.
+/// The in-memory form of a role. `record` is the form stored in the backend.
 struct Role: AuthRecord {
     let name: ByteSlice
-    /// In ascending order of the first key.
+    /// Sorted by start key.
     private(set) var permissions: [AuthPermission]
-    /// The work of visiting all permissions.
+    /// The cost of visiting every permission, in work units. It's a running total, used by `costOfChange`.
     private(set) var cost: Int
 
     init(_ record: AuthRole) {
@@ -25,9 +28,10 @@ struct Role: AuthRecord {
 
     var record: AuthRole { AuthRole(name: name, keyPermission: permissions) }
 
-    /// Adds a permission, or replaces the one for the same range. As in etcd, this compares only the first permission
-    /// that begins at the same key, so if a role has several of those, it can get two permissions for one range.
+    /// Adds a permission, or changes the access type of an existing permission on the same range.
     mutating func grant(_ permission: AuthPermission) {
+        // Like etcd, we only compare against the first permission with the same start key, which can miss a match. If a
+        // role has [a, c) followed by [a, f), granting [a, f) again leaves it with two permissions on that range.
         let first = permissions.countLeading { $0.key < permission.key }
         if first < permissions.count, permissions[first].hasSameRange(as: permission) {
             permissions[first].permType = permission.permType
@@ -37,7 +41,7 @@ struct Role: AuthRecord {
         }
     }
 
-    /// Returns false if the role has no permission for exactly this range.
+    /// Removes every permission on exactly this range, whatever its access type. Returns false if there were none.
     mutating func revoke(_ range: AuthPermission) -> Bool {
         let before = permissions.count
         permissions.removeAll { $0.hasSameRange(as: range) }
@@ -61,12 +65,16 @@ extension Auth {
         changed(.role(name))
     }
 
+    /// Deletes a role and revokes it from all users. The root role can't be deleted while auth is enabled.
     package mutating func delete(_ request: AuthRoleDeleteRequest) throws(APIError) {
         let name = ByteSlice(wire: request.role)
         if isEnabled, name == Self.root { throw .invalidAuthManagement }
         guard roles[name.view] != nil else { throw .roleNotFound }
         roles.remove(name.view)
         changed(.role(name))
+
+        // Users refer to roles by name. If we left the name in their records, they'd inherit the permissions of any
+        // role created under that name later. A set's order varies between runs, so sort it to stay deterministic.
         let holders = Set(users.all.filter { $0.has(name) }.map(\.name))
         for holder in holders.sorted() {
             users.update(holder.view) { _ = $0.revoke(name) }

@@ -1,31 +1,31 @@
-// Tokens.swift: tokens that stand for a user's password.
+// Tokens.swift: the auth tokens that clients use in place of a password.
 //
-// Checking a password takes 50 ms of CPU time. The hash function is slow on purpose, so that an attacker can try only a
-// few passwords per second (Crypt.swift). A client therefore sends its password once, and gets a token for its other
-// requests. A simple token is a random text and the index before the log entry that created it:
+// Checking a password takes 50 ms of CPU time, because the hash function is deliberately slow to hold back brute-force
+// attacks (Crypt.swift). We can't afford that on every request, so a client logs in once and gets a token to use from
+// then on. A simple token is a random string plus the log index just before the entry that created it:
 //
 //     client --Authenticate alice, "secret"--> member 1 --> entry 41: log in alice, with "qTxkWvBzmfHsyRpL"
 //            <--------- qTxkWvBzmfHsyRpL.40 ---
 //     client --Range, token qTxkWvBzmfHsyRpL.40--> member 2, which has applied entry 41, too
 //
-// Every member stores the token when it applies this entry. A member that lags may receive a request with the token
-// earlier. The index in the token shows which entry it must apply before it can accept or reject the token
-// (Member/Requests/Callers.swift). All members must choose the same index. Old releases of etcd, such as 3.5.1, use that of the
-// entry itself, so their tokens are valid only at such members.
+// Every member stores the token when it applies that entry, so the client can use it anywhere in the cluster. But a
+// member that's behind may see the token before the entry. The index tells it which entry to wait for before accepting
+// or rejecting the token (Member/Requests/Callers.swift).
 //
-// A token expires after five minutes without use (`--auth-token-ttl`). Each member counts only the requests that
-// it receives itself. It keeps the tokens only in memory, so its clients must log in again after it restarts.
+// A token expires after five minutes without use (`--auth-token-ttl`). Expiry isn't replicated: each member counts only
+// the requests it receives itself. Tokens are kept in memory only, so clients must log in again after their member
+// restarts.
 //
-// Signed tokens (JWT) are not stored here. The server checks their signatures (Services/SignedTokens.swift).
+// Signed tokens (JWTs) aren't stored here. The server verifies their signatures instead (Services/SignedTokens.swift).
 //
-// This is the last file of the module. StateMachine/AuthRules.swift lists which command needs which permission.
+// This is the last file in the module. StateMachine/AuthRules.swift lists the permissions each command requires.
 //
 // IN ETCD    server/auth/simple_token.go: tokenSimple.
 
 package import Bytes
 package import Identifiers
 
-/// The simple tokens that this member knows.
+/// The simple tokens this member knows about. All times are in milliseconds.
 package struct Tokens {
     private struct Token {
         var user: ByteSlice
@@ -40,7 +40,7 @@ package struct Tokens {
 
     var count: Int { known.count }
 
-    /// Sets the time, and removes expired tokens once per second.
+    /// Updates the current time, and sweeps out expired tokens at most once a second.
     package mutating func advance(toMilliseconds time: Int64) {
         now = time
         guard now >= nextSweep else { return }
@@ -52,28 +52,31 @@ package struct Tokens {
         known[token] = Token(user: user, expires: now + lifetimeMilliseconds)
     }
 
-    /// The user of a valid token.
+    /// Returns the user a token belongs to, or nil if the token is unknown or has expired (even if not yet swept).
     package func user(of token: ByteSlice) -> ByteSlice? {
         guard let found = known[token], found.expires > now else { return nil }
         return found.user
     }
 
-    /// Restarts the lifetime of a token that was valid at this time.
+    /// Resets a token's TTL, counting from `time`. The caller must already have checked that the token is valid.
     package mutating func noteUse(of token: ByteSlice, at time: Int64) {
         known[token]?.expires = time + lifetimeMilliseconds
     }
 
-    /// The log entry that created a token. Nil if the text is not a simple token.
+    /// Returns the index of the log entry that a token claims created it, or nil if it isn't in simple token format.
     package static func index(of token: ByteSlice) -> LogIndex? {
         let parts = token.lossyText.split(separator: ".", omittingEmptySubsequences: false)
         guard parts.count == 2, let previous = UInt64(parts[1]) else { return nil }
-        // A client can send any number, so the addition must not trap.
+
+        // The token holds the index just before its entry. A client can send any number, so use wrapping addition, or a
+        // forged token could crash the server with an overflow.
         return LogIndex(rawValue: previous &+ 1)
     }
 
+    /// Invalidates all of a user's tokens.
     mutating func remove(of user: ByteSlice) { remove { $0.user == user } }
 
-    /// Removes tokens one by one, because `filter` would hash all remaining tokens again.
+    /// Removes the matching tokens one by one, because `filter` would rehash all the remaining ones.
     private mutating func remove(where isRemoved: (Token) -> Bool) {
         for token in known.compactMap({ isRemoved($0.value) ? $0.key : nil }) { known[token] = nil }
     }

@@ -1,22 +1,21 @@
-// Users.swift: creating, changing and deleting users.
+// Users.swift: creating, changing and deleting users, and logging them in.
 //
-//     request              is rejected if                                             otherwise, it also
-//     UserAdd              the name is empty or already exists
-//     UserDelete           auth is enabled, and the user is root                      invalidates the user's tokens
-//     UserChangePassword   the user does not exist                                    invalidates the user's tokens
-//     UserGrantRole        the role does not exist (the role root always does)
-//     UserRevokeRole       the user does not have the role; or auth is enabled, and
-//                          the user root would lose the role root
+//     request              rejected if                                                side effect
+//     UserAdd              the name is empty or already taken
+//     UserDelete           auth is enabled and the user is root                       invalidates the user's tokens
+//     UserChangePassword   the user doesn't exist                                     invalidates the user's tokens
+//     UserGrantRole        the role doesn't exist (root can always be granted)
+//     UserRevokeRole       the user doesn't have the role, or auth is enabled and
+//                          the root user would lose the root role
 //
-// UserDelete, UserGrantRole and UserRevokeRole are also rejected if the user does not exist.
+// UserDelete, UserGrantRole and UserRevokeRole are also rejected if the user doesn't exist.
 //
-// PASSWORDS. The member that receives a password hashes it before it writes the entry (Member/Requests/Passwords.swift), so the
-// log contains no passwords. The exception is a cluster in which some members run etcd 3.4: they need the password as
-// plain text. An entry that one of them has written contains no hash, so each member hashes the password when it
-// applies the entry. The members then store different hashes, because each hash contains random bytes.
+// To keep passwords out of the Raft log, the member that receives one hashes it before proposing the entry
+// (Member/Requests/Passwords.swift). The exception is a cluster with members running etcd 3.4, which need the password
+// in plain text.
 //
-// A user without a password (`no_password`) cannot log in. Its requests need a TLS client certificate whose common name
-// is the user's name.
+// A user created with `no_password` can't log in. They authenticate with a TLS client certificate instead, whose common
+// name (CN) must be their user name.
 //
 // READ NEXT  Roles.swift
 
@@ -24,16 +23,18 @@ package import Bytes
 package import EtcdAPI
 internal import Protobuf
 
-/// A user in memory.
+/// The in-memory form of a user. `record` is the form stored in the backend.
 struct User: AuthRecord {
     let name: ByteSlice
-    /// The bcrypt hash, as text.
+    /// The password's bcrypt hash, in text form. Empty for a user who has no password.
     var password: ByteSlice
     var options: UserAddOptions?
-    /// In ascending order.
+    /// The names of the user's roles, sorted for binary search.
     private(set) var roles: [ByteSlice]
-    /// Whether the user has the role root.
+    /// Whether the user has the root role. Any user can be granted it, not just the one named root.
     private(set) var isRoot: Bool
+    /// The cached key ranges this user can access (Permissions.swift). They must be rebuilt whenever the user's roles,
+    /// or those roles' permissions, change.
     var ranges = UserRanges()
 
     init(_ record: AuthUser) {
@@ -53,7 +54,7 @@ struct User: AuthRecord {
         return position < roles.count && roles[position] == role
     }
 
-    /// Returns false if the user has this role already.
+    /// Adds a role. Returns false if the user already has it.
     mutating func grant(_ role: ByteSlice) -> Bool {
         guard !has(role) else { return false }
         roles.insert(role, at: roles.countLeading { $0 < role })
@@ -61,7 +62,7 @@ struct User: AuthRecord {
         return true
     }
 
-    /// Returns false if the user does not have this role.
+    /// Removes a role. Returns false if the user doesn't have it.
     mutating func revoke(_ role: ByteSlice) -> Bool {
         guard has(role) else { return false }
         roles.remove(at: roles.countLeading { $0 < role })
@@ -87,6 +88,8 @@ extension Auth {
         if isEnabled, name == Self.root { throw .invalidAuthManagement }
         guard users[name.view] != nil else { throw .userNotFound }
         users.remove(name.view)
+
+        // Tokens refer to users by name, so a leftover token would work for any future user with the same name.
         tokens.remove(of: name)
         changed(.user(name))
     }
@@ -97,6 +100,8 @@ extension Auth {
             user.options?.noPassword == true
             ? ByteSlice() : try hash(of: request.password, request.hashedPassword)
         users.insert(user)
+
+        // Log out anyone who got a token with the old password.
         tokens.remove(of: user.name)
         changed(.user(user.name))
     }
@@ -104,7 +109,8 @@ extension Auth {
     package mutating func grantRole(_ request: AuthUserGrantRoleRequest) throws(APIError) {
         var user = try user(request.user)
         let role = ByteSlice(wire: request.role)
-        // The role root needs no record, because it has no permissions to store.
+
+        // The root role can be granted without being created first, since it doesn't rely on stored permissions.
         if role != Self.root, roles[role.view] == nil { throw .roleNotFound }
         guard user.grant(role) else { return }
         user.ranges = ranges(of: user.roles)
@@ -135,8 +141,11 @@ extension Auth {
         return user
     }
 
-    /// The hash from a request. Only requests from etcd 3.4 contain a plain password instead.
+    /// Returns the hash to store, given a request's plain-text password and Base64-encoded hash.
     private func hash(of password: String, _ hashed: String) throws(APIError) -> ByteSlice {
+        // An entry proposed by etcd 3.4 carries only the plain text, so each member has to hash it while applying the
+        // entry. bcrypt uses a random salt, so the members store different hashes, but they all match the same
+        // password.
         if hashed.isEmpty, !password.isEmpty { return hashPassword(ByteSlice(wire: password)) }
         do throws(Base64.Malformed) { return try Base64.decode(ByteSlice(wire: hashed)) } catch {
             throw .passwordNotAllowed
@@ -145,7 +154,7 @@ extension Auth {
 
     // MARK: Logging in
 
-    /// The hash to compare a password with.
+    /// Returns the stored hash to check a login attempt against.
     package func password(of name: String) throws(APIError) -> ByteSlice {
         let name = ByteSlice(wire: name)
         guard isEnabled else { throw .authNotEnabled }
@@ -154,13 +163,19 @@ extension Auth {
         return user.password
     }
 
-    /// Creates a token for a user whose password was correct. Returns an empty text if the server creates signed tokens
-    /// instead (Tokens.swift).
+    /// Applies the login entry at `index` and returns the user's new simple token (Tokens.swift), or an empty string if
+    /// the server issues signed tokens instead.
     package mutating func logIn(_ request: InternalAuthenticateRequest, at index: UInt64) throws(APIError) -> String {
+        // The member that proposed this entry has already verified the password. Since then, though, auth may have been
+        // disabled or the user deleted, so check those again.
         let name = ByteSlice(wire: request.name)
         guard isEnabled else { throw .authNotEnabled }
         guard let user = users[name.view], user.options?.noPassword != true else { throw .authenticationFailed }
         if request.simpleToken.isEmpty { return "" }
+
+        // Every member must build exactly the same token, which is why the random part comes from the entry. They also
+        // have to agree on the suffix, the index just before this entry. Old etcd releases such as 3.5.1 use the
+        // entry's own index, so their tokens only work on members that do the same.
         let token = "\(request.simpleToken).\(index - 1)"
         tokens.add(ByteSlice(wire: token), for: name)
         return token

@@ -1,26 +1,26 @@
 // Leases.swift: keys that exist only while their client is alive. START HERE.
 //
-// A service writes its address to a key, so that others can find it. Because it cannot delete the key if it crashes, it
-// first requests a LEASE, which is valid for a limited time, its time to live (TTL). It attaches the key to the lease,
-// and renews the lease while it runs. If it stops doing so, the lease expires, and its keys are deleted:
+// Suppose a service writes its address to a key so others can find it. If it crashes, it can't delete that key. So it
+// first asks for a lease with a limited time to live (TTL), attaches the key to it, and keeps renewing the lease by
+// sending keepalives. When the keepalives stop, the lease expires and its keys are deleted:
 //
 //     entry 51   grant lease 7, TTL 10 s
 //     entry 52   put /services/a, lease 7        the key is attached to the lease
-//                   renewals: not in the log     the leader restarts the 10 s each time
-//                   10 s without a renewal       the leader proposes entry 90
-//     entry 90   revoke lease 7                  /services/a is deleted, on every member
+//                   keepalives (not logged)      the leader restarts the 10 s countdown each time
+//                   10 s without a keepalive     the leader proposes entry 90
+//     entry 90   revoke lease 7                  every member deletes /services/a
 //
-// ONLY THE LEADER MEASURES THE TIME (Member/Leases/LeaseClock.swift). If each member decided by its own clock that a lease has
-// expired, the members' data would differ. This module contains what is the same on all members: which leases exist,
-// and which keys are attached to them.
+// Only the leader keeps time (Member/Leases/LeaseClock.swift). If each member expired leases by its own clock, they'd
+// delete the keys at different points in the Raft log and their data would diverge. This module holds only the
+// replicated state: which leases exist and which keys are attached to them.
 //
-// A KEY HAS AT MOST ONE LEASE: that of its last put. A put with another lease, or without one, detaches the key from
-// the old lease. Deleting the key does so, too.
+// A key has at most one lease, the one given in its latest put. Overwriting the key with a different lease or no lease
+// detaches it from the old one, and so does deleting it.
 //
-// COST     about 40 bytes for a lease and 30 for an attached key. A put without a lease costs one branch.
-// RULES    Leases-L1  the bucket `lease` contains exactly the leases in memory.
-//          Leases-L2  each attached key is in the list of its lease, and in no other.
-// IN ETCD    server/lease/lessor.go: the lessor, which also measures the time.
+// COST     about 40 bytes per lease and 30 per attached key. A put without a lease costs one branch.
+// RULES    Leases-L1  the `lease` bucket holds exactly the leases that are in memory.
+//          Leases-L2  every attached key is in its own lease's list and no other.
+// IN ETCD    server/lease/lessor.go: the lessor, which also tracks expiry.
 // READ NEXT  Member/Leases/Lessor.swift
 // SHOWN BY   LeasesTests, LeaseTests; random runs of the simulator
 
@@ -33,54 +33,56 @@ public import Identifiers
 internal import Protobuf
 package import Trace
 
-/// All leases, and the keys that are attached to them.
+/// The cluster's leases and their attached keys. A key is identified by its row, the number of its slot in the store's
+/// index (MVCC/Index/KeyTable.swift), which doesn't change as long as the key exists.
 package struct Leases {
     package struct Lease {
         /// The time to live, in seconds.
         package let ttl: Int64
-        /// The remaining seconds at the last checkpoint (Member/Leases/LeaseExpiry.swift), or 0 without a checkpoint.
+        /// The seconds left as of the last checkpoint (Member/Leases/LeaseExpiry.swift), or 0 if there isn't one.
         package fileprivate(set) var remaining: Int64 = 0
         package fileprivate(set) var keyCount = 0
+        /// The head of this lease's linked list of keys.
         fileprivate var firstKey = Leases.none
     }
 
-    /// What the gate `LeaseCheckpointPersist` and the election timeout determine.
+    /// Configuration derived from the election timeout and the `LeaseCheckpointPersist` feature gate.
     package struct Options: Sendable {
-        /// Shorter TTLs are increased to this number of seconds, because no lease may expire during an election.
+        /// Shorter TTLs are raised to this many seconds. Clients can't renew a lease while there's no leader, so it has
+        /// to be able to outlast an election.
         package var minimumTTL: Int64 = 2
-        /// Whether the database contains checkpoints, too.
+        /// Whether checkpoints are written to the backend as well as kept in memory.
         package var storesCheckpoints = false
         package init() {}
     }
 
-    /// The neighbours of an attached key in the list of its lease.
+    /// A node in a lease's doubly linked list of keys. The list lets us attach or detach a key in constant time,
+    /// however many keys the lease has. Here, 31, 12 and 40 are the keys' rows:
     ///
-    ///     lease 7   TTL 10 s   first key --> 31 <--> 12 <--> 40    a linked list, so that attaching and detaching take
-    ///     lease 9   TTL 60 s   first key --> none                  the same time however many keys a lease has
-    ///
-    /// Here, 31, 12 and 40 are keys: their rows in the store's index (MVCC/Index/KeyTable.swift). A key
-    /// keeps its row while it exists.
+    ///     lease 7   TTL 10 s   first key --> 31 <--> 12 <--> 40
+    ///     lease 9   TTL 60 s   first key --> none
     private struct Link {
         var lease: LeaseID
         var previous: UInt32
         var next: UInt32
     }
 
+    /// Marks either end of a list. It's never in `links`, so looking it up finds nothing and updating it is a no-op.
     private static let none = UInt32.max
-    /// About 285 years. The limit of etcd.
+    /// etcd's limit, in seconds. It's about 285 years.
     private static let maximumTTL: Int64 = 9_000_000_000
 
     private var leases: GradualDictionary<LeaseID, Lease>
+    /// The list node of every attached key, by row.
     private var links = GradualDictionary<UInt32, Link>()
     private let options: Options
     package var trace: Tracer
 
-    /// Reads the leases from the database, but not their keys: the caller attaches those afterwards. Returns nil if the
-    /// bucket contains something else.
+    /// Loads the leases from the `lease` bucket (a named B+tree in the database file). Returns nil if a record can't be
+    /// decoded or is stored under the wrong ID.
     ///
-    /// The bucket `lease`, a named tree in the database file, contains each lease with its TTL. It does not contain the
-    /// attached keys, because the ID of the lease is stored with the value of each key. The lists are built again at
-    /// each start.
+    /// The bucket holds each lease's TTL but not its keys, because every key-value pair already records its lease ID.
+    /// The caller must rebuild the key lists on each startup by calling `attach`.
     package init?(restoring backend: borrowing Backend, _ options: Options, seed: UInt64, trace: Tracer)
         throws(BoltError)
     {
@@ -104,14 +106,14 @@ package struct Leases {
     package var attachedCount: Int { links.count }
     /// The IDs of all leases, in ascending order.
     package var ids: [LeaseID] { leases.keys.sorted() }
-    /// The same in any order, a few hundred at a time.
+    /// The IDs of all leases in no particular order, in batches of a few hundred.
     package var idsInParts: AnyIterator<[LeaseID]> { leases.keysInParts }
 
     package func contains(_ id: LeaseID) -> Bool { leases[id] != nil }
 
     package subscript(id: LeaseID) -> Lease? { leases[id] }
 
-    /// The rows of the keys that are attached to a lease, in any order.
+    /// Returns the rows of a lease's keys, in no particular order.
     package func keys(of id: LeaseID) -> [UInt32] {
         var keys: [UInt32] = []
         var next = leases[id]?.firstKey ?? Self.none
@@ -122,12 +124,13 @@ package struct Leases {
         return keys
     }
 
-    /// The lease of a key.
+    /// Returns the lease a key is attached to, if any.
     package func lease(of key: UInt32) -> LeaseID? { links[key]?.lease }
 
     // MARK: Commands
 
-    /// Creates a lease. Returns its TTL, or the reason why that is not possible.
+    /// Creates a lease and returns the granted TTL, which may be longer than requested. An invalid request returns a
+    /// failure for the client, while a backend error is thrown.
     package mutating func grant(
         _ request: LeaseGrantRequest, in backend: inout Backend
     ) throws(BoltError) -> Result<Int64, APIError> {
@@ -141,7 +144,7 @@ package struct Leases {
         return .success(lease.ttl)
     }
 
-    /// Removes a lease, whose keys must have been deleted.
+    /// Removes a lease. The caller must already have deleted and detached all its keys.
     package mutating func remove(_ id: LeaseID, from backend: inout Backend) throws(BoltError) {
         precondition(leases[id]?.firstKey == Self.none, "Leases-L2: lease \(id) still has keys")
         leases[id] = nil
@@ -150,12 +153,15 @@ package struct Leases {
         trace.emit(LeaseRevoked(lease: id))
     }
 
-    /// Records how many seconds remain of some leases. Those that do not exist any more are skipped. With
-    /// `isStored`, the database gets them whatever the options say.
+    /// Applies a checkpoint, which records how many seconds some leases have left. A new leader can then resume their
+    /// countdowns instead of starting over from the full TTL.
+    ///
+    /// Pass `isStored` to write the checkpoints to the backend even if `storesCheckpoints` is off.
     package mutating func apply(_ request: LeaseCheckpointRequest, to backend: inout Backend, isStored: Bool = false)
         throws(BoltError)
     {
         for checkpoint in request.checkpoints {
+            // The lease may have been revoked by an entry that the leader hadn't applied when it took the checkpoint.
             guard var lease = leases[checkpoint.id] else { continue }
             lease.remaining = checkpoint.remainingTTL
             leases[checkpoint.id] = lease
@@ -171,15 +177,20 @@ package struct Leases {
 
     // MARK: Keys
 
-    /// Attaches a key to a lease after a put, and detaches it from its former one. `lease` is `.none` after a put
-    /// without a lease, and after a deletion.
+    /// Records which lease a key belongs to after a write. Pass `.none` after a delete or a put without a lease.
     package mutating func attach(_ key: UInt32, to lease: LeaseID) {
+        // Take the key off its old lease's list first, since it can only be in one list (Leases-L2). Otherwise the old
+        // lease would delete the key's new value when it expired.
         if let link = links[key] {
             if link.lease == lease { return }
             detach(key, link)
         }
-        // There is no list for `.none`. A database of etcd 3.5 may also contain keys whose lease does not exist.
+
+        // If there's no such lease, the key stays unattached. Usually that's because `lease` is `.none`, but a database
+        // written by etcd 3.5 can also contain keys whose lease doesn't exist.
         guard let next = leases[lease]?.firstKey else { return }
+
+        // Push the key onto the front of the new lease's list.
         links[key] = Link(lease: lease, previous: Self.none, next: next)
         _ = links.update(next) { $0.previous = key }
         _ = leases.update(lease) {
@@ -189,6 +200,7 @@ package struct Leases {
     }
 
     private mutating func detach(_ key: UInt32, _ link: Link) {
+        // Point the key's neighbors at each other. If it was the head of the list, its successor becomes the new head.
         links[key] = nil
         _ = links.update(link.next) { $0.previous = link.previous }
         _ = links.update(link.previous) { $0.next = link.next }
@@ -202,7 +214,7 @@ package struct Leases {
 extension LeaseID: NumericKey {
     @inlinable public var number: UInt64 { UInt64(bitPattern: rawValue) }
 
-    /// The key in the bucket `lease`: the ID as eight bytes, big-endian.
+    /// This lease's key in the `lease` bucket: its ID as eight big-endian bytes.
     fileprivate var key: ByteSlice {
         ByteSlice(stride(from: 56, through: 0, by: -8).map { UInt8(truncatingIfNeeded: rawValue >> Int64($0)) })
     }

@@ -1,28 +1,29 @@
 // Compaction.swift: deleting old revisions.
 //
-// The history grows with every write. After a compaction at revision C, no client can read at a revision before C.
-// For each key, a read at C needs only the newest change up to C, so older changes can be deleted. If that newest
-// change is a deletion before C, it is not needed either:
+// The store's history grows with every write, so sooner or later we have to discard some. After a compaction at
+// revision C, clients can only read at C or later. Those reads need each key's newest change up to C, but nothing
+// older. If that change is a tombstone (t) from before C, it can go too:
 //
 //     before C                                        C          after
 //     a   12_0   30_0   44_0                          |   61_0        keep 44_0 and 61_0
 //     b   13_0   35_0 t                               |               nothing is kept, and the key leaves the index
-//     c   14_0                                 50_0 t |               C is 50: a deletion at C is kept for watchers
+//     c   14_0                                 50_0 t |               C is 50: a tombstone at C is kept for watchers
 //
-// TWO PHASES. Executing the log entry only stores C in `compacted` and in the file. From then on, the member rejects
-// reads at older revisions. Each member deletes the old revisions at its own pace, in slices of a fraction of a
-// millisecond:
+// Deleting all this at once would stall other requests, so applying the log entry only records C, and the member starts
+// rejecting older reads. Each member then deletes the old revisions at its own pace, in slices (bounded pieces of work
+// that take a fraction of a millisecond):
 //
-//     scheduled mark -> index, row by row -> file up to C, some revisions per slice --> finished mark
-//     (same batch as                                                                       (same batch as
-//      the log entry)                                                                       the last deletion)
+//     scheduled mark --> trim the in-memory index --> delete from the backend --> finished mark
+//     (same batch as     (key by key)                 (oldest revisions first)    (same batch as
+//      the log entry)                                                              the last deletion)
 //
-// The marks are the keys `scheduledCompactRev` and `finishedCompactRev` in the bucket `meta`. Their value is C.
+// The marks are the keys `scheduledCompactRev` and `finishedCompactRev` in the `meta` bucket, each set to C. If a
+// member starts up and finds the scheduled mark ahead of the finished one, it runs the compaction again.
 //
 // RULES    MVCC-G1  No slice deletes anything while a long read is in progress at a revision before C.
-//          MVCC-G2  The finished mark is written only when everything that had to be deleted up to C is deleted.
+//          MVCC-G2  The finished mark is only written once every obsolete revision up to C has been deleted.
 // IN ETCD    server/storage/mvcc/kvstore_compaction.go: scheduleCompaction.
-// READ NEXT  KeyspaceHash.swift: comparing the history of two members.
+// READ NEXT  KeyspaceHash.swift: checking that two members have the same history.
 
 package import Backend
 import BoltFile
@@ -36,9 +37,9 @@ package import Work
 struct Compaction {
     enum Phase {
         case idle
-        /// Trimming the index. Rows below `next` are done.
+        /// Trimming the index, which has one numbered row per key. Rows below `next` are done.
         case index(next: Int)
-        /// Deleting from the file. Revisions before `next` are done.
+        /// Deleting from the backend's database file. Revisions before `next` are done.
         case file(next: KeyRevision)
     }
 
@@ -47,16 +48,16 @@ struct Compaction {
     var target: Revision
     /// The revision of the last finished compaction.
     var finished: Revision
-    /// Whether to keep `hash` for comparisons with other members. As in etcd, we don't if the compaction was resumed
-    /// after a restart or had to wait for an earlier one.
+    /// Whether to save `hash` so it can be compared with other members'. Like etcd, we don't if the compaction had to
+    /// wait for an earlier one, or was resumed after a restart, when some revisions may already be gone.
     var isWhole = false
-    /// A linked list of changes that were removed from the index and whose memory has not been freed yet.
+    /// A linked list of changes that have been removed from the index but not yet freed.
     var chain = KeyTable.none
-    /// The hash of the revisions scanned in the file so far. KeyspaceHash.swift explains what it is for.
+    /// The running hash of the revisions scanned in the backend so far (see `remember` in KeyspaceHash.swift).
     var hash: UInt32 = 0
-    /// Whether any revision up to C is kept, if only a deletion at C.
+    /// Whether any revision up to C survives, even just a tombstone at C. This only affects `hash`.
     var keepsAny = false
-    /// For the trace: the events that scheduled this compaction and the next, and the revisions kept and removed.
+    /// For tracing: the events that scheduled this compaction and the next, and how many revisions it kept and removed.
     var event = EventSequence.none
     var queuedEvent = EventSequence.none
     var kept = 0
@@ -67,20 +68,25 @@ struct Compaction {
 }
 
 extension Store {
-    /// Executes a compaction entry and appends the complete `CompactionResponse`. The deletion is left to
-    /// `compactionStep`.
+    /// Applies a compaction log entry and appends the complete `CompactionResponse` to `buffer`. Reads before `target`
+    /// are rejected from now on, but nothing is deleted until `compactionStep` runs.
     package mutating func compact(
         at target: Revision, in backend: inout Backend, header: HeaderFields, into buffer: inout ByteBuffer
     ) throws(StoreError) {
         if target <= compacted { throw .rejected(.compacted) }
         if target > revision { throw .rejected(.futureRevision) }
         clearChanges()
+
+        // Record C in the same backend batch as the rest of this log entry, so a crash can't leave the entry applied
+        // but the compaction forgotten. Reads are checked against `compacted`, so all members start rejecting them at
+        // the same point in the Raft log, however long each takes to delete the data.
         try mark(Compaction.scheduledMark, target, in: &backend)
         let before = exchange(&compacted, with: target)
         if trace.isOn { reportCompaction(before: before) }
 
-        // If a compaction is in progress, this one is queued behind it. Starting over at the new revision would be
-        // correct too, but if requests came faster than we can scan the keys, nothing would ever be deleted.
+        // If a compaction is already running, this one waits and `finish` starts it. Starting over at the new revision
+        // would be correct too, but if requests arrived faster than we can scan the index, we'd never get as far as
+        // deleting anything from the backend.
         if !isCompacting { beginCompaction(isWhole: true) }
         buffer.append(header: header, revision: revision)
     }
@@ -101,12 +107,13 @@ extension Store {
         return true
     }
 
-    /// Whether a long read prevents the compaction from continuing (MVCC-G1).
+    /// Whether the compaction is blocked by a long read at a revision before its target (MVCC-G1).
     package var isCompactionWaiting: Bool { keptRevisions.contains { $0.key < compaction.target.rawValue } }
 
-    /// Keeps compactions from deleting what a read at this revision needs, until `release`.
+    /// Stops compactions from deleting anything that a read at `revision` needs, until a matching call to `release`.
     package mutating func keep(_ revision: Int64) { keptRevisions[revision, default: 0] += 1 }
 
+    /// Undoes one call to `keep`.
     package mutating func release(kept revision: Int64) {
         guard let count = keptRevisions[revision] else {
             preconditionFailure("MVCC-L2: no read at revision \(revision) is in progress")
@@ -114,21 +121,24 @@ extension Store {
         keptRevisions[revision] = count > 1 ? count - 1 : nil
     }
 
-    /// The last compaction that is complete; -1 before the first one. A client that requested a physical compaction
-    /// receives its response when this has reached its revision and the backend's batch is on disk.
+    /// The revision of the last finished compaction, or -1 if there is none. A client that asked for a physical
+    /// compaction only gets its response once this has reached its revision and the backend's batch is on disk.
     package var finishedCompaction: Revision { compaction.finished }
 
-    /// Deletes the next slice of the old revisions. Call it between log entries.
-    ///
-    /// After a crash during a compaction, the scheduled revision is greater than the finished one, and the next start
-    /// repeats the compaction. Each slice deletes older revisions than the next one, and a crash cannot separate the
-    /// deletions of a slice. Hence, if any change of a key up to C is left, the newest of them is left too, and the
-    /// rebuilt index leads to the same decisions.
+    /// Runs one slice of the compaction, doing as much work as `budget` allows. Call it between log entries for as long
+    /// as `isCompacting` is true. It's safe to crash at any point, because the compaction is repeated on restart.
     package mutating func compactionStep(in backend: inout Backend, _ budget: inout Budget) throws(StoreError)
         -> Completion
     {
+        // First free whatever the last slice removed from the index. No read can reach those changes any more, so this
+        // is safe even while the compaction is blocked.
         freeChain(&budget)
+
+        // A long read runs in slices too, so it may have started before the compaction was applied. If it's reading at
+        // a revision before C, wait for it, or keys could go missing from the rest of its result (MVCC-G1).
         guard !isCompactionWaiting, !budget.isSpent else { return isCompacting ? .unfinished : .finished }
+
+        // The index is trimmed before the backend, so it never points to a revision that has been deleted.
         switch compaction.phase {
         case .idle: break
         case .index(let next): cutIndex(from: next, &budget)
@@ -137,6 +147,7 @@ extension Store {
         return isCompacting ? .unfinished : .finished
     }
 
+    /// Sets the scheduled or finished mark to `target` in the backend's current batch.
     private mutating func mark(_ name: ByteView, _ target: Revision, in backend: inout Backend) throws(StoreError) {
         let bytes = StoredKey(KeyRevision(main: target, sub: 0)).bytes
         try onFile { () throws(BoltError) in
@@ -146,18 +157,21 @@ extension Store {
 
     // MARK: Index
 
-    /// Frees the next changes of `compaction.chain`. A key can have a million changes, so even freeing them may take
-    /// several slices.
+    /// Frees as much of `compaction.chain` as the budget allows. A single key can have a million changes, so even
+    /// freeing them may take several slices.
     private mutating func freeChain(_ budget: inout Budget) {
         let (rest, count) = index.free(compaction.chain, limit: budget.left)
         compaction.chain = rest
         budget.spend(count)
     }
 
-    /// Removes the changes that are no longer needed from the next rows of the index.
+    /// Removes obsolete changes from the index, starting at row `first`, until the budget runs out.
     private mutating func cutIndex(from first: Int, _ budget: inout Budget) {
+        // Go through the keys by row number, which is easy to resume from. Writes between slices don't matter: their
+        // revisions are all after C, so a new key has nothing to trim even if it lands in a row we've passed.
         var next = first
         while next < index.rowLimit, !budget.isSpent {
+            // Unlink the changes that no read at C or later can see. If that's all of them, the key leaves the index.
             let row = UInt32(next)
             compaction.chain = index.cut(row, at: compaction.target.rawValue)
             if index.table.isUsed(row), index.table.newestChange(row, at: compaction.target.rawValue) != nil {
@@ -166,6 +180,9 @@ extension Store {
             }
             next += 1
             budget.spend()
+
+            // This either frees the whole list or uses up the budget and ends the loop, so the next row can't overwrite
+            // `chain` and leak what's left of it.
             freeChain(&budget)
         }
         if next < index.rowLimit {
@@ -176,12 +193,20 @@ extension Store {
         }
     }
 
-    // MARK: File
+    // MARK: Backend
 
-    /// Examines the next revisions up to C and deletes those that the index no longer contains.
+    /// Scans the backend from `first` toward C and deletes the revisions that are no longer in the index. Finishes the
+    /// compaction if the scan completes within the budget.
     private mutating func cutFile(
         from first: KeyRevision, in backend: inout Backend, _ budget: inout Budget
     ) throws(StoreError) {
+        // Collect this slice's obsolete revisions. We can't delete them yet, as that would change the B+tree under the
+        // cursor.
+        //
+        // Working from oldest to newest is what makes a crash safe. Say a key was put at 13 and deleted at 35. If we
+        // removed the tombstone first and then crashed, the index would be rebuilt from the put alone, and the key
+        // would come back to life. In our order, as long as any of a key's changes up to C remain, the newest one does
+        // too, so the repeated compaction makes the same decisions.
         var gone: [StoredKey] = []
         var next: KeyRevision?
         var history = try History(of: backend, from: first)
@@ -192,14 +217,18 @@ extension Store {
                 break
             }
             examined += 1
-            // Examining a revision, and probably deleting it.
+
+            // Charge one work unit for examining the revision, and one because we'll probably delete it.
             budget.spend(2, bytes: history.value.count)
             if try !keeps(history) { gone.append(history.stored) }
             try history.next()
         }
+
+        // Now delete them. The backend can't commit in the middle of a slice, so a crash keeps all of these deletions
+        // or none, and their order doesn't affect safety.
         try onFile { () throws(BoltError) in
-            // From the last to the first, because deleting the first key of a leaf also changes the branches above it.
-            // In this order, that happens once per leaf. No commit can separate these deletions.
+            // Going backward is an optimization. Deleting a leaf's first key also updates the branches above it, and
+            // this way that happens once per leaf instead of once per key.
             for stored in gone.reversed() {
                 let key = stored.bytes
                 _ = try key.withView { (key) throws(BoltError) in try backend.delete(key, in: .key) }
@@ -210,16 +239,18 @@ extension Store {
         if let next { compaction.phase = .file(next: next) } else { try finish(in: &backend) }
     }
 
-    /// Whether to keep a revision. Also adds it to the hash if necessary.
-    ///
-    /// etcd builds a list of the revisions to keep. This store needs none: the index is trimmed first, and then a
-    /// stored revision up to C is kept if and only if the index still contains it.
+    /// Whether the revision under the cursor survives the compaction. Also adds it to the hash if it belongs there.
     private mutating func keeps(_ history: History) throws(StoreError) -> Bool {
+        // etcd builds a set of the revisions to keep, but we can just ask the index. It has already been trimmed, so it
+        // holds at most one change up to C for each key, and that's the one to keep.
         let stored = history.stored
         let key = try history.keyValue().key
         let isKept = index.newestChange(of: key, at: compaction.target.rawValue) == stored.revision
-        // This is the hash that etcd computes during a compaction. It follows the rules in KeyspaceHash.swift, with
-        // the previous compacted revision as C.
+
+        // The rest computes the same hash as etcd's compaction, and you can skip it on a first read. It follows the
+        // table in KeyspaceHash.swift, with the previous compaction as C and this one as R. Everything since the
+        // previous compaction is hashed, even if we're about to delete it. An older put is only hashed if it survives,
+        // or if nothing at all does.
         let isOld = stored.revision.main <= compaction.finished
         let includesPreviousKeyValue = !stored.isTombstone && (isKept || !compaction.keepsAny)
         if !isOld || includesPreviousKeyValue {
@@ -229,7 +260,10 @@ extension Store {
         return isKept
     }
 
+    /// Records that the compaction is complete, and starts the next one if one is queued.
     private mutating func finish(in backend: inout Backend) throws(StoreError) {
+        // The finished mark goes in the same batch as the last deletions. If it reached disk before them, a member that
+        // crashed in between wouldn't repeat the compaction, and obsolete revisions would be left behind (MVCC-G2).
         try mark(Compaction.finishedMark, compaction.target, in: &backend)
         if compaction.isWhole {
             remember(KeyspaceHash(revision: compaction.target, compacted: compaction.finished, hash: compaction.hash))

@@ -1,12 +1,16 @@
-// Costs.swift: estimates the work of a write before it is executed.
+// Costs.swift: estimating how expensive a write will be.
 //
-// A request of twenty bytes can delete a million keys. A write cannot pause, so the member asks first what it will
-// cost, and gives an expensive one to another thread (Work.swift). The estimate counts the keys in all ranges, and
-// both branches of each transaction. It stops when the budget is spent, so it is cheap itself.
+// A twenty-byte request can delete a million keys. Unlike a read, a write can't pause partway through, so running that
+// one on the event loop would hold up everything else, including Raft's heartbeats. The member therefore estimates a
+// write's cost first, and runs an expensive one as a job on a background thread (Work.swift).
 //
-// An estimate only decides where a write is executed, never what it does.
+// Each `estimate` function charges the expected cost to a budget, an allowance of work units in which visiting one key
+// costs one unit. We only need to know whether the write fits, so we stop as soon as the budget runs out. That keeps
+// the estimate itself cheap.
 //
-// READ NEXT  RequestCheck.swift: checks before a request enters the log.
+// It's fine for an estimate to be rough. It only decides which thread runs the write and never affects the result.
+//
+// READ NEXT  RequestCheck.swift: validating a request before it enters the Raft log.
 
 import Bytes
 package import EtcdAPI
@@ -16,9 +20,9 @@ package import Work
 extension Store {
     /// Writing one change takes about as long as visiting ten keys.
     package static var costOfChange: Int { 10 }
-    /// Values and leases are not in the index, and the file may have to be read from the disk.
+    /// The cost of fetching a value or lease ID. These aren't in the index, so it may take a disk read.
     private static var costOfStoredKeyValue: Int { 100 }
-    /// With `ignore_value`, a put copies the old value, which may have this size.
+    /// The size we assume for the old value that a put with `ignore_value` has to copy (1.5 MiB).
     private static var largestValue: Int { 1_572_864 }
 
     package func estimate(_ put: PutRequest.View, _ budget: inout Budget) {
@@ -26,6 +30,8 @@ extension Store {
     }
 
     package func estimate(_ deletion: DeleteRangeRequest.View, _ budget: inout Budget) {
+        // Every live key in the range needs a tombstone. Keys that were already deleted stay in the index until they're
+        // compacted, and only cost a visit.
         index.forEachRow(from: deletion.key, to: RangeEnd(deletion.rangeEnd)) { row in
             budget.spend(index.exists(row, at: .max) ? Self.costOfChange : 1, bytes: index.key(row).count)
             return !budget.isSpent
@@ -33,6 +39,8 @@ extension Store {
     }
 
     package func estimate(_ txn: TxnRequest.View, _ budget: inout Budget) {
+        // We can't tell which branch will run without evaluating the comparisons, which may be expensive too. So we
+        // charge for all the comparisons and both branches.
         for compare in txn.compare where !budget.isSpent { estimate(compare, &budget) }
         estimate(txn.success, &budget)
         estimate(txn.failure, &budget)
@@ -40,6 +48,8 @@ extension Store {
 
     private func estimate(_ compare: Compare.View, _ budget: inout Budget) {
         guard !compare.rangeEnd.isEmpty else { return budget.spend() }
+
+        // A comparison over a range stops at the first key that fails it. Assume the worst, which is that none does.
         var valueBytes = 0
         if case .value(let value) = compare.targetUnion { valueBytes = value.count }
         let readsFile = compare.target == .value || compare.target == .lease
@@ -55,7 +65,8 @@ extension Store {
             case .requestPut(let put): estimate(put, &budget)
             case .requestDeleteRange(let deletion): estimate(deletion, &budget)
             case .requestTxn(let nested): estimate(nested, &budget)
-            // The keys of a get are read later, in slices.
+
+            // A range request is cheap here, because the write only plans it. Its keys are read later, a few at a time.
             case .requestRange, nil: budget.spend()
             }
         }

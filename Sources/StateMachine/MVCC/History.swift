@@ -1,10 +1,11 @@
-// History.swift: reading the bucket `key` in revision order.
+// History.swift: scanning the `key` bucket in revision order.
 //
-// Startup, compaction and hashing all scan the stored revisions in the order in which they were written. This
-// cursor decodes the revision from each stored key, and throws an error if a key is not a revision.
+// Startup, compaction, hashing and watchers that are catching up all read changes in the order they were made. The
+// `key` bucket is already sorted that way, so `History` is just a thin wrapper around a B+tree cursor. It decodes each
+// bucket key into a revision, and reports corruption if it can't.
 //
 //     2_0   3_0   4_0   5_0 t   6_0   6_1
-//                 ^ history.stored            history.value: the encoded pair, as a view of the page
+//                 ^ history.stored            history.value: the encoded key-value pair, borrowed from its page
 //
 // READ NEXT  Compaction.swift: deleting old revisions.
 
@@ -14,14 +15,15 @@ package import Bytes
 package import EtcdAPI
 import Identifiers
 
-/// A position in the history. Valid until the backend changes.
+/// A cursor over the store's history. Modifying the backend invalidates it.
 package struct History {
     private var cursor: Cursor
-    /// False after the last revision.
+    /// False once the cursor has moved past the last change.
     package private(set) var isValid = false
+    /// The current change's revision, and whether it's a tombstone. Only meaningful while `isValid` is true.
     package private(set) var stored = StoredKey(KeyRevision(main: .zero, sub: 0))
 
-    /// Starts at the first revision that is >= `first`.
+    /// Positions the cursor on the earliest change at or after `first`.
     package init(of backend: borrowing Backend, from first: KeyRevision) throws(StoreError) {
         let start = StoredKey(first).bytes
         cursor = try onFile { () throws(BoltError) in
@@ -32,12 +34,13 @@ package struct History {
         try decodeKey()
     }
 
-    /// The encoded key-value pair. For a deletion it contains only the key.
+    /// The encoded key-value pair. For a tombstone, it contains only the key.
     @inline(__always)
     package var value: ByteView { cursor.value }
+    /// The raw bucket key that `stored` was decoded from.
     package var storedBytes: ByteView { cursor.key }
 
-    /// The pair, decoded as a view without copying.
+    /// Decodes the current key-value pair without copying its bytes.
     @inline(__always)
     package func keyValue() throws(StoreError) -> KeyValue.View {
         try KeyValue.View(stored: cursor.value, at: stored.revision)

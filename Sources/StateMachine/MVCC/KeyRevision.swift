@@ -1,33 +1,33 @@
-// KeyRevision.swift: the revision of one change, and its encoding in the file.
+// KeyRevision.swift: how a change is identified, and how that ID is encoded on disk.
 //
-// Each log entry that puts or deletes keys creates one main revision. The entry may change several keys, one after
-// the other; the sub revision counts these changes from 0. Main and sub revision together identify one version of one
-// key. They are also the key under which it is stored in the bucket `key`:
+// A revision alone isn't enough to identify a change, because one Raft log entry can change several keys. They all
+// share the entry's main revision, and a sub revision numbers them from 0. Together, the two identify one version of
+// one key. The backend's `key` bucket stores that version under these two numbers, rather than under the client's key:
 //
 //     0                          8    9                         17   18
 //     +--------------------------+----+-------------------------+----+
-//     | main, 8 bytes big-endian | _  | sub, 8 bytes big-endian | t  |      "t" only for a deletion
+//     | main, 8 bytes big-endian | _  | sub, 8 bytes big-endian | t  |      "t" only for a tombstone
 //     +--------------------------+----+-------------------------+----+
 //
-// The numbers are big-endian, so the byte order of the keys is the order in which the changes were made. New
-// revisions are added at the end of the bucket, and a watcher that missed events continues reading where it
-// stopped.
+// The B+tree sorts its keys byte by byte, and big-endian numbers make that the same as chronological order: 255 (00 ff)
+// sorts before 256 (01 00). So new revisions always go at the end of the bucket, and a watcher that missed events can
+// just scan forward from where it left off.
 //
-// Because the deletion mark is in the key, a scan recognises a deletion without decoding the value, and a deletion
-// cannot be confused with a put of an empty value. (The value of a deletion contains only the name of the deleted key.)
+// A tombstone records a delete, and its value holds nothing but the deleted key. Because the "t" marker is part of the
+// bucket key, a scan can spot a tombstone without decoding the value, and can't mistake it for a put of an empty value.
 //
 // IN ETCD    server/storage/mvcc/revision.go: Revision, BucketKey.
-// READ NEXT  KeyIndex.swift: finding the revisions of a key.
+// READ NEXT  KeyIndex.swift: finding a key's revisions.
 
 package import Bytes
 package import Identifiers
 
-/// Identifies one change: the revision, and the position within it.
+/// Identifies a change by its revision and its position within that revision.
 @frozen
 package struct KeyRevision: Hashable, Comparable, Sendable, BitwiseCopyable {
-    /// The revision, shared by all changes of one log entry.
+    /// The revision that clients see. All changes made by one log entry share it.
     package var main: Revision
-    /// The position among the changes of that entry, from 0.
+    /// The change's position within the revision, starting at 0.
     package var sub: Int64
 
     package init(main: Revision, sub: Int64) {
@@ -45,7 +45,7 @@ extension KeyRevision: CustomStringConvertible {
     package var description: String { "\(main.rawValue)_\(sub)" }
 }
 
-/// A key of the bucket `key`, decoded.
+/// A decoded key from the backend's `key` bucket.
 package struct StoredKey: Hashable, Sendable {
     package var revision: KeyRevision
     /// Whether the change is a deletion.
@@ -56,7 +56,7 @@ package struct StoredKey: Hashable, Sendable {
         self.isTombstone = isTombstone
     }
 
-    /// Returns nil if the bytes are not a valid revision.
+    /// Decodes a bucket key, or returns nil if it's malformed.
     @inline(__always)
     package init?(_ bytes: ByteView) {
         guard bytes.count == 17 || bytes.count == 18, bytes[8] == UInt8(ascii: "_") else { return nil }
@@ -68,7 +68,7 @@ package struct StoredKey: Hashable, Sendable {
         isTombstone = bytes.count == 18
     }
 
-    /// The encoded key: 17 bytes, or 18 for a deletion.
+    /// The encoded key: 17 bytes, or 18 for a tombstone.
     @inline(__always)
     package var bytes: ShortBytes {
         var bytes = ShortBytes()

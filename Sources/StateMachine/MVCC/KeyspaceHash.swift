@@ -1,27 +1,29 @@
 // KeyspaceHash.swift: checking that two members have the same history.
 //
-// HashKV returns a CRC-32C over all stored revisions up to R, keys and values, in order. But two correct members
-// may store different revisions, because one has compacted its history and the other has not, or is still doing it. To
-// be comparable, the hash only includes revisions that a member must have after its compaction at C is complete. The
-// response contains C, and only hashes with the same C can be compared.
+// Members apply the same log entries, so they should store the same history. To detect corruption, HashKV returns a
+// CRC-32C of the stored revisions up to some revision R, keys and values, in order.
+//
+// We can't simply hash everything. Each member compacts at its own pace, so a healthy member may still have revisions
+// that another has deleted. The hash therefore only covers revisions that will still be there once the latest
+// compaction, at C, has finished. The response includes C, and hashes are only comparable if their C is the same.
 //
 //     0            C                          R
 //     |  some      |  all included            |  none included
 //     +------------+--------------------------+----------
 //
-//     revision > R                                        not included
+//     revision > R                                        excluded
 //     C < revision <= R                                   included
-//     revision <= C   the pair that a read at R returns   included
-//                     any other                           not included: a compaction at R would delete it
-//                     a deletion at exactly C             not included: only newer versions of etcd keep it
+//     revision <= C   a put that a read at R returns      included
+//                     any other put                       excluded: a compaction at R would delete it
+//                     a tombstone, even at exactly C      excluded: only newer etcd versions keep the one at C
 //
-// AN EXCEPTION, as in etcd: if no key exists at R, then every pair that compaction C has kept is included, whether
-// or not a read at R returns it. A key that R has deleted counts as missing here, even if R has then put it again.
+// There is one exception, which we need in order to match etcd. If no key exists at R, the hash includes every put that
+// the compaction at C keeps. A key that was deleted in revision R counts as missing here, even if R put it again.
 //
-// COST     About 0.4 ns per byte and 60 ns per revision, in slices. A compaction after C waits until the hash is
-//          finished.
+// COST     About 0.4 ns per byte and 60 ns per revision, split into slices so other requests can run in between.
+//          Compactions after C have to wait until the hash is finished.
 // IN ETCD    server/storage/mvcc/hash.go: kvHasher.
-// READ NEXT  IndexRestore.swift: starting with an existing file.
+// READ NEXT  IndexRestore.swift: rebuilding the index from the backend at startup.
 
 package import Backend
 import Bytes
@@ -30,11 +32,11 @@ package import Identifiers
 import Trace
 package import Work
 
-/// A hash of all keys. Two of them can be compared only if they have the same `revision` and the same `compacted`.
+/// A hash of the store's history. Two hashes are only comparable if both `revision` and `compacted` match.
 package struct KeyspaceHash: Hashable, Sendable {
-    /// The last revision that is included (R in the head comment).
+    /// The last revision the hash covers (R in the file header).
     package var revision: Revision
-    /// The last compaction before the hash was computed (C in the head comment).
+    /// The revision of the last compaction before the hash was computed (C in the file header).
     package var compacted: Revision
     package var hash: UInt32
 
@@ -45,28 +47,31 @@ package struct KeyspaceHash: Hashable, Sendable {
     }
 }
 
-/// A hash that is being computed.
+/// The progress of a hash computation, saved between slices.
 package final class HashCursor {
-    /// The hash of what was read so far. `compacted` is -1 if there has been no compaction. If a compaction has
-    /// computed the hash, it is the compaction before that one.
+    /// The hash so far. Its `compacted` is -1 if the store has never been compacted. For a hash that was computed
+    /// during a compaction, it's the revision of the compaction before that one.
     package internal(set) var result: KeyspaceHash
 
     enum Phase {
-        /// Searching for a key that exists at R. The rows below `next` have been examined.
+        /// Searching the index, which has one row per key, for any key that exists at R. Rows below `next` are done.
         case search(next: Int)
+        /// Hashing the revisions in the backend. Those before `next` are done.
         case file(next: KeyRevision)
         case done
     }
 
     var phase = Phase.search(next: 0)
+    /// Whether we've found a key that exists at R. If there is none, the exception in the file header applies.
     var keepsAny = false
+    /// Whether this cursor is still holding back later compactions.
     var isOpen = true
 
-    /// etcd starts with the hash of the bucket's name.
+    /// The initial checksum. Like etcd, we hash the bucket's name first.
     static let start: UInt32 = CRC32C.checksum("key")
 
-    /// The revision of the store when the hash was requested. Clients that ask for the newest hash read it from the
-    /// header of the response, which therefore must not contain a later one.
+    /// The store's revision when the hash was requested. A client that asks for the latest hash looks at the response
+    /// header to see which revision it got, so the header must not reflect writes made while we were hashing.
     private let current: Revision
 
     init(_ result: KeyspaceHash, current: Revision) {
@@ -82,9 +87,13 @@ package final class HashCursor {
 }
 
 extension Store {
-    /// Starts a hash up to the revision `wanted`; 0 means the newest one.
+    /// Starts hashing the history up to revision `wanted`, or the current revision if that's 0. The caller must either
+    /// call `runSlice` until it finishes or call `abandon`, because an open cursor blocks later compactions.
     package mutating func openHash(at wanted: Revision) throws(StoreError) -> HashCursor {
         if wanted > revision { throw .rejected(.futureRevision) }
+
+        // If a recent compaction at exactly this revision saved its hash, return that. We check this first because it
+        // works even if the revision has since been compacted away.
         if wanted > .zero, let known = compactionHashes.first(where: { $0.revision == wanted }) {
             let cursor = HashCursor(known, current: revision)
             cursor.phase = .done
@@ -92,20 +101,27 @@ extension Store {
             return cursor
         }
         if wanted > .zero, wanted < compacted { throw .rejected(.compacted) }
-        // A compaction after C would delete revisions that this hash includes. Registering a reader at C delays it
-        // (MVCC-G1).
+
+        // A compaction after C could run between our slices and delete revisions we have yet to hash. Registering as a
+        // reader at C makes it wait (MVCC-G1). The compaction at C itself can carry on, since it only deletes revisions
+        // that the hash excludes.
         keep(compacted.rawValue)
         let cursor = HashCursor(
             .init(revision: wanted == .zero ? revision : wanted, compacted: compacted, hash: HashCursor.start),
             current: revision)
+
+        // A snapshot restore can bump the revision by storing a change with no key. That counts as an existing key, but
+        // it has no row, so the search wouldn't find it.
         cursor.keepsAny = index.raise != nil
         return cursor
     }
 
-    /// Computes the next slice of a hash.
+    /// Continues the hash until it's finished or `budget`, the work allowed in one slice, runs out.
     package mutating func runSlice(
         _ cursor: HashCursor, from backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) -> Completion {
+        // First find out whether any key exists at R, since that decides which old revisions to include. Then scan the
+        // backend. Writes between slices can't affect either step, because their revisions are all after R.
         if case .search(let next) = cursor.phase { searchKeys(cursor, from: next, &budget) }
         if case .file(let next) = cursor.phase { try hashFile(cursor, from: next, in: backend, &budget) }
         guard case .done = cursor.phase else { return .unfinished }
@@ -115,7 +131,7 @@ extension Store {
         return .finished
     }
 
-    /// Computes a whole hash without a pause.
+    /// Computes a whole hash in one call, however long that takes.
     package mutating func hash(at wanted: Revision, from backend: borrowing Backend) throws(StoreError) -> KeyspaceHash
     {
         let cursor = try openHash(at: wanted)
@@ -124,14 +140,14 @@ extension Store {
         return cursor.result
     }
 
-    /// Ends a hash early. Further calls have no effect.
+    /// Closes a cursor, finished or not, so that later compactions can proceed. It's safe to call more than once.
     package mutating func abandon(_ cursor: HashCursor) {
         guard cursor.isOpen else { return }
         cursor.isOpen = false
         release(kept: cursor.result.compacted.rawValue)
     }
 
-    /// Continues the search for any key that exists at R, which decides about the exception in the head comment.
+    /// Searches from row `first` for any key that exists at R, to see whether the exception in the file header applies.
     private func searchKeys(_ cursor: HashCursor, from first: Int, _ budget: inout Budget) {
         for row in first..<index.rowLimit where !cursor.keepsAny {
             if budget.isSpent {
@@ -144,14 +160,18 @@ extension Store {
         cursor.phase = .file(next: KeyRevision(main: .zero, sub: 0))
     }
 
-    /// Whether a key exists at a revision. It does not count if that revision has deleted it and then put it again.
+    /// Whether the key in `row` exists at `revision`, not counting a key that this revision deleted and then put again.
     private func isKept(_ row: UInt32, at revision: Int64) -> Bool {
         guard index.table.isUsed(row), let put = index.table.find(row, at: revision) else { return false }
+
+        // One transaction can delete a key and recreate it. etcd's index stops at the tombstone in that case and misses
+        // the put (keyIndex.keep), so we have to do the same to get the same hash.
         guard let before = index.table.newestChange(row, at: put.main, before: put.detail.sub) else { return true }
         let wasDeleted = before.main == revision && before.detail.isTombstone
         return !wasDeleted
     }
 
+    /// Adds the stored revisions from `first` through R to the hash, pausing if the budget runs out.
     private func hashFile(
         _ cursor: HashCursor, from first: KeyRevision, in backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) {
@@ -171,21 +191,30 @@ extension Store {
         cursor.phase = .done
     }
 
-    /// Whether a revision up to R is included, by the table in the head comment.
+    /// Whether the revision under `history`, which is at most R, belongs in the hash. See the table in the file header.
     private func counts(_ history: History, _ cursor: HashCursor) throws(StoreError) -> Bool {
         let stored = history.stored
+
+        // Compaction hasn't touched anything after C, so every member has it.
         if stored.revision.main > cursor.result.compacted { return true }
+
+        // Members can disagree about the remaining tombstones. One before C may or may not have been deleted yet, and
+        // older etcd versions delete one at exactly C too.
         if stored.isTombstone { return false }
+
+        // Include an old put if it's still its key's newest change at R (or at C, if no key exists at R). Either way
+        // it's the newest change at C, so the compaction keeps it, and the answer doesn't depend on how far this
+        // member's compaction has got.
         let at = cursor.keepsAny ? cursor.result.revision : cursor.result.compacted
         return index.newestChange(of: try history.keyValue().key, at: at.rawValue) == stored.revision
     }
 
-    /// Stores a hash that a compaction has computed. Keeps the last ten.
+    /// Saves a hash that was computed during a compaction, keeping the ten most recent.
     ///
-    /// A member that has just compacted its history at C can no longer compute the hash that a member without this
-    /// compaction computes at C, so the compaction computes this hash while it scans the file. A request for the hash
-    /// at C returns it until ten more compactions have followed, or until a restart. Members compare these hashes, too
-    /// (Member/Maintenance/CorruptionChecker.swift).
+    /// Once a member has compacted at some revision, it no longer has the history that a member without that compaction
+    /// would hash there. So the compaction computes that hash as it scans the backend, and requests for that revision
+    /// get the saved hash until ten more have been saved or the member restarts. Members also compare these hashes to
+    /// detect corruption (Member/Maintenance/CorruptionChecker.swift).
     mutating func remember(_ hash: KeyspaceHash) {
         compactionHashes.append(hash)
         if compactionHashes.count > 10 { compactionHashes.removeFirst() }

@@ -1,36 +1,33 @@
 // MVCC.swift: the key-value store, which keeps every version of every key. START HERE.
 //
-// In etcd, the value of a key depends on the revision at which you read it. A write adds a new version and keeps
-// the old one. This is multi-version concurrency control (MVCC), and it has three uses: a read at an old revision
-// is not disturbed by later writes, a watcher that was disconnected can receive the events it missed, and a client
-// can tell whether a key has changed by comparing two numbers.
+// A write in etcd never overwrites anything. It adds a new version of the key and keeps the old one, which is called
+// multi-version concurrency control (MVCC). That way, later writes can't disturb a long read, a watcher that was
+// disconnected can replay the events it missed, and a client can tell whether a key changed by comparing two numbers.
 //
-//     log            put a=1    put b=1    put a=2    delete b    txn { put a=3, put c=1 }
+// Those numbers are revisions. Each Raft log entry that changes keys creates one revision, and its changes are numbered
+// by a sub revision, so 6_1 is the second change in revision 6. Even a delete adds a version, called a tombstone (t).
+// The backend (the database file) stores the versions in revision order, and an in-memory index finds them by key:
+//
+//     Raft log       put a=1    put b=1    put a=2    delete b    txn { put a=3, put c=1 }
 //     revision       2          3          4          5           6
 //
-//     bucket `key`   2_0 a=1    3_0 b=1    4_0 a=2    5_0 t b     6_0 a=3    6_1 c=1       in the file, by revision
+//     `key` bucket   2_0 a=1    3_0 b=1    4_0 a=2    5_0 t b     6_0 a=3    6_1 c=1       in the backend, by revision
 //     index          a: 2_0 4_0 6_0        b: 3_0 5_0 t           c: 6_1                   in memory, by key
-//                    (`t` marks a deletion)
 //
-//     get a at revision 5  ->  index: the newest change of a that is not after 5 is 4_0  ->  file: a=2
+//     get a at revision 5  ->  index: the latest change to a at or before 5 is 4_0  ->  backend: a=2
 //
-// REVISIONS. Each log entry that puts or deletes keys creates one revision; other entries create none. If a
-// transaction makes several changes, they share the revision and are numbered within it (the sub revision): 6_1 is the
-// second change of revision 6, and 5_0 t is a deletion, called a tombstone. All members apply the same entries in the
-// same order, so they all store the same revisions, byte for byte. The request HashKV checks this.
+// Every member applies the same entries in the same order, so their histories match byte for byte, which the HashKV
+// request lets you verify. The Watch module streams this history to clients. Only compaction ever shrinks it:
+// compacting at revision C removes every version that reads at C or later don't need (Compaction.swift).
 //
-// The pairs are in the database file, and the index is in memory. Only a COMPACTION deletes history: at revision C, it
-// removes everything that no read at C or later needs (Compaction.swift). The module Watch sends the changes to
-// clients.
-//
-// RULES    MVCC-V1  An operation that puts or deletes keys increases the revision by one. Other operations, such as a
-//                   compaction, do not change it.
-//          MVCC-V2  An operation that throws `.rejected` has changed nothing.
-//          MVCC-V3  Every change is recorded in both the index and the file.
-//          MVCC-V4  Keys and values are returned as views, which point to memory of the index or to pages of the file.
-//                   They are valid until the next change of the store or the backend.
+// RULES    MVCC-V1  An operation that puts or deletes keys increments the revision by exactly one. Anything else,
+//                   including compaction, leaves it alone.
+//          MVCC-V2  An operation that throws `.rejected` hasn't changed anything.
+//          MVCC-V3  Every change is recorded in both the index and the backend.
+//          MVCC-V4  Keys and values are returned as views: bytes borrowed from the index or the backend's pages.
+//                   They're only valid until the store or the backend is next modified.
 // IN ETCD    server/storage/mvcc/kvstore.go: store.
-// READ NEXT  PutAndDelete.swift: put and delete.
+// READ NEXT  PutAndDelete.swift: how writes add to the history.
 
 package import Bytes
 import Containers
@@ -53,32 +50,33 @@ package struct HeaderFields: Hashable, Sendable {
         self.term = term
     }
 
-    /// The whole header.
+    /// Builds the complete response header for `revision`.
     package func response(at revision: Revision) -> ResponseHeader {
         ResponseHeader(clusterID: cluster, memberID: member, revision: revision, raftTerm: term)
     }
 }
 
-/// One key that a write has changed.
+/// A put or delete of a single key. One write can make many changes.
 package struct Change: Sendable {
     package let revision: KeyRevision
     package let isDelete: Bool
-    /// For a put: the lease that the key is now attached to.
+    /// The lease the key is now attached to, if any. Always `.none` for a delete.
     package let lease: LeaseID
-    /// The key's row in the index. The key keeps this number while it exists.
+    /// The key's row, which is its slot in the index's key table. It stays the same for as long as the key exists.
     package let row: UInt32
 }
 
-/// How often keys were read and written since the store was opened, for the server's metrics.
+/// Counts the reads and writes since the store was opened. This only feeds metrics, so you can skip ahead to `Store`.
 ///
-/// The rules are etcd's. A comparison in a transaction counts as a get, and so does reading the previous pair for a put
-/// or a deletion. Transactions count if they consist of several operations.
+/// We count the way etcd does. Each comparison in a transaction counts as a range request, and so does reading the
+/// previous key-value pair for a put or delete. A transaction only counts if it has more than one operation.
 package struct OperationCounts: Sendable {
     package private(set) var puts = 0
     package private(set) var deletions = 0
     package private(set) var transactions = 0
-    /// The size of the keys and values of all puts.
+    /// The total size of all keys and values that have been put.
     package private(set) var putBytes = 0
+    /// Range requests, puts and deletes combined.
     private var all = 0
     /// The value of `all` when the current transaction began.
     private var before = 0
@@ -101,7 +99,7 @@ package struct OperationCounts: Sendable {
     mutating func beginTransaction() { before = all }
     mutating func endTransaction() { if all > before + 1 { transactions += 1 } }
 
-    /// If a transaction can write, its comparisons count as a transaction of their own.
+    /// Counts a write transaction's comparisons separately, because etcd runs them in their own read transaction.
     mutating func endComparisons(of txn: TxnRequest.View) {
         guard all > before, !RequestCheck.isReadOnly(txn) else { return }
         endTransaction()
@@ -109,22 +107,24 @@ package struct OperationCounts: Sendable {
     }
 }
 
-/// All keys with their history.
+/// The key-value store: every key and its history.
 ///
-/// The key-value pairs are in the database file, in a table that etcd calls the bucket `key`. The module Backend gives
-/// access to the file, and the caller passes it to each operation. The index is in memory and is rebuilt at each start
-/// (IndexRestore.swift). The file stores each pair in the encoding of the response, so a get only copies it.
+/// The key-value pairs live in the backend's `key` bucket (a bucket is like a table). The store doesn't own the
+/// backend, so the caller passes it to each operation. Key-value pairs are stored in the same Protobuf encoding that
+/// responses use, which lets a range request simply copy them out.
+///
+/// The index exists only in memory and is rebuilt on every startup (IndexRestore.swift).
 package struct Store: ~Copyable {
     private let passedByAddress = PassedByAddress()
 
-    /// The newest revision. An empty store has revision 1.
+    /// The current revision. A new store starts at 1, so the first write gets revision 2.
     package internal(set) var revision: Revision
-    /// The revision of the last compaction; -1 before the first one. Reads at older revisions are rejected.
+    /// The revision of the last compaction, or -1 if there hasn't been one. Reads at older revisions are rejected.
     package internal(set) var compacted: Revision
     package var trace: Tracer
-    /// The changes of the last write, in order. Valid until the next one.
+    /// The changes made by the latest write, in order. The next write clears them.
     package internal(set) var changes: [Change] = []
-    /// Whether any of these keys has a lease, or had one before.
+    /// Whether any key in `changes` has a lease or just lost one. If not, the state machine can skip lease bookkeeping.
     package internal(set) var concernsLeases = false
 
     package internal(set) var operations = OperationCounts()
@@ -133,12 +133,14 @@ package struct Store: ~Copyable {
 
     var index: KeyIndex
     var compaction: Compaction
-    /// The revisions at which long reads are in progress, with the number of reads. They delay compactions (MVCC-G1).
+    /// The number of long reads in progress at each revision. A compaction waits for those that are older than its
+    /// target, so it can't delete versions they still need (MVCC-G1).
     var keptRevisions: [Int64: Int] = [:]
+    /// Cached key counts that speed up paginated range requests (PageCounts.swift).
     var pageCounts = PageCounts()
-    /// The hashes computed by the last compactions, newest last.
+    /// The hashes computed by recent compactions, newest last.
     package internal(set) var compactionHashes: [KeyspaceHash] = []
-    /// Reused memory for encoding the pair that is about to be stored.
+    /// A reusable buffer for encoding the key-value pair we're about to store.
     var scratch = ByteBuffer(capacity: 4096)
 
     init(index: consuming KeyIndex, revision: Revision, compacted: Revision, finished: Revision, trace: Tracer) {
@@ -149,18 +151,18 @@ package struct Store: ~Copyable {
         compaction = Compaction(target: finished, finished: finished)
     }
 
-    /// The secret seed of the index: with a known one, a client could choose keys whose hashes collide.
+    /// The index's hash seed. It must stay secret, or a client could pick keys whose hashes collide.
     package var seed: UInt64 { index.seed }
     /// The number of keys that exist at the current revision.
     package var existingKeyCount: Int { index.table.existingCount }
     /// The number of keys in the index, including deleted keys that have not been compacted yet.
     package var keyCount: Int { index.count }
-    /// The number of changes in the index, not counting the newest one of each key.
+    /// The number of changes in the index, not counting each key's latest.
     package var olderChangeCount: Int { index.table.olderCount }
     /// The memory used by the index.
     package var indexBytes: Int { index.byteCount }
 
-    /// The key with this row in the index. Valid until the next write or slice of a compaction.
+    /// Returns the key in the given index row. The view is valid until the next write or compaction step.
     package func key(_ row: UInt32) -> ByteView { index.key(row) }
     package func key(of change: Change) -> ByteView { key(change.row) }
 
@@ -171,6 +173,6 @@ package struct Store: ~Copyable {
         concernsLeases = false
     }
 
-    /// Checks the rules of the index, for tests. Returns a description of the first problem.
+    /// Checks the index's invariants for tests. Returns a description of the first violation, or nil.
     package func check() -> String? { index.check() }
 }

@@ -1,27 +1,32 @@
-// StoreError.swift: rejected requests, and fatal errors.
+// StoreError.swift: rejected requests and fatal errors.
 //
-// If a request is rejected, nothing has been changed, and every member rejects it in the same way. The client
-// receives the error. If the file is damaged or cannot be written, this member cannot execute an entry that the
-// cluster has committed. It must stop, because continuing would make its data differ from that of the other
-// members.
+// The store can fail in two very different ways. Rejecting a request is routine: nothing has changed, every member
+// rejects it the same way, and the client gets the error.
 //
-// This is the last file of the module. Watch/Watch.swift continues: it sends the changes to clients.
+// A corrupt or unwritable database file is fatal, because it keeps this member from applying an entry that the cluster
+// has committed. If the member skipped the entry and carried on, its data would diverge from the others', so it has to
+// stop.
+//
+// This is the last file in the module. Continue with Watch/Watch.swift, which sends the store's changes to clients.
 
 package import BoltFile
 import Bytes
 package import EtcdAPI
 import Protobuf
 
+/// Why a store operation didn't complete. Each case says what the caller should do about it.
 package enum StoreError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The request is invalid. Return this error to the client.
     case rejected(APIError)
-    /// The budget of a slice is spent. This never leaves the module (Reader.swift).
+    /// Not a failure: a long read has done as much work as it may for now, and will resume later. This is always caught
+    /// inside the module (Reader.swift).
     case paused
-    /// The file cannot be read or written. Stop the member.
+    /// The database file can't be read or written. Stop the member.
     case file(BoltError)
-    /// An entry of the log puts a key of this length, which etcd rejects before it proposes the entry. Stop the member.
+    /// A log entry puts a key whose length etcd would have rejected before proposing it, so the entry must be corrupt.
+    /// Stop the member.
     case impossibleKey(bytes: Int)
-    /// The bucket `key` contains something that etcd does not write. Stop the member.
+    /// The `key` bucket contains something that etcd would never write. Stop the member.
     case corrupt(revision: KeyRevision?, why: String)
 
     package var description: String {
@@ -39,7 +44,7 @@ package enum StoreError: Error, Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Accesses the file. An error stops the member.
+/// Runs a backend operation, wrapping any error in the fatal `StoreError.file`.
 @inline(__always)
 @discardableResult
 func onFile<Result>(_ body: () throws(BoltError) -> Result) throws(StoreError) -> Result {
@@ -47,7 +52,8 @@ func onFile<Result>(_ body: () throws(BoltError) -> Result) throws(StoreError) -
 }
 
 extension KeyValue.View {
-    /// Decodes a stored pair as a view, without copying it.
+    /// Decodes a stored key-value pair as a view, which borrows `bytes` instead of copying them. Throws `.corrupt` if
+    /// they're malformed.
     @inline(__always)
     init(stored bytes: ByteView, at revision: KeyRevision) throws(StoreError) {
         do throws(WireError) { try self.init(decoding: bytes) } catch {

@@ -1,13 +1,17 @@
-// StoreTracing.swift: the trace events of the store.
+// StoreTracing.swift: the store's trace events.
 //
-//     get       range-evaluated                       the range, and how many keys were found
-//     write     txn-decided, revision-written         one event for each change; comparisons: TxnTracing.swift
-//     compact   compaction-scheduled -> -index-done -> -step ... -> -done, each caused by the first
-//     start     store-restored          hash   hash-computed
+// The store records what it does in a trace, which can later be drawn as a diagram. None of this affects its results,
+// so you can skip this file on a first read.
 //
-// Without a listener, these events cost one branch: callers check `trace.isOn` first.
+//     range     range-evaluated                       the range, and how many keys were found
+//     write     txn-decided, revision-written         one event per change; see TxnTracing.swift for comparisons
+//     compact   compaction-scheduled -> -index-done -> -step ... -> -done, all with the first as their cause
+//     startup   store-restored
+//     hash      hash-computed
 //
-// READ NEXT  StoreError.swift: the errors of this module.
+// Callers check `trace.isOn` first, so an event only costs one branch when tracing is off.
+//
+// READ NEXT  StoreError.swift: rejected requests and fatal errors.
 
 import Bytes
 import EtcdAPI
@@ -16,12 +20,12 @@ import Protobuf
 import Trace
 
 extension Store {
-    /// How many changes of a key are examined to determine its generation. A frequently updated key can have
-    /// millions of changes, and examining just 1,000 of them would double the cost of a put.
+    /// How many of a key's changes we look at to work out its generation. A frequently updated key can have millions,
+    /// and walking just 1,000 of them would double the cost of a put.
     private static let historyLimit = 8
 
-    /// Reports one change. This function is `mutating` although it changes nothing: otherwise the call would copy
-    /// the store to the stack, which costs as much as everything else here.
+    /// Reports one put or delete. This is only `mutating` for speed: otherwise the call would copy the store to the
+    /// stack, which costs as much as the rest of the function.
     @inline(never)
     mutating func report(_ change: Change, created: Int64, version: Int64, value: ByteView) {
         trace.emit(
@@ -32,21 +36,25 @@ extension Store {
                 lease: change.lease, value: value.prefix(min(value.count, 32)), valueBytes: value.count))
     }
 
-    /// Reports the put whose pair is in `scratch`. The value of the request may be gone, because with `ignore_value` it
-    /// was a view of a page that the write has moved. In the pair, only the lease follows the value.
+    /// Reports a put whose encoded key-value pair is still in `scratch`.
     @inline(__always)
     mutating func reportPut(_ change: Change, created: Int64, version: Int64, valueBytes: Int) {
+        // We can't use the value that the put was given. With `ignore_value`, it pointed into a B+tree page that the
+        // write may have moved. Instead, find it in the encoded message by counting back from the end. Only the lease
+        // comes after it, as a tag byte and a varint, and that's omitted if there is no lease.
         let leaseBytes = change.lease == .none ? 0 : 1 + varintSize(UInt64(bitPattern: change.lease.rawValue))
         let end = scratch.count - leaseBytes
         report(change, created: created, version: version, value: scratch.view[(end - valueBytes)..<end])
     }
 
-    /// The generation of the key that a change belongs to; 0 if it would take too long to determine.
+    /// The current generation of the key in this index row, or 0 if it would take too long to work out. A key starts a
+    /// new generation each time it's recreated after a delete.
     @inline(__always)
     private func generation(of row: UInt32) -> Int {
         index.table.generation(of: row, limit: Self.historyLimit, compacted: compacted.rawValue)
     }
 
+    /// Reports a range request, with the number of keys it found and returned.
     @inline(never)
     func report(_ progress: RangeProgress, _ plan: RangePlan) {
         let end: ByteView =
@@ -55,8 +63,9 @@ extension Store {
             case .open: "\u{0}\u{0}"
             case .before(let key): key
             }
-        // An open end is one zero byte. A literal of one byte has no address of its own, so take a part of a
-        // longer one.
+
+        // The API writes an open-ended range as a single zero byte. A one-byte literal has no address to point to, so
+        // we take the first byte of a longer one.
         let rangeEnd = if case .open = plan.end { end.prefix(1) } else { end }
         trace.emit(
             RangeEvaluated(
@@ -64,6 +73,7 @@ extension Store {
                 found: progress.count, returned: progress.returned, keysOnly: plan.keysOnly))
     }
 
+    /// Reports that a compaction was scheduled, and saves the event so its later steps can name it as their cause.
     @inline(never)
     mutating func reportCompaction(before: Revision) {
         compaction.queuedEvent = trace.emit(

@@ -1,19 +1,24 @@
-// Transactions.swift: comparing, and then executing one of two lists of operations, atomically.
+// Transactions.swift: atomic if/then/else over several keys.
+//
+// A client that reads a key and then writes it can race with other clients. A transaction avoids that by sending the
+// condition and the writes in one request. It has a list of comparisons and two branches, which can contain further
+// transactions. This one takes a lock only if nobody holds it:
 //
 //     txn  if   /lock created == 0
 //          then put /lock "me"
 //               txn if /a version > 3 then ... else ...
 //          else get /lock
 //
-//     1  Choose. The comparisons select one of the two lists, and so do those of each transaction in that list.
-//     2  Check the chosen operations: their leases, keys and revisions.
-//     3  Execute them in order. Each one sees the changes of those before it, and all changes share one revision.
+// A transaction that writes is a single Raft log entry. Entries are applied one at a time, so no other write can slip
+// in between the comparisons and the branch. It must also be all or nothing, even though the store can't roll back.
+// That takes three steps:
 //
-// Step 1 is complete before anything is written, so the comparisons of a nested transaction do not see what the outer
-// one writes. Its gets do. After step 2 no operation can be rejected any more, which makes the transaction atomic: it
-// is executed completely or not at all.
+//     1  Choose    Evaluate the comparisons to pick a branch, and do the same for the transactions nested in it.
+//     2  Check     Validate the leases, keys and revisions that the chosen operations refer to.
+//     3  Execute   Run the operations in order, as one revision.
 //
-// A TRANSACTION WITHOUT WRITES takes the same steps, but in slices, at the revision at which it began.
+// A read-only transaction follows the same steps without going through the Raft log. It runs in slices (bounded pieces
+// of work with other requests in between), and sees the store as of the revision it started at.
 //
 // IN ETCD    server/etcdserver/txn/txn.go: Txn, checkTxn, executeTxn.
 // READ NEXT  Comparisons.swift: step 1.
@@ -26,7 +31,7 @@ package import Protobuf
 import Trace
 package import Work
 
-/// The list of operations that the comparisons of a transaction have chosen.
+/// The operations that a transaction's comparisons selected, with each nested transaction resolved to a branch too.
 private struct Branch {
     enum Operation {
         case range(RangeRequest.View)
@@ -40,7 +45,8 @@ private struct Branch {
     let comparisonCount: Int
     private(set) var operations: [Operation] = []
 
-    /// Takes the answers for this transaction and for those inside it.
+    /// Builds the branch, consuming one answer for this transaction and one for each nested transaction it reaches. The
+    /// recursion is depth-first, which matches the order of `Choice.answers`.
     init(of request: TxnRequest.View, _ answers: inout IndexingIterator<[Bool]>) {
         succeeded = answers.next() == true
         comparisonCount = request.compare.count
@@ -60,11 +66,13 @@ private struct Branch {
     }
 }
 
-/// A transaction without writes, and the state of the store that it sees.
+/// A read-only transaction in progress. It holds the state that has to survive from one slice to the next.
 package final class ReadOnlyTxn {
+    /// The store's revision when the transaction started. Later writes are invisible to it.
     let revision: Revision
+    /// The store's compaction revision when the transaction started.
     let compacted: Revision
-    /// `request` points into this copy.
+    /// Our own copy of the request's bytes, which `request` points into.
     private let message: ByteSlice
     fileprivate let request: TxnRequest.View
     fileprivate var choice: Choice
@@ -81,32 +89,49 @@ package final class ReadOnlyTxn {
 }
 
 extension Store {
-    /// Executes a transaction.
+    /// Executes a transaction atomically. All of its changes share one revision, and if it throws `.rejected`, nothing
+    /// has changed.
     package mutating func txn(
         _ request: TxnRequest.View, in backend: inout Backend, hasLease: (LeaseID) -> Bool
     ) throws(StoreError) -> OperationResult {
         beginWrite()
+
+        // Choose every branch up front, since we can't validate the operations until we know which ones will run. This
+        // means a nested transaction's comparisons don't see the outer one's writes, although its range requests do.
         var choice = Choice(request, at: revision)
         var reader = try Reader(backend)
         let branch = try choose(request, &choice, &reader)
+
+        // Look for any reason to reject the transaction before writing anything. If we executed "put a, put b" and only
+        // then found that b's lease is missing, we'd have no way to undo the first put. The client gets the first error
+        // we find, so the order matters: all the puts, then all the range requests.
         try checkPuts(of: branch, hasLease)
         try checkRanges(of: branch, between: compacted, and: revision)
+
+        // Nothing can be rejected from here on. Run the operations, then advance the revision once for all of their
+        // changes, so that a read at any revision sees either all of them or none.
         let result = try execute(branch, in: &backend)
         finishWrite()
         return result
     }
 
-    /// The same for a transaction without writes. Its comparisons may pause.
+    /// Chooses and checks a read-only transaction's branch, and plans its range requests. Throws `.paused` if the
+    /// comparisons use up the reader's work budget. Call it again to resume.
     mutating func decide(_ txn: ReadOnlyTxn, _ reader: inout Reader) throws(StoreError) -> OperationResult {
         operations.beginTransaction()
+
+        // The store may have moved on while we were paused. Every step uses the revisions saved in `txn`, so the
+        // comparisons and range requests all see the same state.
         let branch = try choose(txn.request, &txn.choice, &reader)
         try checkRanges(of: branch, between: txn.compacted, and: txn.revision)
         defer { operations.endTransaction() }
         return try describe(branch, of: txn)
     }
 
-    /// The error that executing the transaction would have now. Nil if it is valid, or if the budget is not enough to
-    /// find out. Changes no key.
+    /// Does a dry run of steps 1 and 2, and returns the error the transaction would be rejected with right now. A nil
+    /// result doesn't prove that it's valid, since the budget may have run out first. Doesn't change any keys.
+    ///
+    /// This and `readsMissingRevision` handle a corner case that etcd versions disagree on. Skip both on a first read.
     package mutating func rejection(
         of request: TxnRequest.View, in backend: borrowing Backend, _ budget: inout Budget, hasLease: (LeaseID) -> Bool
     ) -> APIError? {
@@ -124,8 +149,8 @@ extension Store {
         return nil
     }
 
-    /// Whether a get in any branch names a revision that is compacted or in the future.
-    /// The member asks this before it proposes a transaction (Member/Writes/DisputedWrites.swift).
+    /// Whether a range request in any branch asks for a compacted or future revision. The member checks this before
+    /// proposing a transaction (Member/Writes/DisputedWrites.swift).
     package func readsMissingRevision(_ request: TxnRequest.View) -> Bool {
         [request.success, request.failure].contains { branch in
             branch.contains { operation in
@@ -141,6 +166,7 @@ extension Store {
 
     // MARK: 1. Choose
 
+    /// Evaluates the comparisons and returns the branch they select.
     private mutating func choose(
         _ request: TxnRequest.View, _ choice: inout Choice, _ reader: inout Reader
     ) throws(StoreError) -> Branch {
@@ -153,13 +179,14 @@ extension Store {
 
     // MARK: 2. Check
 
-    /// Throws if a put lacks its key or its lease. All puts are checked before all gets, because a client sees which
-    /// error comes first.
+    /// Throws `.rejected` for the first put in the branch, nested or not, that needs a key or lease that doesn't exist.
     private func checkPuts(of branch: Branch, _ hasLease: (LeaseID) -> Bool) throws(StoreError) {
+        // Nested transactions are checked now too. By the time one of them executes, the outer transaction may have
+        // written something, and it would be too late to reject it.
         for operation in branch.operations {
             switch operation {
             case .put(let put):
-                // A put outside of a transaction has these two checks in the other order.
+                // If both are missing, report the key. A standalone put reports the lease instead, as it does in etcd.
                 if lacksKey(for: put) { throw .rejected(.keyNotFound) }
                 if put.lease != .none, !hasLease(put.lease) { throw .rejected(.leaseNotFound) }
             case .txn(let nested): try checkPuts(of: nested, hasLease)
@@ -168,15 +195,16 @@ extension Store {
         }
     }
 
-    /// Throws if a get names a revision that is compacted or in the future.
+    /// Throws `.rejected` if a range request asks for a compacted or future revision. Revision 0 means the latest.
     private func checkRanges(of branch: Branch, between compacted: Revision, and revision: Revision) throws(StoreError)
     {
         for operation in branch.operations {
             switch operation {
             case .range(let range) where range.revision != .zero:
                 if range.revision > revision { throw .rejected(.futureRevision) }
-                // Outside of a transaction, a negative revision means the newest one. Here it counts as compacted,
-                // except for -1 before the first compaction.
+
+                // A quirk we share with etcd: outside a transaction, a negative revision means the latest, but here it
+                // counts as compacted. The exception is -1 before the first compaction, when `compacted` is also -1.
                 if range.revision < compacted { throw .rejected(.compacted) }
             case .txn(let nested): try checkRanges(of: nested, between: compacted, and: revision)
             case .range, .put, .deleteRange: break
@@ -186,6 +214,7 @@ extension Store {
 
     // MARK: 3. Execute
 
+    /// Runs a validated branch in order, as part of the current write. Each operation sees the changes made before it.
     private mutating func execute(_ branch: Branch, in backend: inout Backend) throws(StoreError) -> OperationResult {
         trace.emit(branch.decision)
         var results: [OperationResult] = []
@@ -200,17 +229,23 @@ extension Store {
         return .txn(at: revisionSoFar, succeeded: branch.succeeded, results)
     }
 
-    /// Plans a get, but reads nothing yet. The store keeps every version of every key, so it is enough to note which
-    /// changes the get may see. Only the member with the waiting client reads them, afterwards.
+    /// Plans a range request inside a write transaction, without reading any keys.
     private mutating func describe(_ range: RangeRequest.View) throws(StoreError) -> OperationResult {
         operations.countGet()
+
+        // Every member applies the transaction, but only the one the client is waiting on needs the keys. The store
+        // keeps old versions, so it's enough to note which changes the request may see and let that member read them
+        // later.
         var plan = try RangePlan(range, current: revisionSoFar, compacted: compacted)
-        // After a write of this transaction, the get sees the new revision, but only its changes so far.
+
+        // By then, the rest of the transaction will have run. In "put a, get a...z, put b", both puts get the same
+        // revision, but the range request must see only the first. So when it reads the revision we're still writing,
+        // cut it off at the current sub revision.
         if plan.at == nextChange.main.rawValue { plan.sub = nextChange.sub }
         return .range(at: revisionSoFar, PlannedRange(plan))
     }
 
-    /// Plans all gets of a transaction without writes.
+    /// Plans every range request in a read-only transaction's branch.
     private mutating func describe(_ branch: Branch, of txn: ReadOnlyTxn) throws(StoreError) -> OperationResult {
         trace.emit(branch.decision)
         var results: [OperationResult] = []

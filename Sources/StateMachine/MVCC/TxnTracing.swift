@@ -1,11 +1,14 @@
-// TxnTracing.swift: what a trace records about a transaction, so that a picture can show why it took its branch.
+// TxnTracing.swift: tracing a transaction's comparisons.
+//
+// To show why a transaction took the branch it did, a diagram needs both the expected and the actual value of each
+// comparison:
 //
 //     if mod_revision(/a) = 280: no, it is 283
 //
-// Recording must not change what is executed. It therefore looks the key up again instead of taking part in the
-// comparison, changes nothing in the store, and throws no error.
+// Turning on tracing must never change how a transaction runs. So instead of hooking into the comparison, this code
+// looks the key up a second time. It doesn't modify the store and never throws.
 //
-// READ NEXT  StoreTracing.swift: the other trace events of the store.
+// READ NEXT  StoreTracing.swift: the store's other trace events.
 
 package import Bytes
 package import EtcdAPI
@@ -14,10 +17,13 @@ import Protobuf
 import Trace
 
 extension Store {
-    /// Reports a comparison with its result.
+    /// Reports a comparison and its result. The actual value is only included for a single key, not for a range.
     @inline(never)
     func report(_ compare: Compare.View, holds: Bool, at revision: Int64, _ reader: inout Reader) {
         guard let property = TraceProperty(compare.target), let relation = TraceRelation(compare.result) else { return }
+
+        // This lookup isn't charged to the reader's work budget, or tracing would change where a long read pauses. If
+        // it fails, we just drop the event.
         var actual: TraceOperand?
         if compare.rangeEnd.isEmpty, let found = index.find(compare.key, at: revision) {
             guard let keyValue = try? reader.uncountedKeyValue(found) else { return }
@@ -32,7 +38,8 @@ extension Store {
 }
 
 extension TxnRequest.View {
-    /// The key that names the transaction in a trace: that of its first comparison, or else of its first operation.
+    /// The key that labels this transaction in a trace. It comes from the first comparison or, failing that, the first
+    /// put, range or delete in the success branch. Empty if there is neither.
     package var firstKey: ByteView {
         for comparison in compare { return comparison.key }
         for operation in success {
@@ -48,6 +55,7 @@ extension TxnRequest.View {
 }
 
 extension TraceOperand {
+    /// The actual value of `property` in a stored key-value pair.
     fileprivate init(_ property: TraceProperty, of keyValue: KeyValue.View) {
         switch property {
         case .version: self.init(number: Int(clamping: keyValue.version))
@@ -58,7 +66,8 @@ extension TraceOperand {
         }
     }
 
-    /// An operand of another property than the compared one counts as 0, or as an empty value.
+    /// The value that a comparison expects. If the client supplied it for the wrong property (say, a version when
+    /// comparing leases), it counts as 0 or an empty value.
     fileprivate init(_ property: TraceProperty, in compare: Compare.View) {
         switch (property, compare.targetUnion) {
         case (.version, .version(let version)): self.init(number: Int(clamping: version))

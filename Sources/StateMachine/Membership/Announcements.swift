@@ -1,14 +1,14 @@
-// Announcements.swift: the entries in which a member publishes its attributes and the cluster version.
+// Announcements.swift: the log entries that publish a member's attributes and the cluster version.
 //
-// After a member has started, it publishes its name and client URLs. The leader publishes the cluster version. These
-// entries have two forms with the same effect, and Release.swift says which version writes and reads which:
+// An operator who adds a member only supplies its peer URLs. Once the member is running, it tells the cluster its name
+// and client URLs (its attributes) by proposing a log entry. The leader publishes the cluster version the same way. We
+// call these entries announcements. They don't change who votes, so to Raft they're ordinary entries.
+//
+// Announcements come in two equivalent forms. Release.swift lists which ones each etcd version writes and reads:
 //
 //     v2   PUT /0/members/a3e83f3a1a14fb1f/attributes   {"name":"m1","clientURLs":["http://127.0.0.1:2379"]}
 //          PUT /0/version                               3.5.0
 //     v3   the commands ClusterMemberAttrSet and ClusterVersionSet, and DowngradeInfoSet, which has no older form
-//
-// etcd publishes the attributes at every start. This member publishes them only if they have changed. That keeps the
-// log short, and a cluster of one member can serve its first client without waiting for another sync of the log.
 //
 // READ NEXT  InitialMembers.swift.
 
@@ -19,10 +19,13 @@ internal import Protobuf
 package import RaftMessages
 
 extension Membership {
-    /// The entry that publishes this member's name and client URLs; nil if the cluster already has the same values.
+    /// Encodes the entry that publishes this member's name and client URLs, or returns nil if they haven't changed.
     package func attributesCommand(
         name: String, clientURLs: [String], requestID: UInt64, as form: Release.Form
     ) -> ByteSlice? {
+        // etcd publishes its attributes on every start. As an optimization, we skip that if the cluster already has
+        // them. This keeps the log short, and lets a single-member cluster serve its first client without waiting for
+        // another WAL fsync.
         if let own, own.name.exact == name.exact, own.clientURLs.exact == clientURLs.exact { return nil }
         switch form {
         case .v2:
@@ -35,7 +38,7 @@ extension Membership {
         }
     }
 
-    /// The entry in which the leader publishes the cluster version.
+    /// Encodes the entry that the leader proposes to set the cluster version.
     package static func versionCommand(_ version: ClusterVersion, requestID: UInt64, as form: Release.Form) -> ByteSlice
     {
         switch form {
@@ -44,27 +47,32 @@ extension Membership {
         }
     }
 
-    /// The entry that starts a downgrade, or ends it if there is no target.
+    /// Encodes the entry that starts a downgrade to `target`, or ends the downgrade if `target` is nil.
     package static func downgradeCommand(_ target: ClusterVersion?, requestID: UInt64) -> ByteSlice {
         let request = DowngradeInfoSetRequest(enabled: target != nil, ver: target?.description ?? "")
         return encode(.downgradeInfoSet(request), requestID)
     }
 
-    /// The response to every successful request about a downgrade.
+    /// The response to any successful downgrade request. It reports the cluster version, which omits the patch number
+    /// from 3.6 on.
     package func downgradeResponse(_ header: ResponseHeader) -> DowngradeResponse {
         let version = version ?? .oldest
         return DowngradeResponse(
             header: header, version: Release(version).has(.newReplies) ? version.short : version.description)
     }
 
-    /// Applies the names and client URLs in these entries, but no configuration changes.
+    /// Applies the names, client URLs and cluster versions announced in `entries`. Configuration changes are skipped.
     package mutating func readAttributes(in entries: [Entry]) {
         for entry in entries { _ = readAnnouncement(entry) }
     }
 
-    /// Applies an entry if it is an announcement, and returns its form.
+    /// Applies `entry` if it announces attributes or a cluster version, and returns which form it used. Any v2 request
+    /// counts as the v2 form, and all other entries return nil. This is for inspecting a log, so errors are ignored.
     package mutating func readAnnouncement(_ entry: Entry) -> Release.Form? {
         guard entry.type == .normal, !entry.data.isEmpty else { return nil }
+
+        // An entry doesn't say which protobuf message it holds, so try a v3 command first and fall back to a v2
+        // request.
         switch try? InternalRaftRequest(decoding: entry.data).command {
         case .clusterMemberAttrSet(let request)?: try? apply(request)
         case .clusterVersionSet(let request)?: try? apply(request)

@@ -1,17 +1,16 @@
 // ClusterPeer.swift: what the cluster knows about one member.
 //
-// The information comes in two parts, at different times. The operator who adds a member gives its peer URLs, where the
-// other members reach it. They are part of a Raft configuration change. The member itself publishes its name and client
-// URLs after it has started. A member without a name has never been started.
+// The cluster learns about a member in two steps. First, the operator who adds it supplies its peer URLs, which travel
+// in a Raft configuration change. Later, once the member is running, it publishes its own name and client URLs. That's
+// why a member without a name is one that has never started. etcd calls the two parts raft attributes and attributes:
 //
 //     {"id":11810759541557361439,"peerURLs":["http://10.0.0.1:2380"],"name":"m1","clientURLs":["http://10.0.0.1:2379"]}
 //      --------------------- raft attributes ----------------------  ------------------ attributes ------------------
 //
-// The same JSON is stored in the bucket `members` and in the context of a configuration change. Empty fields are
-// omitted, except the peer URLs: Go writes an empty list as `null`. IDs use all 64 bits, so a reader that converts JSON
-// numbers to floating point would round them to the ID of a member that does not exist.
+// The same JSON goes in the backend's `members` bucket and in a configuration change's `context` field. Empty fields
+// are omitted, except for the peer URLs, where we follow Go and write `null`.
 //
-// This type is not called `Member`, because that is the type that runs a member (in the module `Member`).
+// etcd calls this type Member, but here `Member` is the type that runs a member, in the module of the same name.
 //
 // READ NEXT  MemberURL.swift.
 // SHOWN BY  MembershipTests
@@ -24,13 +23,13 @@ internal import JSON
 /// A member as the rest of the cluster sees it.
 package struct ClusterPeer: Hashable, Sendable {
     package let id: MemberID
-    /// Empty until the member has started once.
+    /// Empty until the member has started for the first time.
     package var name: String
     /// Where other members reach it.
     package var peerURLs: [String]
-    /// Where clients reach it. Empty until the member has started once.
+    /// Where clients reach it. Empty until the member has started for the first time.
     package var clientURLs: [String]
-    /// A learner receives the log but does not vote.
+    /// A learner receives the Raft log, but doesn't vote or count toward the quorum.
     package var isLearner: Bool
 
     package init(
@@ -43,15 +42,15 @@ package struct ClusterPeer: Hashable, Sendable {
         self.isLearner = isLearner
     }
 
-    /// A member without a name has never been started.
+    /// Whether the member has ever started, judging by whether it has a name. It may not be running now.
     var hasStarted: Bool { !name.isEmpty }
 
-    /// The member as the gRPC service `Cluster` returns it.
+    /// The member in the form that the `Cluster` gRPC service returns.
     package var message: ClusterMember {
         ClusterMember(id: id, name: name, peerURLs: peerURLs, clientURLs: clientURLs, isLearner: isLearner)
     }
 
-    /// The member as etcd writes it to the bucket `members` and to configuration changes.
+    /// The JSON that etcd stores in the `members` bucket and in configuration changes.
     package var json: ByteSlice {
         JSONWriter.object { json in
             json.key("id")
@@ -89,13 +88,13 @@ package struct ClusterPeer: Hashable, Sendable {
     /// The value of the member's `raftAttributes` in the v2 store's tree.
     var raftAttributesText: String { JSONWriter.object(writeRaftAttributes).lossyText }
 
-    /// Unknown fields are ignored, because a later version may have added them.
+    /// Parses a member from JSON. Unknown fields are ignored, since a newer etcd may have added them.
     package init(json text: ByteView) throws(MembershipError) {
         let value = try JSONValue(parsing: text, as: "a member")
         self = try ClusterPeer(value)
     }
 
-    /// Reads a list of members, as in the reply to GET /members.
+    /// Parses a JSON array of members, such as the response to GET /members.
     package static func list(json text: ByteView) throws(MembershipError) -> [ClusterPeer] {
         let value = try JSONValue(parsing: text, as: "a list of members")
         guard let elements = value.elements else {
@@ -107,6 +106,8 @@ package struct ClusterPeer: Hashable, Sendable {
     }
 
     init(_ value: JSONValue) throws(MembershipError) {
+        // IDs use all 64 bits, so they have to be parsed as integers. Going through floating point, as many JSON
+        // parsers do, would round this to the ID of a member that doesn't exist.
         guard value.members != nil, let id = value["id"]?.integer(UInt64.self) else {
             throw .unreadable(what: "a member", why: "it has no id")
         }
@@ -126,7 +127,7 @@ package struct ClusterPeer: Hashable, Sendable {
 // MARK: - JSON helpers
 
 extension JSONWriter {
-    /// An object with the escapes that Go uses.
+    /// Builds a JSON object, escaping strings the way Go does.
     static func object(_ writeFields: (inout JSONWriter) -> Void) -> ByteSlice {
         var json = JSONWriter(escaping: .asGo)
         json.beginObject()
@@ -136,6 +137,7 @@ extension JSONWriter {
         return buffer.slice()
     }
 
+    /// Writes an array of strings. An empty one is written as `null`, like a nil slice in Go.
     mutating func list(_ texts: [String]) {
         guard !texts.isEmpty else { return null() }
         beginArray()
@@ -145,13 +147,14 @@ extension JSONWriter {
 }
 
 extension JSONValue {
+    /// Parses JSON. `what` describes the input for the error message.
     init(parsing text: ByteView, as what: String) throws(MembershipError) {
         do throws(JSONError) {
             self = try JSONValue(parsing: text)
         } catch { throw .unreadable(what: what, why: error.description) }
     }
 
-    /// A field that contains a list of strings; nil if the field is missing or `null`.
+    /// Returns the array of strings in the field `name`, or nil if the field is missing or `null`.
     func texts(_ name: String) throws(MembershipError) -> [String]? {
         guard let value = self[name], value != .null else { return nil }
         guard let elements = value.elements else { throw .unreadable(what: name, why: "it is not a list") }

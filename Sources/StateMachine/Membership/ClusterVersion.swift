@@ -1,14 +1,14 @@
-// ClusterVersion.swift: the version of etcd whose features every member supports.
+// ClusterVersion.swift: the etcd version whose features every member supports.
 //
-// During an upgrade, members of different versions run in one cluster, and all of them must be able to apply every log
-// entry. For this, the cluster has a version of its own: the lowest version of any member, without the patch number.
-// The database stores it with a patch number of zero, such as "3.5.0".
+// During a rolling upgrade, members run different versions, yet all of them must be able to apply every log entry. So
+// the cluster has a version of its own, which determines the features it can use. Normally that's the lowest major and
+// minor version of any member. The database stores it with a patch number of zero, such as "3.5.0".
 //
-// The leader asks all members for their versions, and decides on the next step (`decide`):
+// The leader polls the members for their versions and calls `decide` to find out what to propose next. For example:
 //
-//     cluster version     downgrade to    versions of the members    step
+//     cluster version     downgrade to    member versions            step
 //     none                                3.7.1  3.4.23  3.5.33      set 3.4
-//     none                                3.7.1  no reply            set 3.0, so that clients need not wait
+//     none                                3.7.1  no reply            set 3.0 as a placeholder
 //     3.5                                 3.6.14  3.7.1              set 3.6
 //     3.5                                 3.6.14  no reply           none
 //     3.5                                 3.4.23                     none: only a downgrade lowers it
@@ -29,7 +29,8 @@ package struct ClusterVersion: Hashable, Comparable, Sendable, CustomStringConve
         self.minor = minor
     }
 
-    /// Accepts texts such as "3.5.0", "3.5" and "3.5.1-rc.0". Returns nil if the text is not a version.
+    /// Parses a version such as "3.5.0", "3.5" or "3.5.1-rc.0", ignoring everything after the minor number. Returns nil
+    /// if it's malformed.
     package init?(_ text: some StringProtocol) {
         let parts = text.split(separator: ".", maxSplits: 2, omittingEmptySubsequences: false)
         guard parts.count >= 2, let major = Int(parts[0]), let minor = Int(parts[1]), major >= 0, minor >= 0 else {
@@ -38,30 +39,44 @@ package struct ClusterVersion: Hashable, Comparable, Sendable, CustomStringConve
         self.init(major: major, minor: minor)
     }
 
-    /// The version of a cluster in which not all members have replied yet. Every etcd 3 supports it.
+    /// The placeholder a new cluster uses until all members have reported their versions. Every etcd 3 supports it.
     package static let oldest = ClusterVersion(major: 3, minor: 0)
 
-    /// This version, or nil if it is `oldest`, which only means that a member has not replied.
+    /// This version, or nil if it's still the `oldest` placeholder.
     package var decided: ClusterVersion? { self > .oldest ? self : nil }
 
     package var next: ClusterVersion { ClusterVersion(major: major, minor: minor + 1) }
     package var previous: ClusterVersion { ClusterVersion(major: major, minor: minor - 1) }
 
+    /// A change for the leader to propose through Raft.
     package enum Step: Hashable, Sendable {
         case set(ClusterVersion)
+        /// Clears the downgrade target, because every member now runs that version.
         case endDowngrade
     }
 
-    /// What the leader should propose. `servers` contains the version of each member, including the leader, or nil for
-    /// a member that did not reply.
+    /// Returns what the leader should propose, or nil if there's nothing to do. `target` is nil unless a downgrade is
+    /// in progress. `servers` holds each member's version, including the leader's, with nil for any that didn't reply.
     package static func decide(
         from current: ClusterVersion?, downgrade target: ClusterVersion?, servers: [ClusterVersion?]
     ) -> Step? {
+        // A member that didn't reply could be running anything, so the minimum is only known if everyone replied.
         let lowest = servers.contains(nil) ? nil : servers.compactMap(\.self).min()
+
+        // A new cluster gets a version right away, even if it's only the placeholder, so clients don't have to wait for
+        // a missing member. Any later change needs a reply from everyone. Otherwise the leader could enable entries
+        // that the missing member can't apply when it comes back.
         guard let current else { return .set(lowest ?? .oldest) }
         guard let lowest else { return nil }
-        // A restored database can contain the downgrade of another cluster, so a new one decides on its version first.
+
+        // Outside a downgrade, the version only goes up (Membership-U4), which happens once the last member has been
+        // upgraded. The leader also ignores a downgrade while the version is still the placeholder, because a restored
+        // database can carry over another cluster's downgrade target.
         guard let target, current.decided != nil else { return lowest > current ? .set(lowest) : nil }
+
+        // A downgrade works in the opposite order. First the leader lowers the cluster version to the target, provided
+        // that's exactly one minor version down and the members haven't all moved on to a newer version. Then the
+        // operator restarts the members on the older version, and the downgrade ends when all of them report it.
         if current == target { return servers.allSatisfy { $0 == target } ? .endDowngrade : nil }
         return current == target.next && lowest <= current ? .set(target) : nil
     }
@@ -70,9 +85,9 @@ package struct ClusterVersion: Hashable, Comparable, Sendable, CustomStringConve
         (left.major, left.minor) < (right.major, right.minor)
     }
 
-    /// As operators type it, such as "3.5".
+    /// The version as operators type it, such as "3.5".
     package var short: String { "\(major).\(minor)" }
 
-    /// As stored in the database, such as "3.5.0".
+    /// The version as the database stores it, such as "3.5.0".
     package var description: String { "\(major).\(minor).0" }
 }

@@ -1,19 +1,19 @@
-// InitialMembers.swift: the list of members with which a new cluster starts.
+// InitialMembers.swift: parsing and validating a new cluster's member list.
 //
 //     --initial-cluster=m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380
 //                       ------------------------ one item per peer URL; a member with two URLs has two items
 //
-// The server reads this list at its first start, and the tools when they restore a snapshot. Each member computes the
-// IDs of the cluster and of all its members from it (Bootstrap.swift), so with a mistake in the list, a member would
-// start in a cluster of its own. The checks here find the usual mistakes. Their messages begin with etcd's words, and
-// then say what to type instead.
+// The server reads this list the first time it starts, and the tools read it when they restore a snapshot. Each member
+// derives the cluster ID and all the member IDs from it (Bootstrap.swift), so a typo on one machine could put that
+// member in a cluster of its own. The checks here catch the common errors. Their messages start with etcd's wording and
+// go on to suggest a fix.
 //
 // READ NEXT  Bootstrap.swift
 // SHOWN BY  InitialClusterTests
 
 internal import Bytes
 
-/// Why a list of members cannot be used.
+/// Explains why an `--initial-cluster` list is invalid.
 package struct InitialMembersError: Error, Hashable, Sendable, CustomStringConvertible {
     package let description: String
 
@@ -21,7 +21,7 @@ package struct InitialMembersError: Error, Hashable, Sendable, CustomStringConve
 }
 
 extension Bootstrap.InitialMember {
-    /// Parses the value of `--initial-cluster`.
+    /// Parses the value of `--initial-cluster`. Items that share a name become one member with several peer URLs.
     package static func list(_ text: String) throws(InitialMembersError) -> [Bootstrap.InitialMember] {
         var members: [Bootstrap.InitialMember] = []
         for part in text.split(separator: ",") {
@@ -47,16 +47,20 @@ extension Bootstrap.InitialMember {
         return members
     }
 
-    /// What to write instead of an item without `=`.
+    /// Suggests a replacement for an item that has no `=`.
     private static func correction(of item: Substring) -> String {
         let parts = item.split(separator: ":", maxSplits: 1)
         let meaning = ", where NAME is the --name of the member at that URL"
+
+        // Guess what the operator meant from what follows the first colon. The item could be just a name ("m1"), just a
+        // URL ("http://a:2380"), both with the wrong separator ("m1:http://a:2380"), or a host and port ("a:2380").
         guard parts.count == 2 else { return "\(item)=http://ADDRESS:2380, with the address of \(item)" }
         if parts[1].hasPrefix("//") { return "NAME=\(item)\(meaning)" }
         return parts[1].hasPrefix("http") ? "\(parts[0])=\(parts[1])" : "NAME=http://\(item)\(meaning)"
     }
 
-    /// What to write instead of an item whose URL is invalid. Empty if its address is invalid, too.
+    /// Suggests a replacement for an item with an invalid URL by fixing the scheme and dropping any path. Returns an
+    /// empty string if the result would still be invalid.
     private static func hint(for name: Substring, _ url: Substring) -> String {
         let scheme = url.hasPrefix("https:") ? "https" : "http"
         let address = url.split(separator: "/").first { !$0.hasSuffix(":") } ?? "ADDRESS:2380"
@@ -64,7 +68,7 @@ extension Bootstrap.InitialMember {
         return (try? MemberURL(corrected)) == nil ? "" : ". Write \(name)=\(corrected)"
     }
 
-    /// The member called `name`.
+    /// Returns the member called `name`, or throws if it isn't listed.
     package static func find(
         _ name: String, in members: [Bootstrap.InitialMember]
     ) throws(InitialMembersError) -> Bootstrap.InitialMember {
@@ -77,7 +81,7 @@ extension Bootstrap.InitialMember {
                     : "has \(names). Set --name to one of them, or add \(name)=URL to the list"))
     }
 
-    /// Throws if two members have the same URL.
+    /// Throws if any peer URL is listed more than once.
     package static func checkDistinct(_ members: [Bootstrap.InitialMember]) throws(InitialMembersError) {
         let urls = members.flatMap(\.peerURLs)
         guard Set(urls.exact).count == urls.count else {
@@ -87,7 +91,7 @@ extension Bootstrap.InitialMember {
         }
     }
 
-    /// Throws unless this member's URLs in the list are those that it advertises. `isSame` compares two URLs.
+    /// Throws unless the peer URLs listed for this member match the ones it advertises. `isSame` compares two URLs.
     package func checkAdvertised(
         _ advertised: [String], isSame: (String, String) -> Bool
     ) throws(InitialMembersError) {

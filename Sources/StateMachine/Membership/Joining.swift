@@ -1,22 +1,24 @@
-// Joining.swift: a member with an empty data directory asks who is in the cluster already.
+// Joining.swift: checking whether a member with an empty data directory can safely start.
 //
-// `--initial-cluster-state` says whether the member starts a new cluster or joins a running one. Before it writes any
-// file, it requests the list of members from the other addresses in `--initial-cluster` (GET /members). The reply shows
-// whether the flag is right:
+// An empty data directory can mean three things: the cluster is new, the member was just added to a running cluster, or
+// the member has lost its data. The operator chooses between the first two with `--initial-cluster-state`, but that's
+// easy to get wrong. So before writing any files, the member asks the other peer URLs in `--initial-cluster` for their
+// member list (GET /members) and compares the reply with its flags:
 //
 //     state      reply                                   result
-//     new        none: the others have not started       it starts the new cluster
-//     new        the cluster that its flags describe     the same; another member was faster
-//     new        another cluster                         error: it has to join, with the state "existing"
-//     new        a cluster with another token            it starts the new cluster, which replaces the old one
-//     existing   none                                    error: no member says which cluster it is
-//     existing   the members in --initial-cluster        it joins, with the ID that `member add` has given it
-//     existing   other members                           error, with the list to type instead
-//     either     this member, and it has client URLs     error: it has run before, and its data is lost
+//     new        none (the others haven't started)       start the new cluster
+//     new        the cluster that its flags describe     the same (another member just started first)
+//     new        another cluster                         error: it has to join with the state "existing"
+//     new        a cluster with another token            start the new cluster, which replaces the old one
+//     existing   none                                    error: nobody can tell it which cluster to join
+//     existing   the members in --initial-cluster        join, using the ID that `member add` assigned
+//     existing   other members                           error, showing the correct list
+//     either     this member, and it has client URLs     error: it has run before and lost its data
 //
-// THE LAST ROW is an error because the cluster counts on what this member has acknowledged and voted for. If it came
-// back without its log, entries that were committed with its help could be lost. It has to be removed and added again,
-// which gives it a new ID.
+// The last row matters most, because Raft relies on members remembering their votes and the entries they've
+// acknowledged. Say A and B commit an entry that C hasn't received, and then B comes back with an empty log. B could
+// now elect C, which would overwrite the committed entry. Instead, B has to be removed and added again under a new ID.
+// A member publishes its client URLs after it starts (Announcements.swift), so they prove that it has run before.
 //
 // READ NEXT  Saving.swift.
 // SHOWN BY  JoiningTests
@@ -24,13 +26,14 @@
 package import Bytes
 package import Identifiers
 
-/// A cluster as another member describes it.
+/// A running cluster, as reported by one of its members.
 package struct RunningCluster: Sendable {
     package let id: ClusterID
-    /// In ascending order of ID.
+    /// The members, sorted by ID.
     package let members: [ClusterPeer]
 
-    /// Reads the reply to GET /members: its body, and its header `X-Etcd-Cluster-ID`. Nil if it describes no cluster.
+    /// Parses a GET /members reply from its body and its `X-Etcd-Cluster-ID` header. Returns nil if the reply is
+    /// malformed or lists no members.
     package init?(members body: ByteView, clusterID: String) {
         guard let id = UInt64(clusterID, radix: 16), let members = try? ClusterPeer.list(json: body), !members.isEmpty
         else { return nil }
@@ -38,18 +41,27 @@ package struct RunningCluster: Sendable {
         self.members = members.sorted { $0.id < $1.id }
     }
 
-    /// Whether the cluster was created with this token, from which the IDs of its first members are computed. With
-    /// another token, an operator creates a new cluster on the same machines, one member after the other. The rest of
-    /// the old cluster still runs meanwhile.
+    /// Returns whether the cluster was created with `token`. An operator can use a different token to create a new
+    /// cluster on the same machines, one member at a time, while the rest of the old cluster is still running.
     package func wasCreated(with token: String, sha1: (ByteView) -> ByteSlice) -> Bool {
+        // The reply doesn't include the token, but the initial members' IDs were derived from it, so try to reproduce
+        // one. This only works as long as some initial member is left and still has its original peer URLs.
         members.contains { $0.id == Bootstrap.memberID(peerURLs: $0.peerURLs, token: token, sha1: sha1) }
     }
 
-    /// Why a member should not start the cluster that `bootstrap` describes. Nil if it may.
+    /// Returns why this member shouldn't start the new cluster that `bootstrap` describes, or nil if it can go ahead.
     package func objection(toStarting bootstrap: Bootstrap, as own: Bootstrap.InitialMember) -> String? {
+        // Check for data loss first. A wiped member that restarts with its original flags derives the same member ID
+        // and cluster ID as before, so it would pass the next check.
         let ownID = bootstrap.membership.ownID
         if members.contains(where: { $0.id == ownID && !$0.clientURLs.isEmpty }) { return lost(ownID, own) }
+
+        // If the cluster IDs match, the others are bootstrapping the same cluster and just got there first.
         guard id != bootstrap.membership.clusterID else { return nil }
+
+        // This member would start a second cluster, so all that's left is to choose the advice. The running cluster may
+        // know it under a different ID, so look it up by peer URLs. It has either lost its data, been added but started
+        // with the wrong flags, or never been added at all.
         let known = members.first { $0.peerURLs.exact.sorted() == own.peerURLs.exact.sorted() }
         if let known, !known.clientURLs.isEmpty { return lost(known.id, own) }
         return
@@ -60,7 +72,9 @@ package struct RunningCluster: Sendable {
             + "one of the first members, start all of them with the same --initial-cluster and --initial-cluster-token."
     }
 
-    /// Why a member whose log is new may not exchange messages with this cluster. Nil if it may.
+    /// Returns why a member with a newly created log must not exchange messages with this cluster, or nil if it may.
+    /// It's refused if the cluster has already seen its ID run. `isRestored` means that the log was created by a
+    /// snapshot restore, which only changes the advice.
     package func objection(toReturnOf own: ClusterPeer, isRestored: Bool = false) -> String? {
         guard members.contains(where: { $0.id == own.id && !$0.clientURLs.isEmpty }) else { return nil }
         guard isRestored else { return lost(own.id, Bootstrap.InitialMember(name: own.name, peerURLs: own.peerURLs)) }
@@ -70,13 +84,17 @@ package struct RunningCluster: Sendable {
             + "data directory that it had before. If that is lost, start it with an empty one, which prints the next steps"
     }
 
-    /// The initial state of a member that joins this cluster. `listed` is the content of `--initial-cluster`, and
-    /// `isSame` compares two lists of URLs.
+    /// Returns the initial state for a member that's joining this cluster, or throws if it can't join. `listed` is the
+    /// parsed `--initial-cluster`, and `isSame` compares two lists of URLs.
     package func joining(
         as own: Bootstrap.InitialMember, listed: [Bootstrap.InitialMember], isSame: ([String], [String]) -> Bool
     ) throws(JoiningError) -> Bootstrap {
+        // The new member can't derive its own ID, because the cluster chose one during `member add`. It has to find
+        // itself in the list by its peer URLs.
         guard let member = members.first(where: { isSame($0.peerURLs, own.peerURLs) }) else {
-            // After a wrong URL in `member add`, a second `member add` would leave a voter that never starts.
+            // An unstarted member that isn't in `listed` may be this one, added with a mistyped URL. Suggest correcting
+            // it, because a second `member add` would leave behind a voter that raises the cluster size but never
+            // starts.
             let added = members.first { peer in
                 !peer.hasStarted && !listed.contains { isSame($0.peerURLs, peer.peerURLs) }
             }
@@ -88,7 +106,11 @@ package struct RunningCluster: Sendable {
                 "error validating peerURLs: no member of the cluster \(id) has the peer URLs of \(own.name). "
                     + (correction ?? "Add it first: ") + addition(of: own))
         }
+
+        // If that ID has run before, taking it over with an empty log would forget its votes and acknowledgments.
         guard member.clientURLs.isEmpty else { throw JoiningError(lost(member.id, own)) }
+
+        // As in etcd, `--initial-cluster` must list exactly the cluster's current members.
         let advice = "Start this member with --initial-cluster=\(list(with: own))"
         guard members.count == listed.count else {
             throw JoiningError(
@@ -100,13 +122,16 @@ package struct RunningCluster: Sendable {
                 "error validating peerURLs: PeerURLs: no match found for existing member (\(member.id), "
                     + "[\(member.peerURLs.joined(separator: " "))]). \(advice)")
         }
+
+        // Adopt both IDs and start with an empty Raft log. The leader will send everything else.
         return Bootstrap(own: member.id, of: id, peers: [])
     }
 
-    /// Throws unless a member can join with this value of `--cluster-version`. `versions` are the cluster versions that
-    /// the members report at /version.
+    /// Throws unless a member whose `--cluster-version` is `setting` can join. `versions` holds the cluster versions
+    /// that the other members report at /version.
     package static func check(versions: [String], setting: ClusterVersion?) throws(JoiningError) {
-        // Before the first decision, members report "not_decided".
+        // Members report "not_decided" until the cluster has a version, so skip anything that doesn't parse. The rest
+        // can disagree while a version change is being applied, and the highest gives the strictest check.
         guard let highest = versions.compactMap({ ClusterVersion($0) }).max() else {
             throw JoiningError(
                 "incompatible with current running cluster: no other member reports a cluster version. Check that the "
@@ -117,19 +142,24 @@ package struct RunningCluster: Sendable {
         }
     }
 
-    // MARK: What to type instead
+    // MARK: Advice for the operator
 
-    /// The advice for a member that has lost its data. Other members may have lost theirs too, which the list does not
-    /// show, so the advice says how many of them must still be able to run.
+    /// Builds the error message for a member that has lost its data, including the steps to replace it.
     private func lost(_ member: MemberID, _ own: Bootstrap.InitialMember) -> String {
         let voters = members.filter { !$0.isLearner }
         let quorum = voters.count / 2 + 1
         let problem = "member \(member) has already been bootstrapped, but its data directory is empty."
         let join = "then \(addition(of: own)), then start it with --initial-cluster-state=existing"
+
+        // Removing the member takes a committed entry, so the other voters have to form a quorum without it. If they
+        // can't, as in a two-member cluster, the operator has to force a new cluster.
         guard voters.count(where: { $0.id != member && $0.hasStarted }) >= quorum else {
             return "\(problem) The others are no quorum without it, so they cannot remove it. If its data is lost, "
                 + "restart one of them once with --force-new-cluster, which removes all other members, \(join)"
         }
+
+        // There are enough voters on paper, but the member list doesn't show whether they've lost their data too. So
+        // tell the operator how many must still be able to run.
         return "\(problem) If its data is lost, and \(quorum) of the other voters can still run, replace the member: "
             + "etcdctl member remove \(member), \(join). Fewer cannot remove it: stop them, and give their data "
             + "directories to `etcdutl recover`"
@@ -139,7 +169,7 @@ package struct RunningCluster: Sendable {
         "etcdctl member add \(own.name) --peer-urls=\(own.peerURLs.joined(separator: ","))"
     }
 
-    /// The value of `--initial-cluster` with which `own` can join.
+    /// Returns the `--initial-cluster` value that would let `own` join.
     private func list(with own: Bootstrap.InitialMember) -> String {
         let others = members.filter { $0.peerURLs.exact.sorted() != own.peerURLs.exact.sorted() }
         return (others + [ClusterPeer(id: .none, name: own.name, peerURLs: own.peerURLs)]).initialCluster
@@ -147,9 +177,10 @@ package struct RunningCluster: Sendable {
 }
 
 extension Membership {
-    /// What to do if `member` runs another cluster than this member. It may have been started as the first member of a
-    /// new cluster, although it was added to this one; or this member was, and `member` belongs to the right cluster.
+    /// Tells the operator what to do when `member` turns out to have a different cluster ID than this member.
     package func advice(aboutOtherClusterOf member: MemberID) -> String {
+        // The likely cause is a newly added member that bootstrapped its own cluster instead of joining. If `member` is
+        // in our list, we assume it's the one that did. Otherwise we assume that this member did.
         let isKnown = self[member] != nil
         return
             "member \(member) and this member run different clusters, so they reject each other's messages. If "
@@ -162,7 +193,8 @@ extension Membership {
 }
 
 extension ClusterVersion {
-    /// Why a member with this value of `--cluster-version` cannot run in a cluster of this version. Nil if it can.
+    /// Returns why a member whose `--cluster-version` is `setting` can't run in a cluster of this version, or nil if it
+    /// can.
     package func objection(toSetting setting: ClusterVersion?) -> String? {
         let newest = Self.supported.upperBound
         if self > newest {
@@ -176,7 +208,7 @@ extension ClusterVersion {
     }
 }
 
-/// Why a member cannot join the cluster, and what to do instead.
+/// Explains why a member can't join the cluster and how to fix it.
 package struct JoiningError: Error, Hashable, Sendable, CustomStringConvertible {
     package let description: String
 

@@ -1,16 +1,18 @@
 // LearnerLimit.swift: how many learners a cluster may have.
 //
-// Each learner costs the leader another copy of the whole log, so their number is limited: to one up to etcd 3.5, and
-// to `--max-learners` since 3.6. etcd checks the limit when it applies the entry. This is the one place where a flag
-// decides about an entry, and all members must therefore have the same value.
+// A learner is a member that receives the Raft log but doesn't vote. The leader has to send each one its own copy of
+// the whole log, so their number is limited: to one through etcd 3.5, and to `--max-learners` since 3.6.
 //
-// A member also has to agree with its own past. After a restart it applies its membership changes again, and the flag
-// may have changed in between:
+// etcd enforces the limit when it applies the entry, which makes this the only case where a flag determines whether an
+// entry is accepted. All members must use the same value, or they could end up with different member lists.
+//
+// A member also has to agree with its own earlier decisions. It replays its membership changes after a restart, and by
+// then the flag may have changed:
 //
 //     --max-learners=1    entry 7: add learner A    entry 8: add learner B, rejected
 //     --max-learners=2    entry 7: add learner A    entry 8: must be rejected again
 //
-// For such entries, the database decides: it contains the ID of every member that was ever added.
+// So we only use the flag for new entries. For replayed ones, we look in the backend to see what we decided before.
 //
 // READ NEXT  Reconfiguration.swift.
 // SHOWN BY  VersionTests
@@ -20,26 +22,35 @@ package import BoltFile
 internal import Bytes
 package import Identifiers
 
+/// The configured learner limit, plus what's needed to repeat earlier decisions during replay.
 package struct LearnerLimit: Sendable {
+    /// The value of `--max-learners`.
     fileprivate var setting = 1
-    /// The last entry that the database contained at the start, and all members that it knew.
+    /// The backend's applied index when it was loaded. Entries up to this index are replays.
     fileprivate var storedIndex = LogIndex.zero
+    /// Every member the backend knew of at that point, whether current or removed.
     fileprivate var storedIDs: [MemberID] = []
 }
 
 extension Membership {
-    /// Sets the value of `--max-learners`, for the entries that this database does not contain yet.
+    /// Sets the learner limit to `count` (`--max-learners`) for entries after `backend`'s applied index.
     package mutating func limitLearners(to count: Int, after backend: borrowing Backend) throws(BoltError) {
         let keys = try Self.keys(of: .members, in: backend) + Self.keys(of: .membersRemoved, in: backend)
         let ids = keys.compactMap { UInt64($0.lossyText, radix: 16) }.map { MemberID(rawValue: $0) }
         learnerLimit = LearnerLimit(setting: count, storedIndex: backend.applied.index, storedIDs: ids)
     }
 
-    /// Whether the entry at this index may add a learner. Without an index, it is a new entry.
+    /// Whether the entry at `index` may add `id` as a learner. A nil `index` means a new entry.
     package func admitsLearner(_ id: MemberID, at index: LogIndex? = nil) -> Bool {
+        // A replayed entry must have the same outcome as the first time, whatever the flag says now. The backend has
+        // the ID of every member that was ever added, even those removed since, so finding the ID there means the entry
+        // was accepted. If the cluster has no other learner, we accept it without looking.
         if let index, index <= learnerLimit.storedIndex {
             return learners.isEmpty || learnerLimit.storedIDs.contains(id)
         }
+
+        // A new entry is checked against the limit. While the cluster version is below 3.6, some members may allow only
+        // one learner, so we ignore the flag and do the same. If the version is still undecided, the flag applies.
         let hasSetting = version?.decided.map { Release($0).has(.learners) } ?? true
         return learners.count < (hasSetting ? learnerLimit.setting : 1)
     }

@@ -1,26 +1,27 @@
-// MemberURL.swift: an address of a member, for clients or for other members.
+// MemberURL.swift: parsing and comparing a member's client and peer URLs.
 //
 //     http://127.0.0.1:2379     https://[::1]:2379     http://:2379     unix:///run/etcd.sock
-//     ------   -------------                           every interface  the file of a Unix domain socket, which
+//     ------   -------------                           every interface  the path to a Unix domain socket, which
 //     scheme   host and port, both required;                            can also be in the working directory:
 //              a path is not allowed                                    unix://name:7
 //
-// The exact text matters, because the ID of a cluster's first members is a hash of their peer URLs as they are written
-// here: two spellings of one address give two different IDs. As in etcd, a list of URLs is sorted and duplicates are
-// removed.
+// Spelling matters, because an initial member's ID is a hash of its peer URLs (Bootstrap.swift). Writing "localhost"
+// instead of "127.0.0.1" gives a different ID, even though both reach the same server. So we keep the host and port
+// exactly as written and compare URLs byte by byte. URL lists are sorted and deduplicated, as in etcd.
 //
 // READ NEXT  MembershipChanges.swift
 // SHOWN BY  FlagTests
 
 internal import Bytes
 
-/// Why a text is not an address. `description` is etcd's message.
+/// Explains why a URL is invalid. `description` matches etcd's error message.
 package struct MemberURLError: Error, Hashable, Sendable, CustomStringConvertible {
     package let description: String
 
     init(_ description: String) { self.description = description }
 }
 
+/// A validated client URL or peer URL.
 package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertible {
     package enum Scheme: String, Hashable, Sendable {
         /// TCP without TLS.
@@ -36,6 +37,7 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
     /// The part after `://`.
     package let address: String
 
+    /// Parses a URL, dropping leading spaces and lowercasing the scheme.
     package init(_ text: String) throws(MemberURLError) {
         let trimmed = text.drop { $0 == " " }
         guard let colon = trimmed.firstIndex(of: ":"), trimmed[colon...].hasPrefix("://"),
@@ -43,11 +45,17 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
         else {
             throw MemberURLError("URL scheme must be http, https, unix, or unixs: \(text)")
         }
+
+        // The address ends where a path or query starts, except that slashes are part of a socket's address. Anything
+        // left over is rejected at the end.
         let rest = trimmed[trimmed.index(colon, offsetBy: 3)...]
         let isSocket = scheme == .unix || scheme == .unixs
         let address = rest.prefix { $0 != "?" && (isSocket || $0 != "/") }
         self.scheme = scheme
         self.address = String(address)
+
+        // The port follows the last colon, unless that colon is inside an IPv6 address such as "[::1]". In that case we
+        // report the port as missing rather than invalid.
         let port = address.lastIndex(of: ":").map { address[$0...] } ?? ""
         guard isSocket || port.hasSuffix("]") || port.dropFirst().allSatisfy({ $0.isASCII && $0.isNumber }) else {
             throw MemberURLError("parse \"\(trimmed)\": invalid port \"\(port)\" after host")
@@ -58,8 +66,8 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
         guard rest.count == address.count else { throw MemberURLError("URL must not contain a path: \(text)") }
     }
 
-    /// Whether `address` is a host and a port, which both may be empty. Every peer URL must have this form, even that of
-    /// a socket: etcd panics if it applies a membership change with another one.
+    /// Whether `address` has the form host:port, where either part may be empty. Every peer URL needs this form, even
+    /// for a Unix domain socket, because etcd panics when it applies a membership change with any other.
     package var hasPort: Bool {
         guard let colon = address.lastIndex(of: ":") else { return false }
         var host = address[..<colon]
@@ -81,19 +89,19 @@ package struct MemberURL: Hashable, Comparable, Sendable, CustomStringConvertibl
 
     package var isTLS: Bool { scheme == .https || scheme == .unixs }
 
-    /// The host without the port. For a Unix domain socket, its name.
+    /// The host, without the port or IPv6 brackets. For a Unix domain socket, this is the whole address.
     package var host: String {
         guard scheme == .http || scheme == .https, let colon = address.lastIndex(of: ":") else { return address }
         let host = address[..<colon]
         return String(host.hasPrefix("[") && host.hasSuffix("]") ? host.dropFirst().dropLast() : host)
     }
 
-    /// Whether only programs on the same machine can connect.
+    /// Whether the URL is only reachable from the same machine.
     package var isLoopback: Bool {
         scheme == .unix || scheme == .unixs || host == "localhost" || host == "::1" || host.hasPrefix("127.")
     }
 
-    /// The URL as it is hashed for the member ID and sent to others.
+    /// The form that's hashed into the member ID and sent to other members and clients.
     package var description: String { "\(scheme.rawValue)://\(address)" }
 
     private var bytes: ByteSlice { description.exact }

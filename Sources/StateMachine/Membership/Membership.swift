@@ -1,28 +1,26 @@
 // Membership.swift: the list of cluster members, and how all members agree on it. START HERE.
 //
-// The list of members is replicated like the keys: adding or removing a member is an entry in Raft's log. Members that
-// have applied the same entries therefore have the same list. Raft itself needs only the IDs of the voters and
-// learners. This module keeps the rest: names, addresses, removed members, and the cluster version.
+// Members come and go while a cluster is running, but they have to agree on who belongs to it, because that determines
+// what counts as a quorum. So the member list is replicated just like the keys: a membership change is a Raft log
+// entry, and members that have applied the same entries have the same list. Raft itself only needs the IDs of the
+// voters and learners (non-voting members). This module tracks the rest: names, URLs, removed members and the cluster
+// version.
 //
 //     entry 1   ConfChange add   {"id":a3e8..., "peerURLs":["http://10.0.0.1:2380"], "name":"m1"}     bootstrap
 //     entry 3   PUT /0/members/a3e8.../attributes   {"name":"m1","clientURLs":[...]}                   m1 has started
 //     entry 4   PUT /0/version   3.5.0                                                                 all run >= 3.5
 //        |
-//        v         memory                     database                                     snapshot file
+//        v         memory                     backend                                      snapshot file
 //     Membership: [ClusterPeer]  ---save--->  buckets members, members_removed, cluster    the whole membership as
 //                                             (same batch as the entry's applied index)    JSON of etcd's v2 store
 //
-// A change is validated when it is applied, because two operators may add the same address at the same time, and both
-// entries are committed. All members have applied the same entries before it, and reach the same decision.
-//
-// RULES    Membership-U1  `peers` and `removed` are in ascending order of ID, and no ID is in both.
-//          Membership-U2  an ID that is in `removed` stays there, so a removed member cannot be added again with its
-//                         old ID.
-//          Membership-U3  an invalid change changes nothing.
-//          Membership-U4  this member proposes a lower cluster version only during a downgrade. A committed version is
-//                         applied without a check.
-//          Membership-U5  the IDs of a cluster and of its first members are the first 8 bytes of a SHA-1 hash. A member
-//                         that is added later gets any unused ID.
+// RULES    Membership-U1  `peers` and `removed` are sorted by ascending ID, and no ID is in both.
+//          Membership-U2  an ID never leaves `removed`, so a removed member can't rejoin under its old ID.
+//          Membership-U3  an invalid change leaves the membership untouched.
+//          Membership-U4  this member only proposes a lower cluster version during a downgrade. Once a version is
+//                         committed, it's applied without checking.
+//          Membership-U5  the cluster ID and the initial members' IDs are the first 8 bytes of a SHA-1 hash. A member
+//                         added later can have any unused ID.
 // IN ETCD    server/etcdserver/api/membership/cluster.go: RaftCluster.
 // READ NEXT  ClusterPeer.swift.
 // SHOWN BY   MembershipTests
@@ -31,34 +29,35 @@ package import EtcdAPI
 package import Identifiers
 package import RaftMessages
 
-/// The members of the cluster, the removed members, and the cluster version.
+/// The cluster's current members, its removed members and its version.
 ///
-/// They are stored twice, for compatibility. etcd's first store, the v2 store, was a tree of paths, and snapshot files
-/// still contain that tree. The buckets were added later. At startup, etcd 3.4 and 3.5 read the tree, and 3.6 reads the
-/// buckets. This module writes both and reads the tree.
+/// For compatibility with etcd, these are stored twice. etcd's original v2 store was a tree of paths, and snapshot
+/// files still contain that tree. The backend's buckets came later. At startup, etcd 3.4 and 3.5 read the tree, while
+/// 3.6 reads the buckets. We write both and read the tree.
 ///
-/// The buckets cannot be trusted, because etcd 3.5.1 writes a member's bucket entry once and never updates it. A
-/// learner that was promoted is still a learner there, and names are missing. A starting member reads the snapshot's
-/// tree and then applies the log. After that, `repair` corrects the buckets.
+/// We can't trust the buckets, because etcd 3.5.1 writes each member there once and never updates it. A promoted
+/// learner still shows up as a learner, and names are missing. So at startup we load the tree from the snapshot, replay
+/// the Raft log on top of it, and then call `repair` to fix the buckets.
 package struct Membership: Sendable {
-    /// Computed from the first members. It never changes.
+    /// Derived from the initial members. It stays the same when the membership changes.
     package let clusterID: ClusterID
-    /// The ID of the member that this program runs.
+    /// The local member's ID.
     package let ownID: MemberID
-    /// All current members, in ascending order of ID (Membership-U1). For a handful, an array is fast enough.
+    /// All current members, including this one, sorted by ID (Membership-U1). There are only a handful, so an array is
+    /// fast enough.
     package internal(set) var peers: [ClusterPeer] = []
-    /// The IDs of removed members, in ascending order (Membership-U1, Membership-U2).
+    /// The IDs of removed members, sorted (Membership-U1). They're kept forever to prevent reuse (Membership-U2).
     package internal(set) var removed: [MemberID] = []
-    /// nil until the first leader has set it.
+    /// The etcd version whose features every member supports, or nil until a leader has set it.
     package internal(set) var version: ClusterVersion?
 
     /// Decides whether another learner may be added.
     package internal(set) var learnerLimit = LearnerLimit()
 
-    /// Changes that are not in the buckets yet.
+    /// Changes that `save` has yet to write to the backend.
     var unsaved = Unsaved()
 
-    /// An empty membership. Applying the log from its first entry fills it.
+    /// Creates an empty membership, to be filled in by applying the Raft log from its first entry.
     package init(clusterID: ClusterID, ownID: MemberID) {
         self.clusterID = clusterID
         self.ownID = ownID
@@ -66,22 +65,22 @@ package struct Membership: Sendable {
 
     package subscript(id: MemberID) -> ClusterPeer? { peers.first { $0.id == id } }
 
-    /// This member; nil until the entry that adds it is applied.
+    /// The local member, or nil if the entry that adds it hasn't been applied yet or it has been removed.
     package var own: ClusterPeer? { self[ownID] }
 
     package var voters: [MemberID] { peers.filter { !$0.isLearner }.map(\.id) }
 
     package var learners: [MemberID] { peers.filter(\.isLearner).map(\.id) }
 
-    /// The members as Raft counts them.
+    /// The part of the membership that Raft needs: the voter and learner IDs.
     package var confState: ConfState { ConfState(voters: voters, learners: learners) }
 
     package func wasRemoved(_ id: MemberID) -> Bool { removed.contains(id) }
 
-    /// The members as the gRPC service `Cluster` returns them.
+    /// The member list in the form that the `Cluster` gRPC service returns.
     package var list: [ClusterMember] { peers.map(\.message) }
 
-    /// Stops the process if Membership-U1 is violated.
+    /// Crashes unless `peers` and `removed` are sorted and disjoint (Membership-U1).
     func check() {
         for (left, right) in zip(peers, peers.dropFirst()) {
             precondition(left.id < right.id, "Membership-U1: member \(right.id) is listed after \(left.id)")

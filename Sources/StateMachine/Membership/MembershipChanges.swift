@@ -1,5 +1,8 @@
 // MembershipChanges.swift: applies committed entries to the membership.
 //
+// Raft puts membership changes in order, but being committed doesn't make a change valid. Each member checks that for
+// itself when it applies the entry, and they all have to reach the same result. These are the rules:
+//
 //     entry                         effect                           valid if
 //     ConfChange AddNode            adds a voter                     its ID was never used, and its peer URLs are free
 //       ... with isPromote          turns a learner into a voter     it is a learner
@@ -9,11 +12,8 @@
 //     PUT /0/members/ID/attributes  sets its name and client URLs    it is a member
 //     PUT /0/version                sets the cluster version         always
 //
-// The last two are requests to paths of etcd's v2 store, as 3.4 and 3.5 write them. Later versions use another form
-// with the same effect (Announcements.swift).
-//
-// Users of the v2 API could also store keys of their own, below the path /1. Here, those are keys of the v3 store.
-// Ignoring such an entry would lose the user's data, so it is reported as an error that names the path.
+// The first five are Raft configuration changes. The last two are v2 store requests, which is how etcd 3.4 and 3.5
+// write them. Later versions use an equivalent v3 form (Announcements.swift).
 //
 // READ NEXT  LearnerLimit.swift.
 // SHOWN BY  MembershipTests
@@ -25,7 +25,7 @@ internal import JSON
 internal import Protobuf
 package import RaftMessages
 
-/// The effect of a valid configuration change.
+/// What a valid configuration change did to the membership.
 package enum MembershipEffect: Hashable, Sendable {
     /// A new voter or learner.
     case added(MemberID)
@@ -37,7 +37,8 @@ package enum MembershipEffect: Hashable, Sendable {
 }
 
 extension ConfChange {
-    /// Makes a learner a voter.
+    /// Creates the change that promotes a learner to a voter. Raft has no separate type for this, so it's an `addNode`
+    /// with `isPromote` set in its context.
     package init(promoting learner: MemberID) {
         self.init(
             type: .addNode, nodeID: learner,
@@ -48,12 +49,16 @@ extension ConfChange {
 extension Membership {
     // MARK: Configuration changes
 
-    /// Validates and applies a committed configuration change. If it fails, the membership is unchanged
-    /// (Membership-U3). The caller then passes the change to Raft with node ID 0, which has no effect there, and
-    /// returns the error to the client. `index` is that of its entry, if it has one.
+    /// Validates and applies a committed configuration change. `index` is its log index, if it has one yet.
+    ///
+    /// A rejected change leaves the membership untouched (Membership-U3). The caller then passes the change to Raft
+    /// with node ID 0, which Raft treats as a no-op, and returns the error to the client.
     package mutating func apply(_ change: ConfChange, at index: LogIndex? = nil) -> Result<
         MembershipEffect, MembershipError
     > {
+        // Validating a change before proposing it wouldn't be enough. If two operators add the same peer URL at about
+        // the same time, both requests look fine and both entries can commit. Here, every member has applied the same
+        // earlier entries, so they all accept the first and reject the second.
         do throws(MembershipError) {
             let effect = try execute(change, at: index)
             check()
@@ -61,18 +66,22 @@ extension Membership {
         } catch { return .failure(error) }
     }
 
-    /// The membership after the configuration changes among these entries.
+    /// Returns a copy of this membership with the configuration changes in `entries` applied.
     package func after(_ entries: [Entry]) -> Membership {
         var members = self
         for entry in entries where entry.type == .confChange {
-            // An invalid change has no effect here, as when it is applied.
+            // Skip invalid changes, which won't have any effect when they're applied for real either.
             if let change = try? ConfChange(decoding: entry.data) { _ = members.apply(change, at: entry.index) }
         }
         return members
     }
 
+    /// Does the work of `apply`. Each kind of change finishes its checks before it modifies anything, so there's
+    /// nothing to undo if it throws.
     private mutating func execute(_ change: ConfChange, at index: LogIndex?) throws(MembershipError) -> MembershipEffect
     {
+        // Removal is permanent (Membership-U2). Messages from a removed member may still arrive, and if its ID were
+        // reused, they'd appear to come from the new member.
         guard !wasRemoved(change.nodeID) else { throw .idRemoved }
         switch change.type {
         case .removeNode: return try remove(change.nodeID)
@@ -85,6 +94,7 @@ extension Membership {
         }
     }
 
+    /// Decodes the member that a change describes. It's stored as JSON in `context`, which is opaque to Raft.
     private func context(of change: ConfChange) throws(MembershipError) -> (peer: ClusterPeer, isPromote: Bool) {
         let bytes = change.context
         let value = try JSONValue(parsing: bytes.view, as: "the context of a change")
@@ -124,10 +134,13 @@ extension Membership {
         return .updated(peer.id)
     }
 
-    /// Rejects the removal of the last voter. Such an entry exists if the last two voters remove each other at the same
-    /// time: each removal is valid until the other one is applied. (etcd stops at this entry, and at each restart.)
+    /// Removes a member and retires its ID.
     private mutating func remove(_ id: MemberID) throws(MembershipError) -> MembershipEffect {
         guard let position = peers.firstIndex(where: { $0.id == id }) else { throw .idNotFound }
+
+        // Keep at least one voter, or the cluster could never commit again. We can get here if the last two voters
+        // remove each other at the same time, since each removal looks valid until the other has been applied. (etcd
+        // crashes on the second entry, and again on every restart.)
         guard peers.contains(where: { !$0.isLearner && $0.id != id }) else { throw .lastVoter }
         peers.remove(at: position)
         removed.insert(id, at: removed.firstIndex { $0 > id } ?? removed.count)
@@ -135,6 +148,7 @@ extension Membership {
         return .removed(id)
     }
 
+    /// Whether a member other than `id` already uses any of these peer URLs, compared byte for byte.
     private func isTaken(_ urls: [String], besides id: MemberID) -> Bool {
         let wanted = Set(urls.exact)
         return peers.contains { $0.id != id && !wanted.isDisjoint(with: $0.peerURLs.exact) }
@@ -142,12 +156,14 @@ extension Membership {
 
     // MARK: Attributes and version
 
-    /// Applies a request to the v2 store. Members of version 3.4 and 3.5 use these to publish attributes and the
-    /// version.
+    /// Applies a v2 store request, which is how etcd 3.4 and 3.5 publish member attributes and the cluster version.
     package mutating func apply(_ request: V2Request) throws(MembershipError) {
-        // A linearizable read of the v2 API. It changes nothing.
+        // QGET is the v2 API's linearizable read. It goes through the log but doesn't change anything.
         if request.method == "QGET" { return }
         try Self.rejectOldWrite(request)
+
+        // With client requests ruled out, that leaves two that etcd makes itself: PUT /0/version and PUT
+        // /0/members/ID/attributes.
         let parts = request.path.split(separator: "/", omittingEmptySubsequences: false)
         if request.method == "PUT", request.path == "/0/version" {
             return try setVersion(request.val)
@@ -166,26 +182,30 @@ extension Membership {
         try setAttributes(of: published.id, name: published.name, clientURLs: published.clientURLs)
     }
 
-    /// Throws if the request changes or expires the keys (/1) or the users (/2) in etcd's v2 store.
+    /// Throws if the request would modify or expire client data in etcd's v2 store: keys (under /1) or users (/2).
     package static func rejectOldWrite(_ request: V2Request) throws(MembershipError) {
+        // This server keeps v2 API keys in the v3 store, so it has no v2 store to apply such a request to. Skipping it
+        // would silently lose the user's data, so we report an error with the path instead. SYNC is the request that
+        // etcd uses to expire v2 keys.
         let isOfClient = request.path.hasPrefix("/1") || request.path.hasPrefix("/2")
         if request.method == "SYNC" || (isOfClient && request.method != "QGET") {
             throw .v2Store(found: "the log has the v2 request \(request.method) \(request.path)")
         }
     }
 
-    /// Applies a member's attributes, as etcd 3.6 writes them.
+    /// Sets a member's attributes from the v3 form, which etcd has written since 3.6.
     package mutating func apply(_ request: ClusterMemberAttrSetRequest) throws(MembershipError) {
         let published = request.memberAttributes ?? MemberAttributes()
         try setAttributes(of: request.memberID, name: published.name, clientURLs: published.clientURLs)
     }
 
-    /// Applies the cluster version, as etcd 3.6 writes it.
+    /// Sets the cluster version from the v3 form, which etcd has written since 3.6.
     package mutating func apply(_ request: ClusterVersionSetRequest) throws(MembershipError) {
         try setVersion(request.ver)
     }
 
-    /// Stores the start or end of a downgrade. The leader acts on it (ClusterVersion.swift).
+    /// Records that a downgrade has started or ended. This doesn't lower the cluster version: the leader proposes that
+    /// separately (ClusterVersion.swift).
     package mutating func apply(_ request: DowngradeInfoSetRequest) {
         unsaved.downgrade = Downgrade(target: request.ver, isEnabled: request.enabled)
     }
@@ -194,7 +214,7 @@ extension Membership {
         of id: MemberID, name: String, clientURLs: [String]
     ) throws(MembershipError) {
         guard let position = peers.firstIndex(where: { $0.id == id }) else {
-            // The member was removed after it had proposed its attributes.
+            // A member can be removed while its announcement is still in flight. That's a harmless race.
             if wasRemoved(id) { return }
             throw .unreadable(
                 what: "an entry of the log", why: "it has the attributes of \(id), which was never a member")
@@ -208,6 +228,9 @@ extension Membership {
         guard let version = ClusterVersion(text) else {
             throw .unreadable(what: "the cluster version", why: "\"\(text)\" is not a version")
         }
+
+        // Accept the version even if it's lower than the current one. It's up to the proposer to lower it only during a
+        // downgrade (Membership-U4).
         self.version = version
         unsaved.version = true
     }

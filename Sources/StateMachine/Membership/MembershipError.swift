@@ -1,16 +1,18 @@
-// MembershipError.swift: why a change of the membership was rejected.
+// MembershipError.swift: why a membership change was rejected.
 //
-// All members must reject the same changes, whatever version they run. The first six errors therefore depend only on
-// the entries applied before, and they have the same texts as etcd's. The last two are different: the log or the
-// database contains something that this server cannot read. A member that cannot tell who belongs to its cluster must
-// not serve requests.
+// Most of these errors are ordinary rejections: the client gets an error and the member carries on. Every member has to
+// reject the same changes, whichever version it runs, so a rejection depends only on the entries applied before it
+// (and, for learners, on a limit that all members must share).
+//
+// `unreadable` and `v2Store` are different. They mean the log or other stored state contains something this server
+// can't interpret. A member that can't tell who's in its cluster must not serve requests, so it stops.
 //
 // READ NEXT  ClusterVersion.swift.
 
 package import EtcdAPI
 
 package enum MembershipError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// A removed ID cannot be used again, because old messages from that member may still arrive.
+    /// The ID belonged to a removed member. It can't be reused, because that member's messages may still arrive.
     case idRemoved
     case idExists
     case idNotFound
@@ -18,16 +20,16 @@ package enum MembershipError: Error, Hashable, Sendable, CustomStringConvertible
     case peerURLExists
     /// Only learners can be promoted.
     case notALearner
-    /// See `LearnerLimit`.
+    /// The cluster already has as many learners as `LearnerLimit` allows.
     case tooManyLearners
-    /// A cluster without voters could never commit an entry again.
+    /// The change would remove the last voter, leaving a cluster that could never commit again.
     case lastVoter
-    /// Data that no etcd writes, in the log, a snapshot or a configuration change.
+    /// The log, a snapshot or a configuration change contains data that etcd would never write.
     case unreadable(what: String, why: String)
-    /// Keys or users in etcd's own v2 store, which this server does not have.
+    /// We found keys or users that belong in etcd's separate v2 store, which this server doesn't have.
     case v2Store(found: String)
 
-    /// The error for a client. Nil for bytes that cannot be read: then the member stops.
+    /// The error to return to the client, or nil if the error is fatal and the member has to stop.
     package var rejection: APIError? {
         switch self {
         case .idRemoved, .idNotFound: .memberNotFound
@@ -40,7 +42,7 @@ package enum MembershipError: Error, Hashable, Sendable, CustomStringConvertible
         }
     }
 
-    /// The first six texts are etcd's, and clients may compare them.
+    /// The first six messages are identical to etcd's, since clients may match on them.
     package var description: String {
         switch self {
         case .idRemoved: "membership: ID removed"

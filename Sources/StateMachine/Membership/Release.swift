@@ -1,19 +1,19 @@
-// Release.swift: everything that differs between the versions of etcd, in one table.
+// Release.swift: the differences between etcd versions, in one table.
 //
-// Keys, leases, users and Raft's messages are the same from 3.4 to 3.7. What has changed is how a cluster describes
-// itself. Up to 3.5, members announce their names and the cluster version as requests to etcd's old v2 store. 3.5
-// learned to read a second form, 3.6 began to write it, and 3.7 can no longer read the first one. Each version can
-// therefore share a cluster with its neighbours in the table, which is why an upgrade must not skip one.
+// Keys, leases, users and Raft messages are the same from 3.4 to 3.7. What changed is how a cluster records its own
+// metadata. Through 3.5, members publish their names and the cluster version as requests to the v2 store. etcd replaced
+// that format in stages: 3.5 can also read a v3 format, 3.6 starts writing it, and 3.7 can no longer read the v2 one.
+// Each version can therefore share a cluster with its neighbors in the table, but an upgrade must not skip a version.
 //
-// Code that depends on the version looks up a row, in one of two ways:
+// Version-dependent code looks up its row in the table in one of two ways:
 //
-//     the row of the cluster version    for what all members must do alike, such as storing a checkpoint
-//     the row that a member announces   for what it proposes and replies (Member/Cluster/MemberVersions.swift)
+//     by cluster version      for anything all members must do identically, such as storing a lease checkpoint
+//     by announced version    for this member's own proposals and responses (Member/Cluster/MemberVersions.swift)
 //
 // READ NEXT  Announcements.swift.
 // SHOWN BY  MembershipTests, Tests/Processes/Cluster/test_versions.py
 
-/// What one minor version of etcd writes, and what it can read.
+/// The formats and features that one etcd minor version supports.
 package struct Release: Hashable, Sendable {
     // swift-format-ignore
     package static let all = [
@@ -24,28 +24,28 @@ package struct Release: Hashable, Sendable {
         Release(.v3_7,   "3.7.1",   .v3,    [.v3],      [.openAuthStatus]),
     ]
 
-    /// The two forms of an announcement (Announcements.swift).
+    /// The two formats for entries that publish member attributes or the cluster version (Announcements.swift).
     package enum Form: Hashable, Sendable { case v2, v3 }
 
-    /// A version has the features that its row adds, and those of all earlier rows.
+    /// Features are cumulative: a version has the ones its row adds, plus those from all earlier rows.
     package enum Feature: Hashable, Sendable {
-        /// The log may contain the command AuthStatus, and hashes in the place of passwords.
+        /// The Raft log may contain AuthStatus commands, and password hashes instead of plaintext passwords.
         case newAuthCommands
-        /// The database contains its version, in `meta/storageVersion`. Older programs refuse to open it.
+        /// The database records its version in `meta/storageVersion`, and older binaries refuse to open it.
         case storageVersion
-        /// Every member stores the checkpoints of leases, whatever its flags say.
+        /// Every member persists lease checkpoints, regardless of its flags.
         case checkpoints
-        /// `--max-learners` applies. Without this, a cluster has at most one learner.
+        /// `--max-learners` takes effect. Earlier versions allow only one learner.
         case learners
-        /// Replies report the storage version, the quota, a downgrade, and the revision of a hash. The role root
-        /// lists its permission, and a learner rejects calls with the code FailedPrecondition.
+        /// Responses include the storage version, the quota, the downgrade status and the revision a hash was computed
+        /// at. The root role lists its permission, and a learner rejects calls with FailedPrecondition.
         case newReplies
-        /// A client may ask whether auth is enabled before it has logged in.
+        /// A client can ask whether auth is enabled without logging in first.
         case openAuthStatus
     }
 
     package let version: ClusterVersion
-    /// The patch release whose behaviour this server follows.
+    /// The patch release whose behavior this server follows, such as "3.6.14".
     package let text: String
     package let writes: Form
     package let reads: [Form]
@@ -59,7 +59,7 @@ package struct Release: Hashable, Sendable {
         self.adds = adds
     }
 
-    /// The row of a version. One that is not in the table gets the nearest row.
+    /// Looks up `version`, falling back to the nearest row if it isn't in the table.
     package init(_ version: ClusterVersion) { self = Self.all.last { $0.version <= version } ?? Self.all[0] }
 
     package func has(_ feature: Feature) -> Bool {
@@ -73,6 +73,6 @@ extension ClusterVersion {
     package static let v3_6 = ClusterVersion(major: 3, minor: 6)
     package static let v3_7 = ClusterVersion(major: 3, minor: 7)
 
-    /// The versions that this server can announce. Beside members of 3.4, it announces 3.5.
+    /// The versions this server can announce. In a cluster with 3.4 members, it announces 3.5.
     package static let supported = v3_5...v3_7
 }

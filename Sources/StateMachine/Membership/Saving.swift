@@ -1,6 +1,7 @@
-// Saving.swift: stores the membership in the database.
+// Saving.swift: persists the membership in the backend.
 //
-// etcd 3.6 and etcd's tools read the members from the database. These are the buckets:
+// We rebuild the membership from the snapshot file and the Raft log, but etcd 3.6 and etcd's tools read it from the
+// backend. To stay compatible with them, we keep these buckets up to date:
 //
 //     bucket members           a3e83f3a1a14fb1f  ->  the member as JSON
 //     bucket members_removed   11e9f8c4d5a2b344  ->  removed
@@ -8,15 +9,11 @@
 //                              downgrade         ->  {"target-version":"3.6.0","enabled":true}
 //     bucket meta              storageVersion    ->  the cluster version again, from 3.6 on
 //
-// An entry first changes the membership in memory. `save` then writes the changes in the same batch as the index of the
-// applied entry.
+// Applying an entry changes the membership in memory and records what changed in `unsaved`. `save` then writes those
+// changes in the same batch as the applied index, so a crash can't leave one on disk without the other.
 //
-// AFTER A RESTART, the member applies its log again, including entries that the database already contains. For these,
-// the caller uses `forgetUnsaved` instead of `save`. Otherwise, applying entry 3 again would bring back a name that
-// entry 900 had changed.
-//
-// REPAIR. etcd 3.5.1 does not update members in the buckets after it has added them. Later versions correct this at
-// startup, and so does `repair`. It compares the buckets with the membership and writes only the differences.
+// Startup needs two extra steps. Replayed entries that the backend already reflects must not be saved a second time
+// (`forgetUnsaved`), and buckets left stale by etcd 3.5.1 have to be brought up to date (`repair`).
 //
 // READ NEXT  V2Membership.swift.
 
@@ -26,7 +23,7 @@ internal import Bytes
 internal import Identifiers
 internal import JSON
 
-/// A downgrade as stored in the bucket `cluster`.
+/// The downgrade state, as stored in the `cluster` bucket.
 struct Downgrade: Hashable, Sendable {
     var target: String
     var isEnabled: Bool
@@ -41,9 +38,11 @@ struct Downgrade: Hashable, Sendable {
     }
 }
 
-/// The changes that are not in the buckets yet.
+/// Tracks the changes that haven't been written to the backend yet.
 struct Unsaved: Hashable, Sendable {
+    /// The members that were added, modified or removed.
     var ids: [MemberID] = []
+    /// Whether the cluster version needs saving.
     var version = false
     var downgrade: Downgrade?
 
@@ -56,16 +55,20 @@ private enum ClusterKey {
     static let version: ByteSlice = "clusterVersion"
     static let downgrade: ByteSlice = "downgrade"
     static let storageVersion: ByteSlice = "storageVersion"
+    /// Not a key, but the value stored for each removed member's ID.
     static let removed: ByteSlice = "removed"
 }
 
 extension Membership {
     package var hasUnsaved: Bool { !unsaved.isEmpty }
 
-    /// Marks all changes as saved, because the database already contains them or newer ones.
+    /// Marks all changes as saved without writing them.
+    ///
+    /// Call this instead of `save` when replaying an entry that the backend already reflects, since it may hold newer
+    /// values. Saving entry 3 again, for example, could bring back a name that entry 900 had changed.
     package mutating func forgetUnsaved() { unsaved = Unsaved() }
 
-    /// Writes all changes to the buckets. Call it in the same batch as the entry that made them.
+    /// Writes the unsaved changes to the buckets. Call it in the same batch as the entry that made them.
     package mutating func save(to backend: inout Backend) throws(BoltError) {
         guard hasUnsaved else { return }
         for id in unsaved.ids { try save(id, to: &backend) }
@@ -81,6 +84,7 @@ extension Membership {
         forgetUnsaved()
     }
 
+    /// Writes a member's current state, or moves its ID to the removed members' bucket if it's no longer a member.
     private func save(_ id: MemberID, to backend: inout Backend) throws(BoltError) {
         let key = ByteSlice(utf8: id.description)
         if let peer = self[id] {
@@ -92,8 +96,14 @@ extension Membership {
         }
     }
 
-    /// Makes the buckets match this membership. Call it after the log has been applied at startup.
+    /// Makes the buckets match this membership, writing only the differences. Call it at startup, after replaying the
+    /// Raft log.
+    ///
+    /// This is needed because etcd 3.5.1 never updates a member in the buckets after adding it. Later etcd versions
+    /// also fix that at startup.
     package mutating func repair(_ backend: inout Backend) throws(BoltError) {
+        // The in-memory membership is the source of truth. Mark each member, removal or version that's missing or
+        // different in the buckets as unsaved, then write them as we would any other change.
         for peer in peers {
             let key = ByteSlice(utf8: peer.id.description)
             let text = peer.json
@@ -111,14 +121,17 @@ extension Membership {
             try Self.setStorageVersion(version, in: &backend)
         }
         try save(to: &backend)
-        // Members that the log does not know: etcd 3.5.1 has not deleted them, or the database is from another cluster.
+
+        // Now go the other way and delete stored members that aren't in the cluster. Either etcd 3.5.1 failed to delete
+        // them, or the database came from another cluster.
         let known = Set(peers.map(\.id.description.exact))
         for key in try Self.keys(of: .members, in: backend) where !known.contains(key) {
             try backend.delete(key.view, in: .members)
         }
     }
 
-    /// Replaces the members in the buckets by these, because the database now belongs to another cluster.
+    /// Replaces the stored members with this membership's, when a database is restored into a new cluster. Unlike
+    /// `repair`, this also drops the old cluster's removed IDs.
     package mutating func replaceMembers(in backend: inout Backend) throws(BoltError) {
         for bucket in [BackendBucket.members, .membersRemoved] {
             for key in try Self.keys(of: bucket, in: backend) { try backend.delete(key.view, in: bucket) }
@@ -126,6 +139,7 @@ extension Membership {
         try repair(&backend)
     }
 
+    /// Returns a copy of every key in `bucket`, so the caller can modify the bucket while looping over them.
     static func keys(
         of bucket: BackendBucket, in backend: borrowing Backend
     ) throws(BoltError) -> [ByteSlice] {
@@ -139,7 +153,7 @@ extension Membership {
         return keys
     }
 
-    /// Whether the database lists this member.
+    /// Whether the backend lists the local member.
     package func isStored(in backend: borrowing Backend) throws(BoltError) -> Bool {
         let key = ByteSlice(utf8: ownID.description)
         return try backend.get(key.view, in: .members) != nil
@@ -147,8 +161,11 @@ extension Membership {
 
     // MARK: Versions
 
-    /// Marks the database as one of this version, unless the version is not decided.
+    /// Sets the storage version, which records the etcd version that the database's format belongs to. Does nothing if
+    /// `version` is the placeholder for an undecided cluster version.
     package static func setStorageVersion(_ version: ClusterVersion, in backend: inout Backend) throws(BoltError) {
+        // The key was introduced in 3.6, so an older database is recognized by not having it. Going down to 3.5
+        // therefore means deleting the key.
         let wanted = Release(version).has(.storageVersion) ? version : nil
         guard version.decided != nil, try storageVersion(in: backend) != wanted else { return }
         if let wanted {
@@ -159,12 +176,13 @@ extension Membership {
         }
     }
 
-    /// Nil for a database of 3.5 or earlier.
+    /// Returns the storage version, or nil for a database from etcd 3.5 or earlier.
     package static func storageVersion(in backend: borrowing Backend) throws(BoltError) -> ClusterVersion? {
         try backend.get(ClusterKey.storageVersion.view, in: .meta).flatMap { ClusterVersion($0.lossyText) }
     }
 
-    /// Chooses the version for a database whose cluster has not started yet, and forgets the old cluster's downgrade.
+    /// Sets the cluster and storage versions in a database whose cluster hasn't started yet, such as a restored one.
+    /// Any downgrade that the old cluster had in progress is dropped.
     package static func setVersionOfNewCluster(_ version: ClusterVersion, in backend: inout Backend) throws(BoltError) {
         let text = ByteSlice(utf8: version.description)
         try backend.put(ClusterKey.version.view, text.view, in: .cluster)
@@ -172,14 +190,15 @@ extension Membership {
         try setStorageVersion(version, in: &backend)
     }
 
-    /// The cluster version in the database; nil if there is no version yet. Check it before reading the log: a data
-    /// directory of a later version must not be changed.
+    /// Returns the cluster version stored in the backend, or nil if there isn't one yet. Check it before reading the
+    /// log, because we must not modify a data directory that belongs to a newer version.
     package static func storedVersion(in backend: borrowing Backend) throws(BoltError) -> ClusterVersion? {
         let text = try backend.get(ClusterKey.version.view, in: .cluster)?.lossyText
         return text.flatMap { ClusterVersion($0) }
     }
 
-    /// The target of the downgrade in progress. Only the database knows it, because snapshot files have no place for it.
+    /// Returns the target version of the downgrade in progress, if any. This has to come from the backend, because
+    /// snapshot files have no field for it.
     package static func storedDowngrade(in backend: borrowing Backend) throws(BoltError) -> ClusterVersion? {
         guard let text = try backend.get(ClusterKey.downgrade.view, in: .cluster),
             let downgrade = try? JSONValue(parsing: text), downgrade["enabled"]?.bool == true

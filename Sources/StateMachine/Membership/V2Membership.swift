@@ -1,26 +1,25 @@
-// V2Membership.swift: the membership in the format of etcd's v2 store, which snapshot files contain.
+// V2Membership.swift: reading and writing the membership in the v2 store format that snapshot files use.
 //
-// etcd 2 kept its data in a tree of paths, like a file system, and saved it as JSON. etcd 3 stores keys elsewhere, but
-// its snapshot files still contain this JSON, and versions 3.4 and 3.5 read the members from it. They look for these
-// paths:
+// etcd 2 kept its data in a tree, like a file system, and saved it as JSON. etcd 3 moved the keys to the backend, but
+// its snapshot files still contain that JSON, and 3.4 and 3.5 load the membership from it. To stay compatible with
+// them, we use the same layout:
 //
 //     /0/members/<id>/raftAttributes    {"peerURLs":[...],"isLearner":true}
 //     /0/members/<id>/attributes        {"name":"m1","clientURLs":[...]}          once the member has started
 //     /0/removed_members/<id>           (empty)                                   kept forever
 //     /0/version                        3.5.0                                     once a leader has set it
-//     /1                                keys of users of the v2 API
-//     /2                                the users and roles of the v2 API
+//     /1                                keys written through the v2 API
+//     /2                                v2 API users and roles
 //
 //     {"Root":{"Path":"/","Children":{"0":{"Path":"/0","Children":{"members":{...}}},"1":{"Path":"/1","Children":{}}}}}
 //
-// A node with `Children` is a directory; a node with a `Value` is a leaf. etcd also writes counters, times and a list
-// of recent events. They are optional: etcd starts from the JSON that this file writes.
+// A node with `Children` is a directory, and a node with a `Value` is a leaf. etcd also writes counters, timestamps and
+// a list of recent events. We leave those out, since etcd starts fine without them.
 //
-// KEYS BELOW /1 are never here: this server keeps them in the v3 store (V2API.swift). A snapshot that contains any is
-// rejected with an error that names the path. If they were ignored, the next snapshot would delete them. The same
-// holds for /2.
+// We never write anything under /1 or /2, and we reject snapshots that have data there. This server keeps v2 API keys
+// in the v3 store instead (V2API.swift).
 //
-// SHOWN BY  V2MembershipTests (reads snapshots of etcd; etcd starts from ours)
+// SHOWN BY  V2MembershipTests (we read etcd's snapshots, and etcd starts from ours)
 
 package import Bytes
 package import Identifiers
@@ -30,18 +29,25 @@ package import RaftMessages
 extension Membership {
     // MARK: Reading
 
-    /// The members at the beginning of a member's log: those of its snapshot. Without a snapshot the list is empty,
-    /// because the first entries of the log add the members.
+    /// Loads the membership that a member starts replaying its Raft log from, which is the one in `snapshot`. Without a
+    /// snapshot it's empty, because the log's first entries add the initial members.
     package init(of owner: Metadata, _ snapshot: Snapshot?) throws(MembershipError) {
         self.init(clusterID: owner.clusterID, ownID: owner.nodeID)
         if let snapshot { self = try Self(clusterID: clusterID, ownID: ownID, snapshot: snapshot.data.view) }
     }
 
-    /// Reads the membership from the data of a snapshot. It is as of the snapshot's index.
+    /// Parses a snapshot's data, giving the membership as of the snapshot's index. Throws if the data is malformed or
+    /// contains v2 keys or users.
     package init(clusterID: ClusterID, ownID: MemberID, snapshot data: ByteView) throws(MembershipError) {
         self.init(clusterID: clusterID, ownID: ownID)
+
+        // We only keep what's under /0. If we ignored v2 keys or users, our next snapshot would silently delete them,
+        // so refuse to load the snapshot and tell the operator which path we found.
         let root = try Self.root(of: data)
         if let path = root.oldKey { throw .v2Store(found: "the snapshot has the v2 key \(path)") }
+
+        // Collect the current and removed members. The JSON can have them in any order, but both lists must be sorted
+        // by ID (Membership-U1).
         guard let system = root.child("0") else { throw .unreadable(what: Self.what, why: "it has no /0") }
         for (name, node) in system.child("members")?.children ?? [] {
             peers.append(try Self.peer(named: name, node))
@@ -60,7 +66,7 @@ extension Membership {
         check()
     }
 
-    /// What an operator can do with a directory that has keys or users in etcd's v2 store.
+    /// Migration advice for an operator whose data directory has keys or users in etcd's v2 store.
     package static let v2StoreAdvice =
         "This server cannot read or import etcd's v2 store. While the original etcd runs, copy the keys that you need "
         + "with `ETCDCTL_API=2 etcdctl get` and `etcdctl put`; only v3 auth protects these copies. Then move the v3 "
@@ -75,7 +81,7 @@ extension Membership {
         return root
     }
 
-    /// The path of a key that a user of the v2 API has stored. Nil if the snapshot contains no such key.
+    /// Returns the path of some v2 API data (keys, users or roles) in a snapshot, or nil if there is none.
     package static func oldKey(in data: ByteView) throws(MembershipError) -> String? { try root(of: data).oldKey }
 
     private static func id(named name: String) throws(MembershipError) -> MemberID {
@@ -85,6 +91,7 @@ extension Membership {
         return MemberID(rawValue: number)
     }
 
+    /// Parses the directory /0/members/<id>. Each of its leaves is a string that holds another JSON document.
     private static func peer(named name: String, _ node: JSONValue) throws(MembershipError) -> ClusterPeer {
         var peer = ClusterPeer(id: try id(named: name))
         for part in ["raftAttributes", "attributes"] {
@@ -97,7 +104,7 @@ extension Membership {
 
     // MARK: Writing
 
-    /// The membership as the data of a snapshot file.
+    /// The membership encoded as v2 store JSON, ready to go into a snapshot file.
     package var snapshotData: ByteSlice {
         var system: [(name: String, child: Node)] = [("members", .directory(peers.map { ("\($0.id)", Node($0)) }))]
         if !removed.isEmpty { system.append(("removed_members", .directory(removed.map { ("\($0)", .leaf("")) }))) }
@@ -108,19 +115,19 @@ extension Membership {
         }
     }
 
-    /// The current members as a JSON list. Served to other members over HTTP at `/members`.
+    /// The current members as a JSON array, which other members fetch over HTTP from `/members`.
     package var peersJSON: ByteSlice {
         ByteSlice(utf8: "[" + peers.map(\.json.lossyText).joined(separator: ",") + "]\n")
     }
 }
 
-/// A node of the v2 store's tree.
+/// A node in the v2 store's tree.
 private enum Node {
     case leaf(String)
     case directory([(name: String, child: Node)])
 
     init(_ peer: ClusterPeer) {
-        // A member that never started has published no attributes.
+        // A member that has never started hasn't published its attributes yet.
         let isPublished = peer.hasStarted || !peer.clientURLs.isEmpty
         self = .directory(
             (isPublished ? [("attributes", .leaf(peer.attributesText))] : [])
@@ -129,6 +136,7 @@ private enum Node {
 }
 
 extension JSONWriter {
+    /// Writes `node` and its descendants, each labeled with its full path. Pass an empty `path` for the root.
     fileprivate mutating func write(_ node: Node, at path: String) {
         beginObject()
         key("Path")
@@ -151,7 +159,7 @@ extension JSONWriter {
 }
 
 extension JSONValue {
-    /// The nodes in a directory, in the order of the text.
+    /// A directory's children, in the order they appear in the JSON.
     fileprivate var children: [(String, JSONValue)] {
         self["Children"]?.members?.map { ($0.name, $0.value) } ?? []
     }
@@ -160,7 +168,7 @@ extension JSONValue {
 
     fileprivate var value: String? { self["Value"]?.string }
 
-    /// The path of the first node that is neither in `/0` nor the empty directory `/1`.
+    /// The path of the first v2 API data under this root, meaning anything other than `/0` and an empty `/1`.
     fileprivate var oldKey: String? {
         for (name, node) in children where name != "0" {
             if name == "1", node.children.isEmpty { continue }

@@ -1,16 +1,16 @@
-// AlarmRules.swift: the commands that an active alarm rejects.
+// AlarmRules.swift: which commands are rejected while an alarm is active.
+//
+// An alarm restricts writes across the cluster when a member's database is over its quota (NOSPACE) or corrupt
+// (CORRUPT). NOSPACE still allows deletes and compactions, since you need them to free up space.
 //
 //     command                                           NOSPACE                      CORRUPT
-//     put, transaction with a put, new lease            "database space exceeded"    "corrupt cluster"
-//     other transactions, deletion, compaction,         applied                      "corrupt cluster"
-//       revocation of a lease
-//     everything else: alarms, members, versions        applied                      applied
+//     put, transaction with a put, lease grant          "database space exceeded"    "corrupt cluster"
+//     other transactions, delete, compaction,           applied                      "corrupt cluster"
+//       lease revoke
+//     everything else: alarms, membership, versions     applied                      applied
 //
-// All members decide this when they apply the entry, because the alarm may be raised after a write was proposed. Reads
-// of keys are always served, because they do not pass through the log.
-//
-// IF BOTH ALARMS ARE ACTIVE, both take effect, as in etcd 3.6. A member of etcd 3.5 applies only the rules of the alarm
-// that was raised last. After a restart it applies both, so it can then differ from other members of etcd 3.5.
+// Every member checks this when it applies the entry, because an alarm can be raised after a write was proposed. Range
+// requests don't go through the Raft log, so they're always served.
 //
 // READ NEXT  AuthRules.swift
 
@@ -19,10 +19,12 @@ import EtcdAPI
 import MVCC
 
 extension StateMachine {
-    /// The error with which an active alarm rejects this command. Nil if it does not.
+    /// Returns the error if an active alarm blocks this command, or nil otherwise.
     func alarmRejection(_ command: Command) throws(StopReason) -> APIError? {
         switch command.kind {
         case .put, .txn, .leaseGrant, .deleteRange, .compaction, .leaseRevoke:
+            // If both alarms are active we enforce both, like etcd 3.6. An etcd 3.5 member enforces only the most
+            // recent one until it restarts, and both after that, so it can diverge from other 3.5 members.
             if alarms.contains(.corrupt) { return .corrupt }
             guard alarms.contains(.nospace), try command.needsSpace() else { return nil }
             return .noSpace
@@ -32,7 +34,8 @@ extension StateMachine {
 }
 
 extension Command {
-    /// Whether the command makes the database larger. Deletions do not count, although each adds a tombstone.
+    /// Whether the command can grow the database. A put in either branch of a transaction counts. Deletes don't, even
+    /// though they add tombstones.
     package func needsSpace() throws(StopReason) -> Bool {
         switch kind {
         case .put, .leaseGrant: true

@@ -1,8 +1,10 @@
-// AuthCommands.swift: applies commands about users and roles.
+// AuthCommands.swift: applying the commands that manage users and roles.
 //
-// The module Auth checks and executes them. This file decodes the requests, saves the changes in the batch of the
-// entry, and encodes the responses. As in etcd, even requests that only read are log entries, so their responses
-// contain every change that was acknowledged before.
+// The Auth module validates and executes these commands. This file is the glue: it decodes each request, saves any
+// changes to the database and encodes the response.
+//
+// As in etcd, even read-only requests like UserList go through the Raft log. That orders them after every change that
+// has already been acknowledged, so their responses are never stale.
 //
 // READ NEXT  CommandCosts.swift
 
@@ -16,17 +18,21 @@ import Membership
 import Protobuf
 
 extension StateMachine {
+    /// Applies a command that changes users or roles, or that enables or disables auth.
     mutating func changeUsers(
         _ command: Command, _ header: HeaderFields, into bytes: inout ByteBuffer
     ) throws(StopReason) -> Outcome {
+        // Make the change in memory, where permission checks look. If it's accepted, save it in the same backend batch
+        // as the entry's applied index, so a crash keeps both or neither.
         if let error = try changeInMemory(command) { return .rejected(error) }
         try onDatabase { () throws(BoltError) in try auth.save(to: &backend) }
-        // The responses to all changes have the same fields.
+
+        // All of these responses consist of just a header, so one type can encode any of them.
         AuthEnableResponse(header: header.response(at: store.revision)).encode(into: &bytes)
         return .applied()
     }
 
-    /// Returns the error if the change was rejected.
+    /// Applies the change to `auth` without saving it. Returns the error if it's rejected.
     private mutating func changeInMemory(_ command: Command) throws(StopReason) -> APIError? {
         func change<Request: WireMessage>(_ body: (Request) throws(APIError) -> Void) throws(StopReason) -> APIError? {
             let request = try command.request(Request.self)
@@ -58,12 +64,14 @@ extension StateMachine {
         }
     }
 
-    /// Applies a request that only reads users and roles, or that creates a token.
+    /// Applies a command that only reads users and roles, or that logs a user in. Neither saves anything.
     mutating func readUsers(
         _ command: Command, _ header: ResponseHeader, into bytes: inout ByteBuffer
     ) throws(StopReason) -> Outcome {
         switch command.kind {
         case .authenticate:
+            // The password was checked before this entry was proposed. A simple token is built from a string in the
+            // request and the entry's index, so every member creates the same one and the client can use it anywhere.
             let index = command.index.rawValue
             return try respond(to: command, into: &bytes) {
                 (auth, request: InternalAuthenticateRequest) throws(APIError) in
@@ -74,7 +82,8 @@ extension StateMachine {
                 AuthUserGetResponse(header: header, roles: try auth.roles(of: request))
             }
         case .authRoleGet:
-            // The role root may do everything, whatever was granted to it.
+            // The root role can do everything, regardless of what it was granted. From cluster version 3.6 on, the
+            // response shows this as a single read-write permission on the whole keyspace.
             let everything = clusterHas(.newReplies) ? [AuthPermission(permType: .readwrite, rangeEnd: [0])] : nil
             return try respond(to: command, into: &bytes) { (auth, request: AuthRoleGetRequest) throws(APIError) in
                 let granted = try auth.permissions(of: request)

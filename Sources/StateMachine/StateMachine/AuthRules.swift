@@ -1,23 +1,21 @@
-// AuthRules.swift: the permissions that each command needs when it is applied.
+// AuthRules.swift: the permissions each command needs when it's applied.
 //
-//     command                               the user needs
-//     put                                   WRITE for the key; with `prev_kv` also READ
-//                                           with a lease also WRITE for all keys of the lease
-//     deletion                              WRITE for the range; with `prev_kv` also READ
-//     revocation of a lease                 WRITE for all keys of the lease
-//     transaction                           READ for the keys of all comparisons, and the permissions for all
-//                                           operations of both branches, although only one branch is executed
-//     UserGet, RoleGet                      the role root; but every user may get itself and its own roles
-//     other commands about users and roles  the role root; but nothing for Authenticate, which logs a user in,
-//                                           and since 3.7 for AuthStatus
-//     everything else                       nothing here: it was checked before it was proposed (Member/Requests/Callers.swift)
+// Users and roles can change between the time a write is proposed and the time it's applied. So the entry records who
+// sent it, and every member checks permissions as it applies the entry. Auth changes go through the same Raft log
+// (Auth.swift), which means all members check against the same users and roles.
 //
-// All members decide this when they apply the entry, because users and roles may change after a write was proposed
-// (Auth.swift).
+//     command               the user needs
+//     put                   WRITE on the key, plus READ with `prev_kv`, plus WRITE on all keys of its lease, if any
+//     delete                WRITE on the range, plus READ with `prev_kv`
+//     lease revoke          WRITE on all keys attached to the lease
+//     transaction           READ on all compared keys, plus whatever the operations in both branches need
+//     UserGet, RoleGet      the root role, unless users are asking about themselves or their own roles
+//     other auth commands   the root role, except for Authenticate (logging in) and, since 3.7, AuthStatus
+//     everything else       nothing here, as it's checked before it's proposed (Member/Requests/Callers.swift)
 //
-// A FORBIDDEN READ IN A TRANSACTION is the exception, because etcd's members disagree about it. Only the member that
-// proposed the transaction looks at its reads. The others skip them and execute the writes. This member also checks a
-// transaction before it proposes it, so that no such entry of its own clients is in the log.
+// There's one case where etcd's members disagree: a transaction that contains a forbidden read. Only the member that
+// proposed it looks at its reads and rejects it. The others skip the reads and execute the writes. To keep our own
+// clients from getting such an entry into the log, we also check a transaction before proposing it.
 //
 // IN ETCD    server/etcdserver/apply/auth.go: authApplierV3.
 // READ NEXT  LeasesAndKeys.swift
@@ -32,7 +30,7 @@ package import Membership
 import Protobuf
 
 extension StateMachine {
-    /// The error for a command whose user may not do this. Call it only while auth is enabled.
+    /// Returns the error if the command's user isn't allowed to run it, or nil. Only call this while auth is enabled.
     func authRejection(_ command: Command) throws(StopReason) -> APIError? {
         let caller = command.caller
         switch command.kind {
@@ -40,9 +38,12 @@ extension StateMachine {
             let put = try command.view(PutRequest.View.self)
             return auth.rejection(of: caller, put) ?? rejection(of: caller, writingKeysOf: [put.lease])
         case .leaseRevoke:
+            // Revoking a lease deletes its keys, so without this check users could delete keys they can't write.
             return rejection(of: caller, writingKeysOf: [try command.request(LeaseRevokeRequest.self).id])
         case .deleteRange: return auth.rejection(of: caller, try command.view(DeleteRangeRequest.View.self))
         case .txn:
+            // Auth knows nothing about leases, so this takes two steps. Check the keys the transaction names while
+            // collecting the leases its puts use, then check the keys attached to those leases.
             var leases: Set<LeaseID> = []
             if let error = auth.rejection(of: caller, try command.view(TxnRequest.View.self), &leases) { return error }
             return rejection(of: caller, writingKeysOf: leases)
@@ -61,12 +62,17 @@ extension StateMachine {
         }
     }
 
+    /// Whether the cluster version has this feature. Unlike a member's own version, the cluster version is replicated
+    /// state, so it's safe to depend on when applying an entry.
     package func clusterHas(_ feature: Release.Feature) -> Bool { Release(membership.version ?? .oldest).has(feature) }
 
-    /// The error if the user may not write every key that is attached to one of these leases.
+    /// Returns an error unless the user may write every key attached to these leases.
     package func rejection(of caller: Caller, writingKeysOf ids: Set<LeaseID>) -> APIError? {
-        // As in etcd, root may write them also with an old auth revision.
+        // As in etcd, a user with the root role passes even with a stale auth revision.
         guard auth.rejectionUnlessRoot(caller) != nil else { return nil }
+
+        // Members may visit the keys in different orders. The result is still deterministic, because the error doesn't
+        // depend on which key fails first.
         for row in ids.flatMap({ leases.keys(of: $0) }) {
             if let error = auth.rejection(of: caller, .write, store.key(row)) { return error }
         }
@@ -85,6 +91,8 @@ extension Auth {
 
     fileprivate func rejection(of caller: Caller, _ put: PutRequest.View) -> APIError? {
         if let error = rejection(of: caller, .write, put.key) { return error }
+
+        // Asking for the previous value reveals it, so that counts as a read.
         return put.prevKV ? rejection(of: caller, .read, put.key) : nil
     }
 
@@ -93,22 +101,28 @@ extension Auth {
         return deletion.prevKV ? rejection(of: caller, .read, deletion.key, deletion.rangeEnd) : nil
     }
 
-    /// The error if the caller may not execute every operation of the transaction. Nil if it may. The keys of its
-    /// leases are checked when it is applied.
+    /// Returns an error unless the caller may run every operation in the transaction. This doesn't cover the keys
+    /// attached to its leases, which are checked when it's applied.
     package func rejection(of caller: Caller, _ txn: TxnRequest.View) -> APIError? {
         var leases: Set<LeaseID> = []
         return rejection(of: caller, txn, &leases)
     }
 
-    /// `leases` receives those whose keys must be checked, too.
+    /// Checks a transaction recursively, and adds the leases its puts use to `leases` so their keys can be checked too.
     fileprivate func rejection(
         of caller: Caller, _ txn: TxnRequest.View, _ leases: inout Set<LeaseID>
     ) -> APIError? {
-        // A transaction without operations needs no permission, but must not have an old revision.
+        // Reject the transaction if users or roles have changed since its user was authenticated. The per-key checks do
+        // this too, but an empty transaction would never reach one.
         if caller.revision > 0, caller.revision < revision { return .authOldRevision }
+
+        // A comparison reveals something about a key, so it needs read permission.
         for compare in txn.compare {
             if let error = rejection(of: caller, .read, compare.key, compare.rangeEnd) { return error }
         }
+
+        // Only one branch will run, but the comparisons haven't been evaluated yet, so both must be allowed. Checking
+        // everything up front means a transaction is never denied after some of its writes have happened.
         for branch in [txn.success, txn.failure] {
             for operation in branch {
                 var error: APIError?

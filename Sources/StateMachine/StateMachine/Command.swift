@@ -1,25 +1,25 @@
-// Command.swift: the command in a log entry.
+// Command.swift: encoding and decoding the command in a log entry.
 //
-// An entry contains an encoded protobuf message, but its bytes do not say which one. Logs of etcd 3.4 and later
-// contain:
+// To Raft, a command is just bytes. They hold a protobuf message, but protobuf doesn't record a message's type, so we
+// have to work it out. A log written by etcd 3.4 or later can contain:
 //
-//     (no data)                     a leader's first entry of its term: nothing to do
-//     22 0a 0a 04 .. a2 06 ..       an InternalRaftRequest, etcd's message for commands
-//     08 .. 12 03 50 55 54 1a ..    a plain V2Request, a request of etcd's old API. With it, etcd 3.4 and 3.5 store the
-//                                   names of members and the version of the cluster.
+//     (no data)                     the no-op that a leader appends at the start of its term
+//     22 0a 0a 04 .. a2 06 ..       an InternalRaftRequest, etcd's envelope for commands
+//     08 .. 12 03 50 55 54 1a ..    a bare V2Request from the v2 API, which etcd 3.4 and 3.5 still use to store
+//                                   member names and the cluster version
 //     (entry type ConfChange)       a membership change
 //
-// The second example is a put of the key "k000" with the value "v0". The number of its first field, 4, stands for a
-// put. Field 100 is a header:
+// An InternalRaftRequest has a field for each kind of command, plus a header in field 100. Here's the second example in
+// more detail, a put that sets "k000" to "v0":
 //
 //     22 0a                  0a 04 6b303030 12 02 7630     a2 06          09 08 <number>
 //     |                      |                             |              |
 //     field 4 (put),         body: the PutRequest          field 100      9 bytes: the request number
 //     10 bytes                                                            (and the user and the auth revision)
 //
-// DECODED IN PLACE. `init` finds the parts and copies nothing. The body is decoded later, by `StateMachine.apply`.
+// `init` only locates these parts, without copying them. `StateMachine.apply` decodes the body later.
 //
-// COST     a put: one allocation to write, none to read.
+// COST       A put takes one allocation to encode and none to decode.
 // IN ETCD    api/etcdserverpb/raft_internal.pb.go: InternalRaftRequest.
 // READ NEXT  Rules.swift
 
@@ -31,15 +31,16 @@ package import Protobuf
 package import RaftMessages
 package import Trace
 
-/// The command of one entry. It is valid only as long as the entry's data exists.
+/// The command in one log entry. It holds views (borrowed bytes) into the entry's data, so it must not outlive it.
 package struct Command {
-    /// The kinds of commands. The raw values are the numbers of the fields of `InternalRaftRequest`. The first two and
-    /// the last two kinds are not fields of this message.
+    /// The kinds of command. Except for the first two and the last two, the raw values are field numbers in
+    /// `InternalRaftRequest`.
     package enum Kind: UInt32, CaseIterable, Sendable {
-        /// The first entry of a leader's term.
+        /// The no-op entry that starts a leader's term.
         case nothing = 0
+        /// A `ConfChange` that adds, removes, updates or promotes one member.
         case memberChange
-        /// A plain `V2Request`.
+        /// A bare `V2Request`.
         case v2
         case range, put, deleteRange, txn, compaction
         case leaseGrant, leaseRevoke, alarm, leaseCheckpoint
@@ -51,30 +52,30 @@ package struct Command {
         case authRoleList
         case authRoleAdd = 1200
         case authRoleDelete, authRoleGet, authRoleGrantPermission, authRoleRevokePermission
-        /// This kind and the next two are new in etcd 3.5. They set the cluster version, the name and client URLs of a
-        /// member, and the version of a planned downgrade.
+        /// This kind and the next two were added in etcd 3.5. They set the cluster version, a member's name and client
+        /// URLs, and the target version of a downgrade.
         case clusterVersionSet = 1300
         case clusterMemberAttrSet, downgradeInfoSet
-        /// Several members change at once. etcd never proposes this.
+        /// A membership change that can affect several members at once. etcd never proposes one.
         case confChangeV2 = 0xFFFF_FFFE
-        /// A command of a later etcd version.
+        /// A command from a newer version of etcd.
         case unrecognized
     }
 
     package let index: LogIndex
     package let term: Term
-    /// The kind of command, which says which message the body is.
+    /// Determines which type of message `body` holds.
     package private(set) var kind = Kind.nothing
     /// The encoded request.
     package private(set) var body = ByteView()
-    /// The request number. With it, the member that proposed the entry finds the waiting request.
+    /// The request number (etcd's request ID), which the proposing member uses to find the waiting client.
     package private(set) var number: UInt64 = 0
-    /// The user that sent the request; empty while auth is off.
+    /// The user who sent the request. Empty while auth is disabled.
     package private(set) var user = ByteView()
-    /// The auth revision at which the user was identified. (It counts the changes of users and roles.)
+    /// The auth revision at which the user was authenticated. It goes up with every change to users and roles.
     package private(set) var authRevision: UInt64 = 0
 
-    /// Reads everything but the body.
+    /// Decodes everything except the body. Throws if the entry is malformed.
     package init(_ entry: borrowing Entry) throws(StopReason) {
         index = entry.index
         term = entry.term
@@ -90,15 +91,15 @@ package struct Command {
         } catch { throw undecodable(error) }
     }
 
-    /// Tells the two kinds of requests apart. Each V2Request contains a number in field 5. In an InternalRaftRequest,
-    /// field 5 is a message, so a V2Request cannot be decoded as one. If decoding the data as an InternalRaftRequest
-    /// fails, it must be a V2Request.
+    /// Decodes a normal entry, which holds either an InternalRaftRequest or a V2Request.
     private mutating func read(_ data: ByteSlice) throws(WireError) {
+        // Assume it's an InternalRaftRequest. Any field other than the ID and the header is the command itself, and its
+        // field number tells us the kind.
         do throws(WireError) {
             var reader = WireReader(data.view, levels: WireReader.storedDepthLimit)
             while let field = try reader.next() {
                 switch field.number {
-                // etcd before 3.1 stored the number here.
+                // Before 3.1, etcd stored the request number here rather than in the header.
                 case 1: number = try reader.bits(field)
                 case 100: try readHeader(try reader.nested(field))
                 default:
@@ -107,6 +108,8 @@ package struct Command {
                 }
             }
         } catch {
+            // That failed, so try it as a V2Request. We can't confuse the two: every V2Request has an integer in field
+            // 5, where an InternalRaftRequest has a message, so a V2Request always ends up here.
             guard let request = try? V2Request(decoding: data) else { throw error }
             kind = .v2
             body = data.view
@@ -126,14 +129,14 @@ package struct Command {
         }
     }
 
-    /// The body, decoded in place.
+    /// Decodes the body without copying. The result points into the entry's data.
     func view<Request: WireView>(_: Request.Type) throws(StopReason) -> Request {
         do throws(WireError) {
             return try Request(decoding: body, levels: WireReader.storedDepthLimit)
         } catch { throw undecodable(error) }
     }
 
-    /// The body, decoded as a message that is independent of the entry.
+    /// Decodes the body into a message that owns its data and can outlive the entry.
     package func request<Request: WireMessage>(_: Request.Type) throws(StopReason) -> Request {
         do throws(WireError) {
             return try Request(decoding: body, levels: WireReader.storedDepthLimit)
@@ -148,7 +151,7 @@ package struct Command {
 }
 
 extension Command.Kind {
-    /// The name of the command in traces.
+    /// The command's name in traces.
     package var traced: TraceMethod {
         switch self {
         case .range: .range
@@ -166,38 +169,37 @@ extension Command.Kind {
     }
 }
 
-// MARK: - Writing
+// MARK: - Encoding
 
 extension Command {
-    /// Encodes a put as the data of an entry. Nearly every entry is a put, so this copies the fields directly from the
-    /// network's buffer.
+    /// Encodes a put as entry data. This is a fast path for `data` that you can skip on a first read: nearly every
+    /// entry is a put, so we copy the fields straight from the network buffer. It can't record a user.
     package static func put(_ put: PutRequest.View, number: UInt64) -> ByteSlice {
         PutCommand(put: put, number: number).encoded()
     }
 
-    /// Encodes a transaction as the data of an entry. Unlike for other requests, the caller has checked that it can be
-    /// decoded. Doing that again, and encoding it, would take a tenth of a second for a hundred thousand operations.
+    /// Encodes a transaction as entry data. The caller must already have checked that it decodes.
     package static func txn(_ checked: ByteView, number: UInt64, from caller: Caller = Caller()) -> ByteSlice {
+        // Copy the client's bytes as they are, after a tag and a length. Decoding and re-encoding them, as `data` does,
+        // would take a tenth of a second for a hundred thousand operations.
         var data = ByteBuffer(capacity: checked.count + 64)
         data.append(varint: UInt64(Kind.txn.rawValue) << 3 | 2)
         data.append(varint: UInt64(checked.count))
         data.append(checked)
         let header = RequestHeader(id: number, username: String(wire: caller.name), authRevision: caller.revision)
-        // The fields of a message may be encoded one after the other.
+
+        // Concatenating two protobuf messages merges their fields, so we can append one that has only the header.
         InternalRaftRequest(header: header).encode(into: &data)
         return data.slice()
     }
 
-    /// Encodes any request as the data of an entry. Its header names the user and the auth revision, if auth is
-    /// enabled.
-    ///
-    /// The same request can be encoded in several ways: with fields in another order, repeated fields, or longer
-    /// numbers than necessary. This function decodes the request and encodes it again as etcd would, so that its entry
-    /// has the same size whichever member proposes it, and the size limit means the same on every member. Only `txn`
-    /// copies the client's encoding.
+    /// Encodes any request as entry data, or throws if it's malformed. If auth is enabled, the header records the user
+    /// and the auth revision, so that every member can check permissions when it applies the entry.
     package static func data(
         _ kind: Kind, _ request: ByteView, number: UInt64, from caller: Caller = Caller()
     ) throws(WireError) -> ByteSlice {
+        // Prefix the request with a tag and a length, which makes it an InternalRaftRequest with one field. The tag
+        // combines the field number with wire type 2 (length-delimited).
         let tag = UInt64(kind.rawValue) << 3 | 2
         let count = UInt64(request.count)
         let wrapped = ByteSlice(backward: varintSize(tag) + varintSize(count) + request.count) { bytes in
@@ -205,6 +207,10 @@ extension Command {
             bytes.prepend(varint: count)
             bytes.prepend(varint: tag)
         }
+
+        // Decode it, add the header and re-encode it the way etcd would. Protobuf allows many encodings of the same
+        // request: fields can be reordered or duplicated, and varints can be padded. Normalizing gives the entry the
+        // same size whichever member proposes it, so the size limit means the same everywhere. Only `txn` skips this.
         var command = try InternalRaftRequest(decoding: wrapped, levels: WireReader.storedDepthLimit)
         command.header = RequestHeader(
             id: number, username: String(wire: caller.name), authRevision: caller.revision)
@@ -212,7 +218,7 @@ extension Command {
     }
 }
 
-/// An `InternalRaftRequest` with a put.
+/// An `InternalRaftRequest` that holds a put.
 private struct PutCommand: WireEncodable {
     /// A `RequestHeader` without a user.
     struct Header: WireEncodable {
@@ -231,6 +237,7 @@ private struct PutCommand: WireEncodable {
     }
 
     func write(to writer: inout WireWriter) {
+        // The writer fills its buffer from back to front, so the last field goes first.
         writer.required(100, Header(number: number))
         writer.required(4, put)
     }

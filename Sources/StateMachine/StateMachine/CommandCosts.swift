@@ -1,13 +1,14 @@
-// CommandCosts.swift: estimates the work of a command before it is applied.
+// CommandCosts.swift: estimating how expensive a command is before applying it.
 //
-// Most commands take a microsecond, and a few take seconds. The member gives those to another thread
-// (Member/Writes/Job.swift), and needs to know beforehand which ones they are:
+// Most commands take a microsecond, but a few take seconds and would stall the event loop. The member runs those as
+// jobs on a background thread (Member/Writes/Job.swift), so it has to spot them in advance. The estimate only affects
+// where and when a command runs, never its result, so it can be rough.
 //
-//     command                           grows with
-//     deletion, transaction that writes the keys in its ranges (MVCC/Costs.swift)
-//     revocation of a lease             the keys of the lease
-//     put or transaction with a lease   the same, if the user needs a permission for them (AuthRules.swift)
-//     most commands about users         all users and roles
+//     command                             cost grows with
+//     delete, transaction that writes     the keys in its ranges (MVCC/Costs.swift)
+//     lease revoke                        the keys attached to the lease
+//     put or transaction with a lease     the same, if their permissions have to be checked (AuthRules.swift)
+//     most auth commands                  the total number of users and roles
 //
 // READ NEXT  StateRestore.swift
 
@@ -22,10 +23,13 @@ import Protobuf
 package import Work
 
 extension StateMachine {
-    /// Spends about as much of `budget` as applying the command would. Stops counting when it is spent.
+    /// Charges `budget`, an allowance of work units, roughly what applying the command would cost. Counting stops once
+    /// the budget is spent, so estimating a huge delete doesn't become expensive itself.
     package func estimate(_ command: Command, _ budget: inout Budget) throws(StopReason) {
+        // An entry that's already in the database is skipped, or at most replays a cheap membership change.
         guard command.index > backend.applied.index else { return }
         switch command.kind {
+        // The common case. Without auth there are no lease keys to check, so we don't even decode the put.
         case .put where !auth.isEnabled: budget.spend(Store.costOfChange)
         case .put:
             let put = try command.view(PutRequest.View.self)
@@ -40,12 +44,15 @@ extension StateMachine {
         case .leaseRevoke:
             let lease = leases[try command.request(LeaseRevokeRequest.self).id]
             budget.spend(Store.costOfChange * (lease?.keyCount ?? 0))
+        // These four don't have to go through the existing users and roles. For the other auth commands we assume the
+        // worst case: changing a role, for example, recomputes the permissions of every user who has it.
         case .authenticate, .authStatus, .authUserAdd, .authRoleAdd: break
         case let kind where kind.isAuth: budget.spend(auth.costOfChange(limit: budget.left))
         default: break
         }
     }
 
+    /// Charges one permission check per key attached to these leases, unless the caller has the root role.
     private func estimateChecks(of ids: [LeaseID], for caller: Caller, _ budget: inout Budget) {
         guard auth.rejectionUnlessRoot(caller) != nil else { return }
         for id in Set(ids) { budget.spend(leases[id]?.keyCount ?? 0) }
@@ -53,7 +60,7 @@ extension StateMachine {
 }
 
 extension TxnRequest.View {
-    /// The leases of all puts in both branches.
+    /// The leases used by the puts in both branches, including nested transactions.
     fileprivate var leases: [LeaseID] {
         [success, failure].joined().flatMap { (operation) -> [LeaseID] in
             switch operation.request {

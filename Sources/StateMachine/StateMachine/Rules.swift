@@ -1,27 +1,26 @@
-// Rules.swift: the rules by which every member accepts or rejects an entry.
+// Rules.swift: making sure every member accepts or rejects the same entries.
 //
-// A cluster can contain members of etcd and of this server, and one can be replaced by the other. If one of them
-// executed a command that the others reject, its data would differ without any error. This server follows the rules of
-// etcd 3.5.33, whatever the other members run. If it adapted to them, two members could decide differently during an
-// upgrade.
+// A cluster can mix etcd members with members running this server, and either can replace the other. If one of them
+// executed a command that the rest rejected, its data would silently diverge. So we have to match etcd's rules, even
+// though those have changed between patch releases. We follow etcd 3.5.33 no matter what the other members run. If we
+// adapted to them, two members could decide differently in the middle of an upgrade.
 //
-// Releases of etcd 3.5 have changed these rules since 3.5.0:
+// For reference, here's what has changed since 3.5.0:
 //
-//     since    command                                     rule                              before
-//     3.5.8    permission for an empty range of keys       rejected                          stored, allows nothing
-//     3.5.10   revocation of a lease by root               any auth revision is valid        not an old one
-//     3.5.16   compaction at the revision of a deletion    the tombstone remains             it is deleted
-//     3.5.20   promotion of a learner                      also changes the database         only the v2 store
-//     3.5.28   nested transaction                          its user needs the permissions    not checked
-//     3.5.30   put in a transaction, with `prev_kv`        as for a single put, its user     needs WRITE for its
-//              or a lease                                  needs READ, or WRITE for the      key only
-//                                                          other keys of the lease
-//     3.5.31   new peer URLs for a learner                 it remains a learner              is listed as a voter
-//     3.5.33   nested put during the alarm NOSPACE         rejected                          executed
-//     3.5.36   write during an alarm                       its user needs the permissions    checked only after a
-//                                                                                            restart
+//     since    command                                     new behavior                      old behavior
+//     3.5.8    permission for an empty key range           rejected                          stored, allows nothing
+//     3.5.10   lease revoke by root                        any auth revision is valid        a stale one is rejected
+//     3.5.16   compaction at a delete's revision           the tombstone is kept             it's removed
+//     3.5.20   learner promotion                           also updates the database         only the v2 store
+//     3.5.28   nested transaction                          permissions are checked           not checked
+//     3.5.30   put in a transaction, with `prev_kv`        like a single put, also needs     only needs WRITE on
+//              or a lease                                  READ, or WRITE on the lease's     its own key
+//                                                          other keys
+//     3.5.31   new peer URLs for a learner                 it stays a learner                it's listed as a voter
+//     3.5.33   nested put during a NOSPACE alarm           rejected                          executed
+//     3.5.36   write during an alarm                       permissions are checked           only after a restart
 //
-// The last rule already applies here, because etcd's members did not agree about the older one.
+// We also follow the last rule, although it's newer, because etcd's own members could disagree under the old one.
 //
 // READ NEXT  AlarmRules.swift
 // SHOWN BY   RuleTests, Tests/Processes/Cluster/test_mixed_agreement.py
@@ -31,10 +30,11 @@ import Auth
 import EtcdAPI
 
 extension StateMachine {
-    /// The error with which all members reject this command before they execute it. Nil if they do not.
+    /// Checks a command against the active alarms and then the user's permissions. Returns the error that every member
+    /// rejects it with, or nil if it can be executed.
     ///
-    /// A rule decides when an entry is applied for the first time. After an upgrade, the database still contains what
-    /// the older version has executed. Only the entries that it does not contain yet are applied, by the new rules.
+    /// Rules aren't retroactive. After an upgrade, the database keeps whatever the old version executed, and the new
+    /// rules only affect entries it doesn't contain yet.
     func rejection(of command: Command) throws(StopReason) -> APIError? {
         if alarms.areActive, let error = try alarmRejection(command) { return error }
         return auth.isEnabled ? try authRejection(command) : nil

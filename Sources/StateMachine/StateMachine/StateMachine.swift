@@ -1,30 +1,27 @@
-// StateMachine.swift: how all members of a cluster get the same data. START HERE.
+// StateMachine.swift: how every member of a cluster ends up with the same data. START HERE.
 //
-// Raft gives every member the same entries in the same order. Each entry contains one command, and only `apply` changes
-// what clients can read. (Outside of it, a member deletes history that a compaction has hidden, and repairs its own
-// database at a start.) The result of `apply` depends only on the command and on the data: not on a clock, a setting or
-// a waiting client. This keeps all members equal. (Two exceptions come from etcd, so all members should have the same
-// values: the shortest TTL of a lease follows from the election timeout, and `--max-learners` limits the learners.)
+// Raft gives every member the same log entries in the same order, each holding one command. If applying a command is
+// deterministic, the members end up with the same data too. This is a replicated state machine (Raft paper, section 2).
+// So only `apply` changes what clients can read, and its result depends only on the command and the current data, never
+// on a clock, the configuration or a waiting client. (See `apply` for the fine print.)
 //
-//                command             applied by             result
-//     entry 41   put a               `Store`                revision 7
-//     entry 42   (no data)           -                      nothing changes; a new leader begins with such an entry
-//     entry 43   add member 3        `Membership`           the list of members; then Raft changes its configuration
-//     entry 44   put b, lease 9      `Store`                rejected: there is no lease 9, on any member
-//     entry 45   (unknown command)   -                      this member stops
+//                command             applied by       result
+//     entry 41   put a               `Store`          revision 7
+//     entry 42   (no data)           -                nothing: this is the no-op that starts a leader's term
+//     entry 43   add member 3        `Membership`     a new member list, then Raft changes its configuration
+//     entry 44   put b, lease 9      `Store`          rejected on every member, because lease 9 doesn't exist
+//     entry 45   (unknown command)   -                this member stops
 //
-// The modules for keys (MVCC), leases (Leases), members (Membership), alarms (Alarms) and users (Auth) do not use each
-// other. Each can restore its state and apply its own requests.
+// The state is split across five modules: MVCC (the keys), Leases, Membership, Alarms and Auth. They don't depend on
+// each other, and each restores its own state and applies its own requests. This module ties them together. They all
+// write to one database, the backend, which commits the changes of many entries at once as an atomic batch.
 //
-// The changed pages of the database reach the disk up to 100 ms after the log, in BATCHES that contain the changes of
-// many entries. After a crash, `apply` recognises the entries that the database already contains.
+// To add a command, handle it in `execute`, add it to `isSupported`, and declare its RPC in EtcdAPI's `.proto` files.
 //
-// TO ADD A COMMAND, apply it in `execute`, add it to `isSupported`, and describe its call in EtcdAPI's `.proto` files.
-//
-// RULES    StateMachine-1  an entry changes the database once.
-//          StateMachine-2  a rejected command changes nothing, and is rejected on every member.
-//          StateMachine-3  a member that cannot apply a command stops. If it skipped the entry, its data would differ.
-// IN ETCD    server/etcdserver/apply: the applier. The index of the last applied entry is the `consistent index`.
+// RULES    StateMachine-1  an entry is applied to the database exactly once.
+//          StateMachine-2  a rejected command changes nothing, and every member rejects it.
+//          StateMachine-3  a member that can't apply a command stops. Skipping it would make its data diverge.
+// IN ETCD    server/etcdserver/apply: the applier. etcd calls the database's applied index the consistent index.
 // READ NEXT  Command.swift
 
 package import Alarms
@@ -42,55 +39,63 @@ import RaftMessages
 
 /// The replicated state: everything that is the same on all members of a cluster.
 package struct StateMachine: ~Copyable {
-    /// The database file, which all modules share. The owner of this value commits its batches and writes them to disk.
+    /// The database that all the modules share. The state machine's owner commits its batches and writes them to disk.
     package var backend: Backend
-    /// The keys. Outside this module, only read them, or run the slices of a compaction that a command has begun.
+    /// The key-value store. Other modules may only read it, or advance a compaction that a command has started.
     package var store: Store
-    /// The members of the cluster and its version.
+    /// The member list and the cluster version.
     package internal(set) var membership: Membership
-    /// While any of them is active, some commands are rejected.
+    /// The active alarms, which cause some commands to be rejected (AlarmRules.swift).
     package internal(set) var alarms: Alarms
-    /// The users and their permissions. Outside this module, change only the tokens and, at the start, `hashPassword`.
+    /// Users, roles and permissions. Other modules may only change the tokens and, at startup, `hashPassword`.
     package var auth: Auth
-    /// The leases, and the keys that are attached to them.
+    /// The leases and the keys attached to them.
     package internal(set) var leases: Leases
 
     /// The result of a command.
     package enum Outcome {
-        /// The command was applied. One that can change keys has a result, from which its response can be written
-        /// (MVCC/Responses/OperationResult.swift). A transaction without writes is left to the member whose client
-        /// waits for it. The response to any other command was appended to the buffer.
+        /// The command was applied. A put, delete or transaction carries a result that its response can be built from
+        /// (MVCC/Responses/OperationResult.swift), except for a read-only transaction, which is left to the member
+        /// whose client is waiting. Any other command has appended its response, if it has one, to the buffer.
         case applied(OperationResult? = nil)
-        /// The command is not possible. Every member rejects it in the same way.
+        /// The command failed without changing anything. Every member gets the same error.
         case rejected(APIError)
-        /// The database already contains the command's result.
+        /// The entry was skipped because the database already contains its changes.
         case repeated
     }
 
-    /// Applies the next entry's command. Throws when this member must stop.
+    /// Applies the command in the next committed entry. It's safe to replay entries after a restart. A bad request is
+    /// returned as `.rejected`, whereas a thrown error means this member must stop.
     ///
-    /// No entry is applied twice (StateMachine-1). After a crash, the database contains the entries up to its last
-    /// complete batch. The member reads its log from the last snapshot on, because earlier entries may be deleted. Raft
-    /// returns all committed entries after the snapshot, although the database already contains the changes of some. To
-    /// recognise these, each batch also stores the index of its last entry:
-    ///
-    ///     index <= backend.applied.index    already in the database: only state that is kept in memory is updated
-    ///     index >  backend.applied.index    apply the entry, then `setApplied(index)`; no batch ends between the two
+    /// Determinism has two exceptions, both inherited from etcd: the election timeout sets the minimum lease TTL, and
+    /// `--max-learners` limits the number of learners. All members should use the same values. Outside this function, a
+    /// member also deletes history that a compaction has already hidden, and repairs its database at startup.
     package mutating func apply(
         _ command: Command, header: HeaderFields, into bytes: inout ByteBuffer
     ) throws(StopReason) -> Outcome {
+        // Skip entries the database already has. It reaches the disk up to 100 ms after the WAL, so a restarted member
+        // has to replay its log. Raft replays from the last snapshot, but the database is often further along. With a
+        // snapshot at entry 100 and the database at 140, applying 101 to 140 again would create revisions that no other
+        // member has. Membership is the exception: it's restored from the snapshot, so it needs the replay.
         let isNew = command.index > backend.applied.index
         guard isNew || command.kind.isKeptInMemory else { return .repeated }
+
+        // Check alarms and permissions, then execute. Being committed only fixes a command's position in the log. It
+        // can still fail here, and since every member has the same state at this index, it then fails everywhere.
         let outcome: Outcome
         if let error = try rejection(of: command) {
             outcome = .rejected(error)
         } else {
             outcome = try execute(command, isNew, header, into: &bytes)
         }
+
+        // Advance the applied index, even for a rejected command. It goes into the same batch as the command's changes,
+        // so a crash keeps both or neither. That's how an entry is applied exactly once (StateMachine-1).
         if isNew { backend.setApplied(command.index, term: command.term) }
         return outcome
     }
 
+    /// Decodes the request and hands it to the module responsible. `isNew` is false if the database already has it.
     private mutating func execute(
         _ command: Command, _ isNew: Bool, _ header: HeaderFields, into bytes: inout ByteBuffer
     ) throws(StopReason) -> Outcome {
@@ -106,12 +111,16 @@ package struct StateMachine: ~Copyable {
             }
         case .txn:
             let txn = try command.view(TxnRequest.View.self)
+
+            // A read-only transaction changes nothing, so it's left to the member whose client wants the answer.
             guard RequestCheck.hasWrite(txn) else { break }
             return try writing { (state) throws(StoreError) in
                 try state.store.txn(txn, in: &state.backend, hasLease: { state.leases.contains($0) })
             }
         case .compaction:
             let compaction = try command.request(CompactionRequest.self)
+
+            // This only makes the old revisions unreadable. Each member deletes them later, at its own pace.
             return try writing { (state) throws(StoreError) in
                 try state.store.compact(at: compaction.revision, in: &state.backend, header: header, into: &bytes)
                 return nil
@@ -119,6 +128,8 @@ package struct StateMachine: ~Copyable {
         case .leaseGrant: return try grantLease(try command.request(LeaseGrantRequest.self), header, into: &bytes)
         case .leaseRevoke: return try revokeLease(try command.request(LeaseRevokeRequest.self).id, header, into: &bytes)
         case .leaseCheckpoint:
+            // A checkpoint records how much time leases have left. From cluster version 3.6 on, every member persists
+            // it, regardless of its own flags.
             let request = try command.request(LeaseCheckpointRequest.self)
             let isStored = clusterHas(.checkpoints)
             try onDatabase { () throws(BoltError) in try leases.apply(request, to: &backend, isStored: isStored) }
@@ -132,6 +143,8 @@ package struct StateMachine: ~Copyable {
                 (members, change: ConfChange) throws(MembershipError) in
                 effect = try members.apply(change, at: command.index).get()
             }
+
+            // Save Raft's list of voters and learners too, unless this is a replay and the stored one may be newer.
             if isNew { backend.setConfState(membership.confState) }
             if let effect { reply(to: effect, header, into: &bytes) }
             return outcome
@@ -152,7 +165,8 @@ package struct StateMachine: ~Copyable {
             return try changeMembers(command, isNew) {
                 (members, request: DowngradeInfoSetRequest) throws(MembershipError) in members.apply(request)
             }
-        // etcd before 3.1 wrote reads into the log. They change nothing, and no request waits for them.
+
+        // Before 3.1, etcd put range requests in the log. They change nothing, and nobody is waiting for them.
         case .nothing, .range: break
         case .authenticate, .authStatus, .authUserGet, .authUserList, .authRoleGet, .authRoleList:
             return try readUsers(command, header.response(at: store.revision), into: &bytes)
@@ -162,8 +176,7 @@ package struct StateMachine: ~Copyable {
         return .applied()
     }
 
-    /// Runs a change of keys, and then attaches the keys to their leases. The store rejects a request before it changes
-    /// anything.
+    /// Runs a write against the key-value store, then updates which keys are attached to which leases.
     mutating func writing(
         _ body: (inout StateMachine) throws(StoreError) -> OperationResult?
     ) throws(StopReason) -> Outcome {
@@ -172,6 +185,9 @@ package struct StateMachine: ~Copyable {
             if store.concernsLeases { attachChangedKeys() }
             return .applied(result)
         } catch {
+            // A rejection, such as a missing lease, happens on every member, and the store raises it before changing
+            // anything, so there's nothing to roll back. Any other error means we couldn't apply a write that other
+            // members may have applied, so this member has to stop rather than diverge (StateMachine-3).
             switch error {
             case .rejected(let rejection): return .rejected(rejection)
             case .impossibleKey: throw StopReason(error.description)
@@ -180,18 +196,19 @@ package struct StateMachine: ~Copyable {
         }
     }
 
+    /// Encodes the response to a successful membership change.
     private func reply(to effect: MembershipEffect, _ header: HeaderFields, into bytes: inout ByteBuffer) {
         let header = header.response(at: .zero)
         if case .added(let id) = effect {
             MemberAddResponse(header: header, member: membership[id]?.message, members: membership.list)
                 .encode(into: &bytes)
         } else {
-            // The responses to the other changes have the same fields.
+            // The remove, update and promote responses have the same fields, so one type can encode all three.
             MemberRemoveResponse(header: header, members: membership.list).encode(into: &bytes)
         }
     }
 
-    /// Changes the members in memory. If the entry is new, also changes them in the database.
+    /// Applies a change to the in-memory membership and, if the entry is new, saves it to the database.
     private mutating func changeMembers<Request: WireMessage>(
         _ command: Command, _ isNew: Bool, _ body: (inout Membership, Request) throws(MembershipError) -> Void
     ) throws(StopReason) -> Outcome {
@@ -202,6 +219,9 @@ package struct StateMachine: ~Copyable {
             guard let rejection = error.rejection else { throw StopReason(error.description) }
             return .rejected(rejection)
         }
+
+        // A replay only brings memory up to date. The database already has this change and possibly later ones, so
+        // saving it again could overwrite newer data.
         guard isNew else {
             membership.forgetUnsaved()
             return .applied()
@@ -216,7 +236,7 @@ extension Command {
 }
 
 extension Command.Kind {
-    /// Whether this program can apply such commands. Others must not be proposed: every member would stop.
+    /// Whether this server can apply this kind of command. Never propose one it can't, or every member will stop.
     package var isSupported: Bool {
         switch self {
         case .nothing, .range, .put, .deleteRange, .txn, .compaction, .alarm: true
@@ -226,12 +246,11 @@ extension Command.Kind {
         }
     }
 
-    /// Whether the command is about users or roles.
+    /// Whether this is an auth command. Their field numbers all fall within one range.
     package var isAuth: Bool { (Self.authEnable.rawValue...Self.authRoleRevokePermission.rawValue).contains(rawValue) }
 
-    /// Whether the command is applied again after a restart, although the database already contains its result. After a
-    /// restart, the list of members in memory is that of the last snapshot, so it needs all later changes again. (An
-    /// entry without data changes nothing, so applying it again is harmless.)
+    /// Whether the command must be replayed after a restart even if the database already has it. The in-memory
+    /// membership is restored from the last snapshot, so it needs every change since. Replaying a no-op is harmless.
     fileprivate var isKeptInMemory: Bool {
         switch self {
         case .nothing, .memberChange, .v2, .clusterVersionSet, .clusterMemberAttrSet, .downgradeInfoSet: true

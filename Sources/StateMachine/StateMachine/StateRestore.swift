@@ -1,11 +1,13 @@
-// StateRestore.swift: restoring the replicated state at a start.
+// StateRestore.swift: restoring the replicated state at startup.
 //
-// The log may contain commands of a later version, which this program does not know. If a member skipped them, its data
-// would silently differ from the rest of the cluster. Before it changes anything, it therefore searches the log for
-// them, and does not start if it finds any. Because nothing was changed, another program can still start on the same
-// directory.
+// The key index, leases, alarms and users are kept in memory, so a restarting member has to rebuild them from its
+// database. It then replays the Raft log to recover any changes that hadn't reached the database yet.
 //
-// This is the last file of the module. To see how each kind of data is changed, continue with MVCC/MVCC.swift,
+// That log may contain commands from a newer version that we don't understand, and skipping them would make this
+// member's data silently diverge. So the member scans the log before changing anything, and refuses to start if it
+// finds one. That way, a binary that does understand them can still start on the same data directory.
+//
+// This is the module's last file. To see how each kind of data is changed, continue with MVCC/MVCC.swift,
 // Leases/Leases.swift, Membership/Membership.swift, Alarms/Alarms.swift and Auth/Auth.swift.
 
 import Alarms
@@ -22,11 +24,11 @@ import Protobuf
 package import RaftMessages
 package import Trace
 
-/// Why a member must stop or cannot start, in words for its operator.
+/// A fatal error that tells the operator why a member has to stop or can't start.
 package struct StopReason: Error, CustomStringConvertible {
-    /// Nil if the files may be intact, for example because a later version has written them.
+    /// What's wrong with the member's files. Nil if they may be intact, for example if a newer version wrote them.
     package let fault: StorageFault?
-    /// What happened. A tool that knows more about the cluster prints only this, and gives its own advice.
+    /// What happened, without the advice. Tools that know more about the cluster print this and add their own.
     package let reason: String
     private let advice: String
 
@@ -51,7 +53,7 @@ package struct StopReason: Error, CustomStringConvertible {
     }
 }
 
-/// Accesses the database. An error stops the member.
+/// Runs a database operation, turning any error into one that stops the member.
 func onDatabase<Result>(_ body: () throws(BoltError) -> Result) throws(StopReason) -> Result {
     do throws(BoltError) { return try body() } catch {
         throw StopReason("the database cannot be read or changed: \(error)", fault: .databaseCorrupt)
@@ -59,12 +61,14 @@ func onDatabase<Result>(_ body: () throws(BoltError) -> Result) throws(StopReaso
 }
 
 extension StateMachine {
-    /// Restores the state from a database. `membership` is from the newest snapshot, so it may lack changes that the
-    /// database already contains. `progress` is called after every 100,000 revisions.
+    /// Restores the state from a database. `membership` comes from the latest snapshot, so it may be behind the
+    /// database until the log has been replayed. `progress` is called every 100,000 revisions.
     package init(
         restoring backend: consuming Backend, membership: Membership, leases options: Leases.Options = .init(),
         maxLearners: Int = 1, seed: UInt64, trace: Tracer, progress: (Int) -> Void = { _ in }
     ) throws(StopReason) {
+        // Rebuild the key index, then load the alarms and users. Batches commit atomically, so they all reflect the
+        // same applied index.
         let store: Store
         do throws(StoreError) {
             store = try Store(restoring: backend, seed: seed, trace: trace, progress: progress)
@@ -78,6 +82,10 @@ extension StateMachine {
         guard let auth = try onDatabase({ () throws(BoltError) in try Auth(restoring: backend, trace: trace) }) else {
             throw .corruptDatabase("the users and roles in the database cannot be decoded.")
         }
+
+        // Membership changes since the snapshot will be replayed, and must have the same outcome even if
+        // `--max-learners` has changed. Note which members the database knows, so that a learner that was rejected the
+        // first time is rejected again (LearnerLimit.swift).
         var membership = membership
         try onDatabase { () throws(BoltError) in try membership.limitLearners(to: maxLearners, after: backend) }
         let leases = try Self.leases(of: store, in: backend, options, trace)
@@ -89,8 +97,7 @@ extension StateMachine {
         self.membership = membership
     }
 
-    /// Where all parts report their events from now on. A state that is restored on another thread reports none
-    /// meanwhile.
+    /// Sends all further trace events to `trace`. A state machine restored on another thread emits none until then.
     package mutating func report(to trace: Tracer) {
         store.trace = trace
         alarms.trace = trace
@@ -98,7 +105,7 @@ extension StateMachine {
         leases.trace = trace
     }
 
-    /// Reads the leases, and finds out which keys are attached to them.
+    /// Loads the leases and reattaches their keys.
     private static func leases(
         of store: borrowing Store, in backend: borrowing Backend, _ options: Leases.Options, _ trace: Tracer
     ) throws(StopReason) -> Leases {
@@ -108,6 +115,9 @@ extension StateMachine {
         guard var leases = stored else {
             throw .corruptDatabase("the bucket \"lease\" of the database contains something else than leases.")
         }
+
+        // A stored lease doesn't list its keys. Instead, each key-value pair records its lease ID, so we rebuild the
+        // lists by scanning the current keys.
         if leases.count == 0 { return leases }
         do throws(StoreError) {
             try store.forEachKeyWithLease(in: backend) { leases.attach($0, to: $1) }
@@ -117,26 +127,30 @@ extension StateMachine {
         return leases
     }
 
-    /// Throws if the log contains a command that is still to be applied and that this program does not support.
+    /// Throws if an entry can't be decoded, or holds an unsupported command that we'd have to apply.
     package func check(_ entries: [Entry]) throws(StopReason) {
         for entry in entries {
             // `command` points into the entry's memory.
             defer { withExtendedLifetime(entry) {} }
             let command = try Command(entry)
+
+            // An unsupported command only matters if it's past the applied index, since `apply` skips earlier ones.
             if entry.index > backend.applied.index, !command.kind.isSupported { throw command.unsupported }
-            // Requests to the v2 store are applied again at every start.
+
+            // v2 requests are replayed on every startup, so check them whatever their index. We can apply the ones
+            // about membership, but not writes to the keys or users in etcd's v2 store.
             guard command.kind == .v2, let request = try? command.request(V2Request.self) else { continue }
             do { try Membership.rejectOldWrite(request) } catch { throw StopReason(error.description) }
         }
     }
 
-    /// Writes the auth revision to a new database, because every etcd database contains it.
+    /// Writes the initial auth revision to a new database, since every etcd database has one.
     package mutating func prepare() throws(StopReason) {
         try onDatabase { () throws(BoltError) in try auth.prepare(&backend) }
     }
 
-    /// Corrects the members in the database. etcd 3.5.1 may have left outdated ones there; the log and the snapshot are
-    /// right.
+    /// Makes the database's member list match the snapshot and the log, which are authoritative. etcd 3.5.1 may have
+    /// left stale members there. Call this after replaying the log.
     package mutating func repairMembers() throws(StopReason) {
         try onDatabase { () throws(BoltError) in try membership.repair(&backend) }
     }

@@ -1,40 +1,48 @@
-// Watch.swift: each watcher receives every change exactly once, even with 100,000 of them. START HERE.
+// Watch.swift: delivering every change to every watcher exactly once, even with 100,000 of them. START HERE.
 //
-// A client opens a STREAM and creates any number of WATCHERS on it. A watcher names a range of keys and a start
-// revision. It must receive every change in its range from that revision on: in order, without a gap and without a
-// repetition, even if the client reads slowly or starts a million revisions in the past. All watchers of a member are
-// in the `WatchHub`, called the hub. It stores one number per watcher to guarantee this:
+// A client opens a gRPC stream and creates any number of watchers on it, each with a key range and a start revision. A
+// watcher must get every change in its range from then on, in order and with no gaps or duplicates, even if its client
+// is slow or it starts a million revisions in the past.
 //
-//     next    the watcher needs no events before this revision
+// Queueing events for a slow client would take unbounded memory, and there's no need: the store's history
+// (MVCC/MVCC.swift) already has every change in order. So `WatchHub` (the hub), which holds all of a member's watchers,
+// only remembers how far into the history each one has gotten. There are two kinds of watchers:
 //
-// There is no queue of events: the store's history (MVCC/MVCC.swift) already has every change, in order, and the hub
-// reads it. A watcher that has received every event so far is SYNCED. At the end of each turn, the hub reads the new
-// revisions once for all of them, and one number, `notified`, says how far they are. All other watchers are LAGGING.
-// They read older parts of the history, one slice at a time:
+//     synced     Up to date. They share one cursor, `notified`, the last revision that was sent out. After a write,
+//                `notify` reads the new revisions once for all of them.
+//     unsynced   Behind, because they started in the past or their client was slow. Each has its own cursor, `next`,
+//                the first revision it still needs. `catchUp` replays the history from there.
 //
-//                 start <= revision                            start = 0 (from now on), or in the future
-//      create ------------------------+                  +----------------------------- create
-//                                     v                  v
-//                                +---------+  caught  +---------+
-//              slices  <-------- | unsynced | -------> | synced  | --------> new events, by `notify`
-//            of history          +---------+    up    +---------+
-//                                  |     ^                 |
-//        next < compacted:         v     +-----------------+   the stream is blocked: fell behind
-//        cancelled               (gone)
+// For example, the store is at revision 10 and a client watches /a from revision 8:
 //
-// If a client does not read, its stream becomes BLOCKED, and its watchers lag. Only `next` is kept in memory for them.
+//     what happens                               notified   the watcher         the client gets
+//     the watcher is created                     10         unsynced, next 8
+//     `catchUp` reads 8 to 10                    10         synced              any changes to /a in 8 to 10
+//     put /a, then `notify`                      11         synced              11
+//     the client stalls and its stream fills up  11         synced
+//     put /a, then `notify`, which can't send    12         unsynced, next 12
+//     put /a, then `notify`                      13         unsynced, next 12
+//     the client resumes, and `catchUp` runs     13         synced              12 and 13
 //
-// RULES    Watch-W1  A watcher receives its events in the order of their revisions and sub revisions. Each change in
-//              its range from the start revision on is sent exactly once, unless a filter drops it. The events of one
-//              revision are sent in one response, which may be split into fragments if it is large.
-//          Watch-W2  A synced watcher has received all events up to `notified`. When `notify` has finished, `next` of
-//              an unsynced watcher is at most `notified`, unless it starts later.
-//          Watch-W3  A synced watcher is in the list of its range, an unsynced one in the list of its stream.
-//          Watch-W4  If a response has no events (progress), all later events of this watcher, or of this stream, have
-//              greater revisions than its header.
-//          Watch-W5  If the next events of a watcher were compacted, it is cancelled.
-// IN ETCD    server/storage/mvcc/watchable_store.go: watchableStore. Lagging watchers are `unsynced` or `victims`.
-// READ NEXT  WatchRecords.swift: the data of each watcher and each stream.
+// Had the store been compacted at 13 before that last step, the watcher would have been canceled instead.
+//
+// The main path is WatchRecords.swift, WatchStates.swift, WatchRequests.swift, WatchChanges.swift, WatchNotify.swift,
+// WatchCatchUp.swift and WatchProgress.swift. Along it, read `hasCapacity` as "the client is keeping up", and ignore
+// the budgets, which only cap how long a call runs. WatchReplies.swift, Limits/, Tables/ and WatchInvariants.swift are
+// optional.
+//
+// RULES      Watch-W1  A watcher gets every change in its range from its start revision on exactly once, unless a
+//              filter drops it, ordered by revision and sub revision. A revision's events go in a single response,
+//              which may be split into fragments if it's large.
+//            Watch-W2  A synced watcher has been sent all its events through `notified`. Once `notify` has finished, an
+//              unsynced watcher's `next` is at most `notified`, unless its start revision is later.
+//            Watch-W3  A synced watcher is in its range's list, and an unsynced watcher is in its stream's list.
+//            Watch-W4  After a progress notification for a watcher or a stream, all of its events have higher revisions
+//              than the notification's header.
+//            Watch-W5  A watcher is canceled if the history it needs next has been compacted.
+// IN ETCD    server/storage/mvcc/watchable_store.go: watchableStore. Our unsynced watchers cover both its unsynced
+//            group and its victims.
+// READ NEXT  WatchRecords.swift: what we store for each watcher and stream.
 
 package import Containers
 package import Identifiers
@@ -42,27 +50,28 @@ package import MVCC
 package import Trace
 package import Work
 
-/// Identifies a client's watch stream. The server chooses the number, and never uses it again.
+/// Identifies a client's watch stream. The server assigns these numbers and never reuses one.
 package struct WatchStreamID: RawRepresentable, Hashable, Sendable {
     package var rawValue: UInt64
     package init(rawValue: UInt64) { self.rawValue = rawValue }
 }
 
-/// All watchers of this member's store.
+/// Tracks every watcher on this member and produces their responses. It does no I/O: the caller sends `replies`.
 ///
-/// Clients can see two differences from etcd. After a stream was blocked, the header of its next response contains the
-/// store's current revision; etcd keeps the first responses that did not fit and sends them unchanged. And a slice of
-/// history examines about 4,096 changes, so a watcher that matches few of them receives several small responses, where
-/// etcd reads the whole history at once and sends one.
+/// Clients can observe two differences from etcd. First, when a slow client resumes, the next response's header has the
+/// store's current revision, whereas etcd holds on to the first responses that didn't fit and sends them unchanged.
+/// Second, we replay about 4,096 changes at a time, so a watcher that matches few of them gets several small responses
+/// where etcd would read the whole history at once and send one.
 ///
-/// An idle watcher takes 48 bytes, and about 10 in a hash table. A watched range takes 56 bytes and its keys. A change
-/// costs one hash lookup, one search of a tree, and its responses.
+/// An idle watcher takes 48 bytes plus about 10 in a hash table, and a watched range takes 56 bytes plus its keys. Each
+/// change costs one hash lookup and one tree search, plus its responses.
 package struct WatchHub: ~Copyable {
     private let passedByAddress = PassedByAddress()
 
     /// Every event up to this revision has been sent to the synced watchers (Watch-W2).
     package internal(set) var notified: Revision
-    /// The revision of a store that has replaced the old one, until `notify` has made the watchers unsynced.
+    /// The store's revision after a snapshot moved it past `notified`. It stays set until `notify` has made the
+    /// watchers that missed something unsynced.
     var replacedAt: Revision?
 
     // Who is watching what (WatchRecords.swift).
@@ -73,19 +82,20 @@ package struct WatchHub: ~Copyable {
     /// The unsynced watchers' shared scan of the history (WatchCatchUp.swift).
     var scan = CatchUpScan()
     var progress = ProgressTimer()
-    /// The responses that the caller hasn't taken yet, in the order in which it must send them.
+    /// Responses waiting for the caller, which must send them in this order.
     package var replies = Queue<WatchReply>()
 
     // The rest is bookkeeping, which you can skip on a first read.
     let limits: Limits
     var memory = WatchMemory()
-    /// Scratch space for `notify` and `catchUp`. It holds views of pages, so it must be empty between calls.
+    /// Scratch space for `notify` and `catchUp`. It borrows bytes from backend pages, so it must be empty between
+    /// calls.
     var batch = EventBatch()
     package internal(set) var counts = WatchCounts()
     package var trace = Tracer.off
 
-    /// Creates a hub without watchers. `notified` is the current revision of the store. The seed only affects the
-    /// layout of data structures, not the events.
+    /// Creates an empty hub. Pass the store's current revision as `notified`. The seed only affects how the data
+    /// structures are laid out, not the events.
     package init(notified: Revision, limits: Limits = Limits(), seed: UInt64) {
         self.notified = notified
         self.limits = limits
@@ -103,7 +113,7 @@ package struct WatchHub: ~Copyable {
         streams.insert(WatchStream(id: id, client: memory.addStream(over: connection)))
     }
 
-    /// Removes the watchers of a stream that has ended for any reason. Call it again until it returns `.finished`.
+    /// Removes a stream and its watchers, whatever caused it to end. Keep calling this until it returns `.finished`.
     package mutating func close(_ id: WatchStreamID, _ budget: inout Budget) -> Completion {
         guard let stream = streams.find(id) else { return .finished }
         while streams[stream].newest != .none {
@@ -120,15 +130,17 @@ package struct WatchHub: ~Copyable {
         streams.close(stream)
         releaseResponses(of: stream)
         removeStream(of: streams[stream].client)
-        // If the stream is still in the queue, `gatherReaders` removes it there and then frees its row.
+
+        // The catch-up queue may still refer to this row, and would mistake a new stream that reused it for this one.
+        // In that case `requeue` frees the row once the stream has left the queue.
         if !streams[stream].isQueued { streams.free(stream) }
         return .finished
     }
 
     // MARK: Snapshots
 
-    /// Call this after the store was replaced by a snapshot from the leader. Each watcher continues in the new
-    /// store at its `next`. It is cancelled if the new history does not go back that far.
+    /// Call this after a snapshot from the leader has replaced the store. Each watcher resumes in the new store where
+    /// it left off, or is canceled if the new history doesn't go back that far.
     package mutating func storeReplaced(_ store: borrowing Store) {
         replacedAt = store.revision > notified ? store.revision : nil
     }

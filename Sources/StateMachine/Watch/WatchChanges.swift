@@ -1,19 +1,21 @@
-// WatchChanges.swift: reading events from the stored history.
+// WatchChanges.swift: reading events from the store's history.
 //
-// The bucket `key` is sorted by revision, so it contains the history of the store since the last compaction. This
-// is all that events need. The value of a put is already encoded in the form in which the event contains it:
+// Watches don't need an event log of their own. The backend's `key` bucket is sorted by revision, so scanning it yields
+// every change since the last compaction, in order. A put is even stored in the encoding that its event uses:
 //
-//     stored key                      stored value                          event
-//     5 _ 0                           KeyValue: key, revisions, value       PUT, kv = the stored value, byte for byte
-//     6 _ 0 t                         KeyValue: key only                    DELETE, kv = the key and revision 6
+//     stored key               stored value                       event
+//     5 _ 0                    KeyValue: key, revisions, value    PUT, kv = the stored value, byte for byte
+//     6 _ 0 t (a tombstone)    KeyValue: key only                 DELETE, kv = the key and revision 6
 //
-// PREVIOUS VALUES are looked up in the store's index, at the revision before the event, so all events of a transaction
-// have the values from before the transaction. A put that creates a key has no previous value, even if the same
-// transaction has deleted the key before (with a range without end: MVCC/RequestCheck.swift). If the revision before
-// the event is older than the last compaction, no previous value is sent.
+// A change is one such record, and an event is a change sent to one watcher. We read change by change but respond
+// watcher by watcher, so both `notify` and `catchUp` collect their matches in an `EventBatch` and then sort them:
+//
+//     changes    0: put /a    1: put /b
+//     matches    (w2, 0) (w4, 0) (w2, 1)
+//     sorted     (w2, 0) (w2, 1) | (w4, 0)      one response for w2 and one for w4
 //
 // IN ETCD    server/storage/mvcc/watchable_store.go: kvsToEvents.
-// READ NEXT  WatchNotify.swift: sending events to synced watchers.
+// READ NEXT  WatchNotify.swift: sending new events to synced watchers.
 
 import Backend
 import Bytes
@@ -22,11 +24,12 @@ import Identifiers
 import MVCC
 internal import Work
 
-/// One change of one key. It contains views of the tree's pages, so it is valid only until the backend changes.
+/// A put or delete of one key. It holds views (borrowed bytes) of B+tree pages, so it's only valid until the backend
+/// changes.
 struct WatchChange {
     let revision: Revision
     let isDelete: Bool
-    /// Whether the put starts a new generation of the key.
+    /// Whether this put created the key, or recreated it after a delete.
     let isCreation: Bool
     let key: ByteView
     /// For a put: the encoded `KeyValue`.
@@ -35,7 +38,7 @@ struct WatchChange {
     private(set) var previous = ByteView()
     private(set) var hasLoadedPrevious = false
 
-    /// The change that `history` is at.
+    /// Reads the change at the current position of `history`.
     init(_ history: History) throws(StoreError) {
         let stored = history.stored
         let keyValue = try history.keyValue()
@@ -46,27 +49,34 @@ struct WatchChange {
         value = history.value
     }
 
-    /// About the size of its event.
+    /// The approximate size of the event.
     var byteCount: Int { value.count + previous.count }
 
-    /// Looks up the previous value, once. Call it when a watcher needs it.
+    /// Fills in `previous` for a watcher that asked for it. Only the first call does the lookup.
     mutating func loadPrevious(
         _ store: borrowing Store, _ backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) {
         guard !hasLoadedPrevious else { return }
         hasLoadedPrevious = true
+
+        // A put that creates a key has no previous value, even if the key existed until the same transaction deleted it
+        // (which an open-ended range allows: MVCC/RequestCheck.swift). We also send none if the preceding revision has
+        // been compacted.
         guard !isCreation, revision.previous >= store.compacted else { return }
+
+        // Look the key up as of the preceding revision, so all of a transaction's events show the values from before
+        // the transaction.
         previous = try store.keyValue(key, at: revision.previous, in: backend, &budget) ?? ByteView()
     }
 }
 
 extension History {
-    /// Every change from this revision on.
+    /// Starts a scan at the first change in `revision` or later.
     init(_ backend: borrowing Backend, from revision: Revision) throws(StoreError) {
         try self.init(of: backend, from: KeyRevision(main: revision, sub: 0))
     }
 
-    /// The next change up to this revision; nil at the end.
+    /// Returns the current change and advances. Returns nil once the scan is past `revision` or the history ends.
     mutating func nextChange(upTo revision: Revision) throws(StoreError) -> WatchChange? {
         guard isValid, stored.revision.main <= revision else { return nil }
         let change = try WatchChange(self)
@@ -87,7 +97,7 @@ struct EventMatch: Comparable {
     static func < (left: EventMatch, right: EventMatch) -> Bool { left.bits < right.bits }
 }
 
-/// Working memory that collects changes and pairs them with the watchers that receive them.
+/// Scratch space for collecting changes and the watchers that should get them.
 struct EventBatch {
     /// The changes that at least one watcher receives.
     var changes: [WatchChange] = []
@@ -99,12 +109,12 @@ struct EventBatch {
     /// Records that a watcher receives the current change. Follow up with `keepIfMatched`.
     mutating func addMatch(for watcher: WatcherRow) { matches.append(EventMatch(watcher, change: changes.count)) }
 
-    /// Adds the change that the last hits refer to, if there are any.
+    /// Stores the current change if `addMatch` was called for it. All its watchers share this one copy.
     mutating func keepIfMatched(_ change: WatchChange) {
         if let last = matches.last, last.change == changes.count { changes.append(change) }
     }
 
-    /// Moves the batch out of the hub. If both shared its arrays, the first change would copy them.
+    /// Moves the batch out of the hub. If the hub kept a reference to the arrays, the first mutation would copy them.
     mutating func take() -> EventBatch { exchange(&self, with: EventBatch()) }
 
     /// Prepares the batch for the next revision.
@@ -115,7 +125,8 @@ struct EventBatch {
 
     private static let keptCapacity = threshold(100_000, atLeast: 0)
 
-    /// Removes the changes, because they are views. Keeps the capacity, unless it is unusually large.
+    /// Returns an empty batch to put back in the hub, so that no view outlives its page. It reuses the allocations
+    /// unless they've grown unusually large.
     mutating func emptied() -> EventBatch {
         guard max(matches.capacity, ranges.capacity) < Self.keptCapacity else { return EventBatch() }
         removeChanges()

@@ -1,10 +1,13 @@
-// WatchInvariants.swift: checks the rules of the hub that concern a single state.
+// WatchInvariants.swift: checking that the hub's lists, counters and watcher states agree.
 //
-// Tests call this check after every step. It covers the lists, the counters and the states of all watchers. Rules
-// about the order of events cannot be checked in a single state. For these, WatchModelTests compares all events
-// with a simple model.
+// A watcher that ends up in the wrong list may just stop getting events, long after the bug that put it there. To catch
+// that early, tests call `checkRules` after every step. It recounts the watchers from scratch and compares the results
+// with the hub's own bookkeeping.
 //
-// COST     Examines every watcher, stream and range, so it is only for tests.
+// Guarantees about event order can't be checked by looking at a single state. WatchModelTests covers those by comparing
+// every event against a simple model.
+//
+// COST     Visits every watcher, stream and range, so it's only for tests.
 // This is the last file of the module. Member/Reads/Watching.swift calls the hub.
 
 import Bytes
@@ -12,8 +15,10 @@ import Containers
 import Identifiers
 
 extension WatchHub {
-    /// Stops the process if a rule is broken.
+    /// Crashes the process if an invariant is violated.
     package func checkRules() {
+        // First count the watchers by scanning the table, which doesn't rely on any list. Then count them again by
+        // following the streams' and ranges' lists. A watcher that has dropped out of its list shows up as a mismatch.
         var alive = 0
         var unsynced = 0
         var reading = 0
@@ -36,6 +41,7 @@ extension WatchHub {
         checkRanges(reading)
     }
 
+    /// Checks that every watcher belongs to an open stream, and that each stream's counters match its lists.
     private func checkStreams() {
         var bytes = 0
         var siblings = 0
@@ -58,6 +64,8 @@ extension WatchHub {
             precondition(
                 countOfUnsynced(stream) == stream.unsyncedCount,
                 "Watch-W2: stream \(stream.id.rawValue) has a wrong number of unsynced watchers")
+
+            // A stream that has unsynced watchers and isn't blocked must be queued, or they might never catch up.
             let shouldWait = stream.unsyncedCount > 0 && stream.outstandingBytes <= limits.streamBytes
             precondition(
                 stream.isQueued || !shouldWait, "Watch-W1: stream \(stream.id.rawValue) is not in the queue")
@@ -82,6 +90,8 @@ extension WatchHub {
         return count
     }
 
+    /// Checks that every synced watcher is in its range's list, and that the hash table and interval tree hold the
+    /// right number of ranges. `reading` is the number of watchers that are partway through a large revision.
     private func checkRanges(_ reading: Int) {
         var intervals = 0
         var synced = 0

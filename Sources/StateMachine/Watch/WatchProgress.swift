@@ -1,22 +1,22 @@
-// WatchProgress.swift: sending the current revision to clients that receive no events.
+// WatchProgress.swift: progress notifications, which tell idle watchers how far they've gotten.
 //
-// A client stores the revision of the last event, so that it can continue there after a lost connection. If its
-// keys do not change for a week, but others do, that revision is a week old. Its history has been compacted by
-// then, and the client must read all its keys again. To prevent this, a client can request progress notifications.
-// These are responses without events:
+// A client remembers the revision of its last event so it can resume from there after reconnecting. But if its keys
+// don't change for a week while others do, that revision will have been compacted, and the client has to reread all its
+// keys even though it missed nothing. A progress notification prevents this. It's a response with no events that gives
+// the client a newer revision to resume from:
 //
-//     revision   40          41 ... 977 (other keys)                977
-//     watcher    event 40                                           progress: 977     "no events for you up to 977"
+//     revision   40          41 ... 977 (other keys)     977
+//     watcher    event 40                                progress: 977     "you have everything through 977"
 //
-// A client can receive them in two ways. Watchers with the option `progress_notify` receive one every ten minutes,
-// unless they have received another response in that time. Each stream adds up to a tenth to the interval, so that
-// a thousand streams do not send at the same moment. And a client can request progress immediately, for all
-// watchers of a stream together (watch ID -1).
+// That claim has to be true (Watch-W4). If we still owed the watcher an event at 900 and the connection dropped, the
+// client would resume at 978 and never see it. So we only notify synced watchers, and we report `notified` rather than
+// the store's revision, which may be ahead of what we've sent.
 //
-// A notification contains the revision `notified`. Only synced watchers receive one, and only if their start revision
-// is not in the future, which guarantees that all their later events have greater revisions (Watch-W4).
+// There are two ways to get a notification. A client can request one at any time for its whole stream (watch ID -1). Or
+// it can create a watcher with `progress_notify`, which gets one every ten minutes unless it had events in that
+// interval.
 //
-// READ NEXT  WatchMemory.swift: how clients share the memory.
+// READ NEXT  WatchReplies.swift: encoding responses. The main path ends here, and the rest of the module is optional.
 
 import Bytes
 import Containers
@@ -26,6 +26,7 @@ package import MVCC
 import Trace
 package import Work
 
+/// Schedules the periodic notifications for all streams.
 struct ProgressTimer {
     /// The latest time passed to `open` or `advance`, in milliseconds.
     var now: Int64 = 0
@@ -35,47 +36,55 @@ struct ProgressTimer {
     var cursor: ProgressCursor?
 }
 
-/// Where the sending of notifications continues.
+/// The position within a round of notifications, which can take several calls to `advance`.
 struct ProgressCursor {
-    /// The streams that are left.
+    /// The stream rows we haven't visited yet.
     fileprivate var streams: Range<Int>
-    /// The next watcher of the current stream.
+    /// The next watcher to visit on the current stream, or `.none` to move on to the next stream.
     var watcher = WatcherRow.none
 }
 
 extension WatchHub {
-    /// Whether to call `advance` again at once.
+    /// Whether a round of notifications is unfinished, so `advance` should be called again right away.
     package var isSendingProgress: Bool { progress.cursor != nil }
 
-    /// When to call `advance`, if nothing else happens before.
+    /// When `advance` next needs to be called, or nil if nothing is scheduled.
     package var nextWakeMilliseconds: Int64? { progress.nextDue }
 
-    /// Looking at a watcher is much faster than looking up a key.
+    /// How many visits count as one work unit. Visiting a watcher is much cheaper than looking up a key.
     private static var visitsPerUnit: Int { 16 }
 
-    /// Whether a watcher has received all events up to `notified`, and its start revision is not in the future.
+    /// Whether it's safe to tell this watcher's client to resume after `notified`.
     private func isUpToDate(_ watcher: Watcher) -> Bool {
+        // Being synced isn't enough. Suppose a client watches from revision 50 while the store is at 40. Reporting 40
+        // would make it resume at 41 after a reconnect and get events it never asked for. So we report nothing before
+        // the start revision, like etcd since 3.5.8.
         watcher.state == .synced && !(watcher.options.contains(.startsInFuture) && watcher.next > notified)
     }
 
     // MARK: On request
 
-    /// Responds with the progress of the whole stream. Sends nothing if a watcher of it is not up to date.
-    /// The watchers are visited only if one of them may start in the future. If the budget is not enough to visit all
-    /// of them, nothing is sent.
+    /// Answers a progress request for a whole stream. Sends nothing if any of its watchers isn't up to date, or if the
+    /// budget runs out before we can tell.
     mutating func sendProgress(on stream: StreamRow, _ header: HeaderFields, _ budget: inout Budget) {
+        // The client applies this response to every watcher on the stream, so a single unsynced one rules it out.
         guard streams[stream].activeCount > 0, streams[stream].syncedCount == streams[stream].activeCount else {
             return
         }
+
+        // So does one whose start revision is still in the future. `latestStart` usually shows there's none without
+        // visiting the watchers. If it says there may be one, recompute it, since that watcher may have been canceled.
         if streams[stream].latestStart > notified { updateLatestStart(of: stream, &budget) }
         guard streams[stream].latestStart <= notified else { return }
+
+        // This goes in the same queue as the events, so it can't overtake the ones it vouches for.
         reply(
             WatchResponse(header: header.response(at: notified), watchID: -1), to: stream)
         trace.emit(
             WatchProgressSent(stream: streams[stream].id.rawValue, watcher: -1, revision: notified))
     }
 
-    /// Computes `latestStart` again, because the watcher that has set it may have been cancelled.
+    /// Recomputes `latestStart` from the stream's watchers. Leaves it unchanged if the budget runs out.
     private mutating func updateLatestStart(of stream: StreamRow, _ budget: inout Budget) {
         var latest = Revision.zero
         var row = streams[stream].newest
@@ -91,17 +100,19 @@ extension WatchHub {
         streams[stream].latestStart = latest
     }
 
-    // MARK: At intervals
+    // MARK: Periodic notifications
 
-    /// Call this for each new watcher that wants progress notifications.
+    /// Registers a new watcher that wants progress notifications. A stream's watchers share one timer, which the first
+    /// of them starts.
     mutating func expectProgress(on stream: StreamRow) {
         if streams[stream].progressCount == 0 { schedule(stream) }
         streams[stream].progressCount += 1
     }
 
-    /// Schedules the next notifications of a stream. The interval varies by up to a tenth. The variation is
-    /// computed from the stream's number, because this module has no random generator.
+    /// Schedules a stream's next notifications for one interval from now.
     private mutating func schedule(_ stream: StreamRow) {
+        // Add up to 10% of jitter, so that a thousand streams opened together don't all send at once. This module has
+        // no random number generator, so we hash the stream's ID instead.
         let spread = UInt64(max(limits.progressMilliseconds / 10, 1))
         let share = (streams[stream].id.rawValue &* 0x9E37_79B9_7F4A_7C15) >> 32
         let next = progress.now + limits.progressMilliseconds + Int64(share % spread)
@@ -109,16 +120,22 @@ extension WatchHub {
         progress.nextDue = min(progress.nextDue ?? next, next)
     }
 
-    /// Sends the next slice of the notifications that are due. Usually it only compares two numbers.
+    /// Advances the clock and sends as many due notifications as the budget allows. Usually none are due, and this only
+    /// compares two numbers.
     package mutating func advance(toMilliseconds now: Int64, _ header: HeaderFields, _ budget: inout Budget)
         -> Completion
     {
         progress.now = max(progress.now, now)
+
+        // When the earliest timer expires, start a round over all the streams. The round recomputes `nextDue` as it
+        // goes.
         if progress.cursor == nil {
             guard let due = progress.nextDue, due <= progress.now else { return .finished }
             progress.nextDue = nil
             progress.cursor = ProgressCursor(streams: streams.rows.indices)
         }
+
+        // There may be too many watchers to visit in one call, so the cursor remembers where to resume.
         while progress.cursor != nil {
             if budget.isSpent { return .unfinished }
             let before = replies.count
@@ -128,7 +145,7 @@ extension WatchHub {
         return .finished
     }
 
-    /// Visits the next watcher of a stream whose notifications are due, or the next stream.
+    /// Takes one step in the round: visits the current stream's next watcher or, if there's none, the next stream.
     private mutating func visitNext(_ header: HeaderFields) {
         if let row = progress.cursor?.watcher, row != .none {
             progress.cursor?.watcher = watchers[row].older
@@ -140,6 +157,8 @@ extension WatchHub {
         }
         let stream = StreamRow(index)
         guard streams[stream].isOpen, streams[stream].progressCount > 0 else { return }
+
+        // If this stream is due, visit its watchers next and restart its timer. Otherwise just note when it will be.
         if streams[stream].nextProgress <= progress.now {
             progress.cursor?.watcher = streams[stream].newest
             schedule(stream)
@@ -148,9 +167,13 @@ extension WatchHub {
         }
     }
 
+    /// Sends one watcher its periodic notification, if it wants and needs one.
     private mutating func sendProgress(to row: WatcherRow, _ header: HeaderFields) {
         let watcher = watchers[row]
         guard watcher.options.contains(.progress), watcher.state != .compacted else { return }
+
+        // A watcher that had events in this interval already knows a recent revision, so it skips this notification. We
+        // clear the flag for the next interval, and test the copy we took before clearing it.
         watchers[row].options.remove(.hasResponse)
         guard !watcher.options.contains(.hasResponse), isUpToDate(watcher), hasCapacity(watcher.stream) else { return }
         reply(

@@ -1,41 +1,39 @@
-// WatchRecords.swift: the data of each watcher and each stream.
+// WatchRecords.swift: what we store for each watcher and stream.
 //
-// A large cluster has tens of thousands of watchers, and most of them are idle, so an idle watcher must be small. It is
-// one row of an array, and lists of watchers are linked by row numbers of four bytes instead of references:
+// A large cluster has tens of thousands of watchers, most of them idle, so we can't look at all of them on every write.
+// Instead, each one sits in a linked list where the code that serves it will look (Watch-W3). A write starts from a
+// key, so synced watchers are listed under their key range. Catching up starts from a client that's ready for more, so
+// unsynced watchers are listed under their stream:
 //
-//     Watcher    id 8 | next 8 | stream 4 | range 4 | list 4 + 4 | siblings 4 + 4 | options 1 | state 1 | reader 2
+//     range /pods/   synced    --> w4 <-> w2            who gets a new change to /pods/a?
+//     stream 7       unsynced  --> w9 <-> w1            who on this stream needs to catch up?
+//     stream 7       newest    --> w9 <-> w4 <-> w1     who has to go when this stream closes?
 //
-//     stream 7: newest   --> w9 <-> w4 <-> w1          siblings: all watchers of the stream
-//     range 3:  synced   --> w4 <-> w2                 list: the synced watchers of a range
-//     stream 7: unsynced  --> w9 <-> w1                 list: the unsynced watchers of a stream, in order
+// A watcher is never both synced and unsynced, so the first two lists share the same links. The third has its own.
 //
-// A watcher is either synced or unsynced (Watch-W3), so one pair of links is enough for both kinds of lists. In the
-// code, `row` is the row of a watcher and `stream` the row of a stream.
+// Watchers, streams and ranges live in tables and refer to each other by row number. You can read a row as a pointer:
+// `watchers[row]` is a watcher, `streams[stream]` is a stream, and `.none` ends a list.
 //
-// CANCELLED BY A COMPACTION. If a compaction cancels a watcher, its ID remains in use until the client cancels the
-// watcher too or closes the stream, as in etcd. The client's cancel request thus still gets a response, and no new
-// watcher receives the ID before. In this state a watcher is still among the siblings of its stream, but in no other
-// list.
-//
-// COST     48 bytes per watcher. Rows are reused; their number never shrinks.
-// READ NEXT  RowHashTable.swift: finding a watcher by its ID. It and the two files after it make the search for watchers
-//            fast; at first you can skip to WatchRequests.swift.
+// COST       48 bytes per watcher. Rows are reused, but the tables never shrink.
+// READ NEXT  WatchStates.swift: moving watchers between these lists.
 
 import Identifiers
 
 enum WatcherState: UInt8 {
+    /// The row is unused.
     case free
-    /// The watcher has received all events so far.
+    /// Up to date, and getting new events from `notify`.
     case synced
-    /// The watcher must read history.
+    /// Behind, and waiting for `catchUp` to replay the history from `next`.
     case unsynced
-    /// The watcher is reading history, during one call of `catchUp`, or several for a large revision.
+    /// Behind, and being served by `catchUp` right now. This lasts for one call, or several for a large revision.
     case reading
-    /// A compaction has cancelled the watcher, and its client has not cancelled it yet.
+    /// Canceled because the history it needed was compacted. It stays in its stream's list of all watchers, and no
+    /// other, to reserve its ID until the client cancels it too or closes the stream.
     case compacted
 }
 
-/// The options of a watch request, and two flags of the hub.
+/// The options from the client's create request, plus two flags that the hub sets.
 struct WatcherOptions: OptionSet {
     let rawValue: UInt8
 
@@ -45,14 +43,14 @@ struct WatcherOptions: OptionSet {
     static let fragment = WatcherOptions(rawValue: 2)
     /// Send progress notifications.
     static let progress = WatcherOptions(rawValue: 4)
-    /// Do not send puts.
+    /// Filter out puts.
     static let noPuts = WatcherOptions(rawValue: 8)
-    /// Do not send deletions.
+    /// Filter out deletes.
     static let noDeletes = WatcherOptions(rawValue: 16)
-    /// The watcher has received a response since the last progress notification was due, so it does not need the
-    /// next one.
+    /// Set by the hub: the watcher has been sent events during this progress interval, so it can skip the next progress
+    /// notification.
     static let hasResponse = WatcherOptions(rawValue: 32)
-    /// The start revision was in the future. No progress is reported before it.
+    /// Set by the hub: the start revision was in the future, so we report no progress until the store reaches it.
     static let startsInFuture = WatcherOptions(rawValue: 64)
 
     /// Whether a filter drops the event.
@@ -60,52 +58,57 @@ struct WatcherOptions: OptionSet {
     func drops(isDelete: Bool) -> Bool { contains(isDelete ? .noDeletes : .noPuts) }
 }
 
+/// One client subscription to a key or a key range.
 struct Watcher {
     /// The watch ID, unique on its stream.
     var id: Int64 = 0
-    /// The first revision whose events the watcher has not received. Not updated while the watcher is synced: it has
-    /// then also received everything up to `notified`.
+    /// The watcher's cursor: it needs no events before this revision. We don't update it while the watcher is synced,
+    /// since that would mean touching every watcher on every write. A synced watcher also has everything through
+    /// `notified`, however old its `next` is.
     var next = Revision.zero
-    /// The rows of its stream and its range.
+    /// The stream it belongs to and the key range it watches. Watchers of the same keys share a range.
     var stream = StreamRow.none
     var range = RangeRow.none
-    /// The neighbours in the list for its state.
+    /// Its neighbors in the synced, unsynced or reading list, depending on `state`.
     var before = WatcherRow.none
     var after = WatcherRow.none
-    /// The neighbours among the watchers of its stream.
+    /// Its neighbors in the list of all its stream's watchers.
     var newer = WatcherRow.none
     var older = WatcherRow.none
     var options = WatcherOptions()
     var state = WatcherState.free
-    /// Its index in `CatchUpScan.readers`, while it reads history.
+    /// Its index in `CatchUpScan.readers`. Only valid in the `reading` state.
     var reader: UInt16 = 0
 }
 
+/// One gRPC watch stream, which carries the responses for any number of watchers.
 struct WatchStream {
     let id: WatchStreamID
     /// The connection that this stream's memory is charged to.
     let client: WatchClient
-    /// The watcher created last. It is linked to the others.
+    /// The most recently created watcher. Follow `older` from here to visit them all.
     var newest = WatcherRow.none
-    /// The unsynced watchers, in the order in which they are served.
+    /// The unsynced watchers, in the order they'll be served.
     var unsynced = WatchList()
     var unsyncedCount = 0
-    /// The number of watchers that have not ended, and how many of them are synced.
+    /// The number of watchers that haven't been canceled, and how many of those are synced.
     var activeCount = 0
     var syncedCount = 0
-    /// No watcher starts after this revision. It can be too high after a watcher was cancelled.
+    /// An upper bound on the watchers' future start revisions. Canceling a watcher can leave it too high.
     var latestStart = Revision.zero
-    /// Where the search for a free ID begins.
+    /// The first watch ID to try when the server assigns one.
     var nextID: Int64 = 0
-    /// The bytes that the client has not taken yet.
+    /// The bytes of responses that the client hasn't taken yet. When there are too many, the stream is blocked and gets
+    /// no more events until it has drained.
     var outstandingBytes = 0
-    /// The events that they contain, and the size of the responses with those events.
+    /// The number of events in those responses, and the size of just the responses that carry events.
     var outstandingEvents = 0
     var eventBytes = 0
     /// The number of watchers that want progress notifications, and when the next ones are due.
     var progressCount = 0
     var nextProgress: Int64 = 0
-    /// Whether the stream is in the catch-up queue, or is blocked with its client and will return to it.
+    /// Whether the stream is in the catch-up queue. It stays true while the stream is temporarily out of the queue,
+    /// either being served or parked under memory pressure.
     var isQueued = false
     var isOpen = true
 }

@@ -1,20 +1,16 @@
-// WatchRequests.swift: the requests on a watch stream: create, cancel and progress.
+// WatchRequests.swift: handling create, cancel and progress requests on a watch stream.
 //
-// Responses to requests are sent on the same stream as the events. The order between them is defined:
+// One stream carries the events for many watchers as well as the responses to the client's requests. The client tells
+// them apart by watch ID, and relies on their order:
 //
-//     create    One response with `created`, before any event of the watcher. Its header has the store's revision,
-//               and a watcher without a start revision receives all events after it. If the watcher cannot be
-//               created, the response has `created`, `canceled` and the ID -1.
-//     cancel    One response with `canceled`. No event of the watcher follows it. An unknown ID gets no response.
-//     progress  One response with the ID -1, if the stream has watchers and all of them have received all events.
-//               Otherwise there is no response, and the client must send the request again.
+//     create    One response with `created` set, ahead of any of the watcher's events. Its header has the store's
+//               revision, and a watcher with no start revision gets every event after that. If the request is
+//               rejected, the response has both `created` and `canceled` set, and the ID -1.
+//     cancel    One response with `canceled` set, and no more events after it. An unknown ID gets no response.
+//     progress  One response with the ID -1, if the stream has watchers and they're all up to date. Otherwise
+//               there's no response, and the client has to ask again.
 //
-// WATCH IDS. If the client sends 0, the server chooses: it counts up from 0 and skips IDs in use. Any other ID is
-// chosen by the client.
-//
-// WATCHERS THAT START IN THE FUTURE. Suppose a client watches from revision 50, and the store is at 40. A progress
-// response with revision 40 would make the client resume at 41 after a reconnect and receive events that it does not
-// want, so no progress is reported before the start revision, as in etcd since 3.5.8.
+// None of this goes through Raft. A watcher exists only on the member that its client is connected to.
 //
 // IN ETCD    server/etcdserver/api/v3rpc/watch.go: serverWatchStream.
 // READ NEXT  WatchChanges.swift: where events come from.
@@ -29,8 +25,9 @@ import Trace
 package import Work
 
 extension WatchHub {
-    /// Handles one request. A watcher is not created if there is an `error`, because the user may not read its keys.
-    /// Throws if the message cannot be decoded; the stream must then be closed.
+    /// Handles one request from the client. Pass an `error` to reject a create request, for example because the user
+    /// isn't allowed to read the keys. Throws if the message can't be decoded, and the caller must then close the
+    /// stream.
     package mutating func request(
         _ message: ByteView, on id: WatchStreamID, unless error: APIError? = nil, _ store: borrowing Store,
         _ header: HeaderFields, _ budget: inout Budget
@@ -40,6 +37,8 @@ extension WatchHub {
         case .createRequest(let request):
             if let error { return refuse(error.watchText, on: stream, store, header) }
             create(request, on: stream, store, header)
+
+            // If that exceeded the memory limit for watchers, evict some from the client that uses the most.
             for row in excessWatchers() { cancel(row, because: .noMemory, store, header) }
         case .cancelRequest(let request):
             if let row = watchers.find(request.watchID, on: stream) { cancel(row, because: nil, store, header) }
@@ -50,7 +49,7 @@ extension WatchHub {
 
     // MARK: Create
 
-    /// The reasons for not creating a watcher, or for ending one, with etcd's messages.
+    /// Why a watcher was rejected or canceled. The messages match etcd's.
     private enum Rejection: String {
         case emptyRange = "mvcc: watcher range is empty"
         case duplicateID = "mvcc: duplicate watch ID provided on the WatchStream"
@@ -59,14 +58,19 @@ extension WatchHub {
         case noMemory = "etcdserver: too many requests"
     }
 
+    /// Creates a watcher, synced or unsynced depending on its start revision, or tells the client why it can't.
     private mutating func create(
         _ request: WatchCreateRequest, on stream: StreamRow, _ store: borrowing Store, _ header: HeaderFields
     ) {
+        // Keys can't be empty, so an empty one stands for the smallest possible key, a single zero byte.
         let first: ByteSlice = request.key.isEmpty ? [0] : request.key
         let end = RangeEnd(request.rangeEnd.view)
         if let rejection = rejection(of: request, first, end, on: stream) {
             return refuse(rejection.rawValue, on: stream, store, header)
         }
+
+        // Acknowledge first, so the client learns the watch ID before any event carries it. The client can pick the ID
+        // itself, or send 0 to have us assign one.
         var response = WatchResponse(header: header.response(at: store.revision), created: true)
         response.watchID = request.watchID == 0 ? freeID(on: stream) : request.watchID
         reply(response, to: stream)
@@ -76,6 +80,15 @@ extension WatchHub {
         watcher.stream = stream
         watcher.options = options(of: request)
         watcher.range = ranges.acquire(first.view, end)
+
+        // Decide where the watcher starts. Say the store is at revision 40:
+        //
+        //     start 0 ("from now on")   synced, next 41
+        //     start 50                  synced, next 50: it has missed nothing, and `notify` skips it until then
+        //     start 30                  unsynced, next 30: `catchUp` replays 30 to 40, or cancels it if 30 is compacted
+        //
+        // "Now" is the store's revision, which we just put in the header. `notified` may still be at 38, and starting
+        // from there would send the client writes from before its watch.
         let isSynced = request.startRevision == .zero || request.startRevision > store.revision
         watcher.next = isSynced ? max(request.startRevision, store.revision.next) : request.startRevision
         if request.startRevision > store.revision { watcher.options.insert(.startsInFuture) }
@@ -89,6 +102,7 @@ extension WatchHub {
                 start: request.startRevision, synced: isSynced))
     }
 
+    /// Tells the client that its create request was rejected.
     private mutating func refuse(
         _ reason: String, on stream: StreamRow, _ store: borrowing Store, _ header: HeaderFields
     ) {
@@ -99,6 +113,7 @@ extension WatchHub {
             to: stream)
     }
 
+    /// Validates a create request. Returns nil if the watcher can be created.
     private func rejection(
         of request: WatchCreateRequest, _ first: ByteSlice, _ end: RangeEnd, on stream: StreamRow
     ) -> Rejection? {
@@ -122,11 +137,13 @@ extension WatchHub {
         return options
     }
 
-    /// The next ID that is not in use on the stream. If the client has chosen hundreds of the next ones itself, the
-    /// search continues at an ID that the client cannot predict.
+    /// Assigns a watch ID that isn't in use on this stream, normally by counting up from 0.
     private mutating func freeID(on stream: StreamRow) -> Int64 {
         var attempts = 0
         var id = streams[stream].nextID
+
+        // Skip IDs that the client picked itself. It could have taken a long run of them and made this loop slow, so
+        // after every 256 attempts we jump ahead by a distance it can't predict.
         while watchers.find(id, on: stream) != nil {
             attempts += 1
             let distance = attempts % 256 == 0 ? Int64(WatcherTable.hash(id, stream, watchers.seed)) : 1
@@ -138,7 +155,7 @@ extension WatchHub {
 
     // MARK: Cancel
 
-    /// Removes a watcher, and tells its client. `reason` is nil if the client has asked for it.
+    /// Removes a watcher and tells its client. `reason` is nil if the client asked to cancel.
     private mutating func cancel(
         _ row: WatcherRow, because reason: Rejection?, _ store: borrowing Store, _ header: HeaderFields
     ) {
@@ -156,14 +173,18 @@ extension WatchHub {
                 why: reason == nil ? "the client asked for it" : "another client needs its memory"))
     }
 
-    /// Cancels an unsynced watcher whose next revisions have been compacted (Watch-W5). As in etcd, the header's revision
-    /// is 0.
+    /// Cancels an unsynced watcher because the history it needs has been compacted (Watch-W5).
     mutating func cancelCompacted(
         _ row: WatcherRow, _ store: borrowing Store, _ header: HeaderFields
     ) {
+        // Stop the events but keep the ID reserved, as etcd does. If the client cancels this watcher too, it still gets
+        // a response, and its request can't hit a new watcher that has reused the ID.
         let watcher = watchers[row]
         deactivate(row)
         watchers[row].state = .compacted
+
+        // Tell the client the oldest revision it can still watch from. It typically rereads its keys and starts a new
+        // watch. The header's revision is 0, as in etcd.
         reply(
             WatchResponse(
                 header: header.response(at: .zero), watchID: watcher.id, canceled: true,
@@ -177,7 +198,7 @@ extension WatchHub {
 }
 
 extension APIError {
-    /// The reason for a watcher's end. Go prints errors of gRPC calls in this way.
+    /// This error as a cancel reason, formatted the way Go prints gRPC errors.
     fileprivate var watchText: String {
         let code =
             switch self {

@@ -1,6 +1,21 @@
 // WatchStates.swift: a watcher's life cycle, and how it moves between synced and unsynced.
 //
-// READ NEXT  WatchRequests.swift
+//     created with a start revision                         created with no start revision,
+//     that the store has reached                            or one in the future
+//           |                                                     |
+//           v        `catchUp` picks it            caught up      v
+//        unsynced  ---------------------> reading ------------> synced
+//         |  ^  ^                            |                    |
+//         |  |  +------- still behind -------+                    |
+//         |  +---------- `fallBehind`: the client is slow --------+
+//         v
+//     compacted    the history at `next` is gone
+//
+// The client can cancel a watcher in any state. The two transitions to get right are the handoffs between `notify` and
+// `catchUp`, where being off by one revision loses an event or sends it twice. One is `fallBehind`, below, and the
+// other is `finishReading` in WatchCatchUp.swift.
+//
+// READ NEXT  WatchRequests.swift: creating and canceling watchers.
 
 import Containers
 import Identifiers
@@ -9,7 +24,7 @@ import Trace
 extension WatchHub {
     // MARK: Synced and unsynced
 
-    /// Removes a watcher from the list for its state (Watch-W3).
+    /// Unlinks a watcher from the list that its state puts it in (Watch-W3). Call this before changing the state.
     mutating func leaveList(_ row: WatcherRow) {
         let watcher = watchers[row]
         switch watcher.state {
@@ -25,14 +40,16 @@ extension WatchHub {
         }
     }
 
-    /// Call this when a watcher has received all events (Watch-W2). It must be in no list.
+    /// Hands a watcher to `notify`. It must have all its events through `notified` (Watch-W2), and must not be in a
+    /// synced, unsynced or reading list.
     mutating func becomeSynced(_ row: WatcherRow) {
         watchers[row].state = .synced
         streams[watchers[row].stream].syncedCount += 1
         watchers.append(row, to: &ranges.rows[watchers[row].range].synced)
     }
 
-    /// Makes a watcher read history, starting at its `next`. It must be in no list.
+    /// Hands a watcher to `catchUp`, which will replay the history from its `next`. It must not be in a synced,
+    /// unsynced or reading list.
     mutating func becomeUnsynced(_ row: WatcherRow) {
         let stream = watchers[row].stream
         watchers[row].state = .unsynced
@@ -42,10 +59,15 @@ extension WatchHub {
         enqueue(stream)
     }
 
-    /// Makes a synced watcher unsynced, because it misses the events from revision `next` on: its stream is blocked, the
-    /// revision has too many events to collect them at once, or the store was replaced.
+    /// Makes a synced watcher unsynced. `next` is the first revision it has missed, because its client isn't keeping
+    /// up, the revision has too many events to collect at once, or a snapshot replaced the store.
     mutating func fallBehind(_ row: WatcherRow, next: Revision) {
+        // Take the watcher out of its range's list so `notify` stops finding it. Otherwise it could be sent a later
+        // revision ahead of the one it missed.
         leaveList(row)
+
+        // Record where to resume. The cursor hasn't moved since the watcher became synced, so catching up from the old
+        // value would repeat every event since then. We don't keep the missed events, since they're in the history.
         watchers[row].next = next
         becomeUnsynced(row)
         trace.emit(
@@ -74,6 +96,9 @@ extension WatchHub {
     mutating func remove(_ row: WatcherRow) {
         let watcher = watchers[row]
         if watcher.state != .compacted { deactivate(row) }
+
+        // If a round of progress notifications is paused at this watcher, move it along so it won't resume at a free
+        // row.
         if progress.cursor?.watcher == row { progress.cursor?.watcher = watcher.older }
         watchers.remove(row, from: &streams[watcher.stream])
     }

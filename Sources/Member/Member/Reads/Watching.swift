@@ -1,17 +1,18 @@
-// Watching.swift: when watchers receive new events.
+// Watching.swift: scheduling watch work on the member's event loop.
 //
-// The hub (Watch.swift) knows which watcher wants which keys, and reads the events from the store. The member decides
-// when it does so:
+// The hub (Watch.swift) knows who is watching which keys and reads their events from the store, but it only runs when
+// it's called. The member fits that work into its turns (event loop iterations):
 //
-//     once per turn        for all writes of the turn, so that the events of a busy key share one write to the socket
-//     before a compaction  events must be sent before the compaction removes them from the store
-//     one slice per turn   for watchers that read old revisions, or that lag because their stream was full
+//     once per turn         send new events for all the turn's writes, so a busy key's events share one socket write
+//     before a compaction   send new events early, because the compaction could remove them from the store
+//     one slice per turn    replay a bounded piece of history to watchers that started in the past or fell behind
 //
-// Usually, a write's response and its events leave in the same turn, the response first. A long response, a lagging
-// watcher or very many events need more turns. Clients must not rely on the order, which etcd does not guarantee.
+// A write's response and its events usually go out in the same turn, response first. But a long response, an unsynced
+// watcher or a very large number of events takes more turns, so clients mustn't rely on that order. etcd doesn't
+// guarantee it either.
 //
-// BACKPRESSURE. The hub counts the bytes that it has passed to the shell for each stream and connection, and stops
-// at a limit. The shell calls `watchDrained` when all of them were sent.
+// For backpressure, the hub counts the bytes it has produced for each stream and connection, and stops sending events
+// at a limit. The shell (the I/O code) calls `watchDrained` once it has sent them all, which lets the events resume.
 //
 // IN ETCD    server/etcdserver/api/v3rpc/watch.go: serverWatchStream.
 // READ NEXT  DatabaseMaintenance.swift
@@ -27,7 +28,7 @@ import Trace
 import Watch
 import Work
 
-/// For the metrics.
+/// The watch statistics that we export as metrics.
 package struct WatcherCounts {
     package let all: Int
     package let unsynced: Int
@@ -35,17 +36,20 @@ package struct WatcherCounts {
     package let pendingEvents: Int
 }
 
-/// The watchers connected to this member. They are not replicated.
+/// The watchers connected to this member. They aren't replicated, so a client that fails over has to recreate them.
 struct Watchers: ~Copyable {
     private var hub: WatchHub
-    /// The streams that have ended, and still have watchers.
+    /// Streams that have ended but still have watchers to remove.
     private var closing: [WatchStreamID] = []
-    /// Whether a write has caused so many new events that a job has to send them.
+    /// Whether the next revision's events are too expensive for the event loop, so a background job has to produce
+    /// them.
     private(set) var needJob = false
 
     init(_ hub: consuming WatchHub) { self.hub = hub }
 
+    /// The memory used by the watchers and by a large revision's partly built responses.
     var heldBytes: Int { hub.watcherBytes + hub.collectedBytes }
+    /// Whether catching up has stalled because clients have left too many events unread.
     var lackMemory: Bool { hub.lacksMemory }
     var closingCount: Int { closing.count }
     var counts: WatcherCounts {
@@ -65,7 +69,7 @@ struct Watchers: ~Copyable {
         hub.open(stream, over: connection.number, nowMilliseconds: shared.now)
     }
 
-    /// `user` is an error if the credentials are not valid.
+    /// Handles a create, cancel or progress request. `user` is a failure if the client's credentials are invalid.
     mutating func request(
         _ message: ByteView, on stream: WatchStreamID, by user: Result<Identity, APIError>, _ shared: inout SharedState,
         into output: inout Output
@@ -84,7 +88,7 @@ struct Watchers: ~Copyable {
         sendReplies(Budget(1), &shared, into: &output)
     }
 
-    /// The error if the user may not create this watcher. Nil if the message is allowed.
+    /// Checks the user's credentials and, for a create request, read permission on the range. Returns nil if they pass.
     private static func rejection(of message: ByteView, by user: Result<Identity, APIError>, _ auth: Auth)
         throws(WireError) -> APIError?
     {
@@ -94,7 +98,8 @@ struct Watchers: ~Copyable {
             guard case .createRequest(let request) = try WatchRequest(decoding: message).requestUnion else {
                 return nil
             }
-            // An empty key means the first possible key, a single zero byte.
+
+            // Check the range that the hub will actually watch: it treats an empty key as a single zero byte.
             let key: ByteSlice = request.key.isEmpty ? [0] : request.key
             return auth.rejection(of: identity.caller, .read, key.view, request.rangeEnd.view)
         }
@@ -102,7 +107,7 @@ struct Watchers: ~Copyable {
 
     mutating func drained(_ stream: WatchStreamID) { hub.drained(stream) }
 
-    /// A stream can have a million watchers, so removing them may continue in the next turns.
+    /// Closes a stream. It can have a million watchers, so removing them may continue over the next turns.
     mutating func close(_ stream: WatchStreamID, _ shared: inout SharedState) {
         var slice = shared.turn.firstSlice
         if hub.close(stream, &slice) != .finished { closing.append(stream) }
@@ -111,32 +116,41 @@ struct Watchers: ~Copyable {
 
     // MARK: Each turn
 
+    /// When `update` next needs to run. Nil if nothing is scheduled or we're waiting for a background job.
     func nextWake(_ shared: borrowing SharedState) -> Int64? {
         guard !needJob else { return nil }
         let hasWork = hub.notified < shared.state.store.revision || hub.hasWork || hub.isSendingProgress
         return hasWork || !hub.replies.isEmpty || !closing.isEmpty ? .atOnce : hub.nextWakeMilliseconds
     }
 
-    /// Sends new events, a slice of old ones to watchers that lag, and progress notifications that are due.
+    /// Does one turn's worth of watch work and passes the responses to the shell.
     mutating func update(_ shared: inout SharedState, into output: inout Output) {
+        // Keep cleaning up closed streams first, so we don't produce events for watchers we could have removed.
         var slice = shared.turn.rest
         while let stream = closing.last, hub.close(stream, &slice) == .finished { closing.removeLast() }
         shared.turn.count(slice)
+
+        // Serve the synced watchers, then replay one slice of history to the unsynced ones. The order matters: a replay
+        // can run to the end of the history, so the synced watchers must be there too before anyone joins them.
         if notify(&shared, into: &output) == .finished, hub.hasWork, mayAddReplies(shared) {
             catchUp(&shared, into: &output)
         }
+
+        // Progress notifications come last, so they report the revision we've just reached.
         slice = Budget(mayAddReplies(shared) ? shared.options.work.slice : 0)
         _ = hub.advance(toMilliseconds: shared.now, shared.header, &slice)
         shared.turn.count(slice)
         sendReplies(Budget(shared.options.work.turn), &shared, into: &output)
     }
 
-    /// After a job, very many responses may wait. The hub adds no more until most of them are sent.
+    /// Whether the hub may produce more events and notifications. It pauses while a background job is pending, and
+    /// afterward until most of the job's potentially huge backlog of responses has been sent.
     private func mayAddReplies(_ shared: borrowing SharedState) -> Bool {
         !needJob && hub.replies.count < shared.options.work.slice
     }
 
-    /// Sends the synced watchers the events of all revisions since the last call, as far as the turn allows it.
+    /// Queues new events for the synced watchers, as far as this turn's budget allows. `.finished` means they have
+    /// everything through the store's revision, so it's safe to compact.
     mutating func notify(_ shared: inout SharedState, into output: inout Output) -> Completion {
         guard hub.notified < shared.state.store.revision else { return .finished }
         guard mayAddReplies(shared) else { return .unfinished }
@@ -151,10 +165,12 @@ struct Watchers: ~Copyable {
         return .unfinished
     }
 
-    /// The same for one revision of any size.
+    /// Queues the events that `notify` found too expensive. This runs in a background job, so there's no size limit.
     mutating func notifyInJob(_ shared: borrowing SharedState) -> StoreError? {
         guard needJob else { return nil }
         needJob = false
+
+        // A budget of one unit stops the hub after a single revision, leaving the rest to the event loop.
         var one = Budget(1)
         do throws(StoreError) {
             _ = try hub.notify(shared.state.store, shared.state.backend, shared.header, &one, limit: .max)
@@ -175,7 +191,8 @@ struct Watchers: ~Copyable {
         shared.fail("the database cannot be read for watchers: \(error)", into: &output)
     }
 
-    /// Passes the next responses to the shell. Sending one takes about as long as writing a change.
+    /// Passes queued responses to the shell until the budget runs out. Sending one takes about as long as writing a
+    /// change to the store, so we charge the same for it.
     private mutating func sendReplies(_ budget: Budget, _ shared: inout SharedState, into output: inout Output) {
         var budget = budget
         while !budget.isSpent, let reply = hub.replies.popFirst() {

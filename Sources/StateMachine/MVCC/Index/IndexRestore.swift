@@ -1,25 +1,20 @@
 // IndexRestore.swift: rebuilding the index at startup.
 //
-// The index exists only in memory. At each start, this file reads the whole history in revision order and records
-// every change again:
+// The index is never written to disk. Instead, every time a member starts, it scans the backend's whole history in
+// revision order and replays each change into an empty index:
 //
-//     2_0   a=1        a is new: created 2, version 1       (These numbers come from the stored pair, because
-//     3_0   b=1        b is new                              a compaction may have deleted earlier puts.)
-//     4_0   a=2        a: version 2
-//     5_0 t b          b is deleted
+//     in the backend     in the index
+//     2_0   a=1          a is new: create revision 2, version 1
+//     3_0   b=1          b is new: create revision 3, version 1
+//     4_0   a=2          a has version 2
+//     5_0 t b            b is deleted (t marks a tombstone)
 //
-// While reading, keys are only added to the hash table. Their order is computed once at the end (KeySorting.swift).
+// It also recovers the store's current revision, and restarts any compaction that was interrupted.
 //
-// INTERRUPTED COMPACTIONS. If the scheduled compaction in the bucket `meta` is newer than the finished one, a crash
-// has interrupted it. The store starts it again from the beginning. Reads before its revision remain rejected.
-//
-// THE CURRENT REVISION is that of the last change in the file. If a compaction has deleted this change, it is the
-// revision of the compaction.
-//
-// COST     Under half a second for a million keys, mostly for cache misses. Progress is reported, because an
-//          operator who sees no output for ten seconds may restart the server.
+// COST     Under half a second for a million keys, mostly spent on cache misses. We report progress because an operator
+//          who sees no output for ten seconds may restart the server.
 // IN ETCD    server/storage/mvcc/kvstore.go: restore.
-// READ NEXT  TxnTracing.swift: the trace events of a transaction.
+// READ NEXT  TxnTracing.swift: a transaction's trace events.
 
 package import Backend
 import BoltFile
@@ -30,35 +25,48 @@ package import Identifiers
 package import Trace
 
 extension Store {
-    /// Reads the history from `backend`. Calls `progress` after every 100,000 revisions with the number read so
-    /// far. The seed only affects where keys are stored in memory, not any result.
+    /// Rebuilds the store from the history in `backend`, calling `progress` with a running count every 100,000
+    /// revisions. `seed` only affects memory layout, never a result, so members don't have to agree on it.
     package init(
         restoring backend: borrowing Backend, seed: UInt64, trace: Tracer = .off,
         progress: (_ revisions: Int) -> Void = { _ in }
     ) throws(StoreError) {
+        // A compaction records its revision in the backend twice: when it's scheduled, and when it has finished
+        // deleting. Together, the two marks tell us whether one was still running when the member stopped.
         let finished = try Self.mark(Compaction.finishedMark, in: backend)
         let scheduled = try Self.mark(Compaction.scheduledMark, in: backend)
+
+        // Replay the history, and then sort all the keys at once, which is faster than keeping them in order as we go
+        // (KeySorting.swift). An empty store starts at revision 1.
         var index = KeyIndex(seed: seed)
         var last: Int64 = 1
         let count = try Self.read(backend, into: &index, last: &last, progress)
         index.restored()
+
+        // A compaction takes effect as soon as it's scheduled. Even if it never finished, some of the older history may
+        // be gone, so we must keep rejecting reads before its revision.
+        //
+        // The current revision is normally that of the last stored change. If that change was compacted away, use the
+        // compaction's revision. Otherwise the store would go back in time and hand out the same revision twice.
         let compacted = max(finished, scheduled)
         self.init(
             index: index, revision: Revision(rawValue: max(last, compacted.rawValue)), compacted: compacted,
             finished: finished, trace: trace)
         self.trace.emit(
             StoreRestored(revision: revision, compacted: self.compacted, keys: self.index.count, revisions: count))
-        // A crash has interrupted this compaction.
+
+        // If a compaction was interrupted, run it again from the start. `compactionStep` explains why that's safe.
         if compacted > finished {
             if trace.isOn { reportCompaction(before: finished) }
             beginCompaction(isWhole: false)
         }
     }
 
-    /// Calls `body` for each key that has a lease, with its row in the index.
+    /// Calls `body` with the index row and lease ID of every key that currently has a lease.
     package func forEachKeyWithLease(
         in backend: borrowing Backend, _ body: (UInt32, LeaseID) -> Void
     ) throws(StoreError) {
+        // The index only knows whether a key has a lease, so we read the ID from the backend for the keys that do.
         var reader = try Reader(backend)
         for row in 0..<UInt32(index.rowLimit) where index.table.isUsed(row) {
             guard let found = index.table.find(row, at: revision.rawValue), found.detail.hasLease else { continue }
@@ -66,6 +74,7 @@ extension Store {
         }
     }
 
+    /// Reads a compaction mark from the `meta` bucket. Returns -1 if it has never been written.
     private static func mark(_ name: ByteView, in backend: borrowing Backend) throws(StoreError) -> Revision {
         let stored = try onFile { () throws(BoltError) in try backend.get(name, in: .meta) }
         guard let stored else { return Revision(rawValue: -1) }
@@ -75,6 +84,8 @@ extension Store {
         return key.revision.main
     }
 
+    /// Replays every stored change into `index` and returns how many there were. Sets `last` to the last one's
+    /// revision.
     private static func read(
         _ backend: borrowing Backend, into index: inout KeyIndex, last: inout Int64, _ progress: (Int) -> Void
     ) throws(StoreError) -> Int {
@@ -85,6 +96,9 @@ extension Store {
             last = stored.revision.main.rawValue
             count += 1
             if count % 100_000 == 0 { progress(count) }
+
+            // An empty record is the placeholder from a revision bump (see `raiseRevision`). It counts toward the
+            // current revision, but has no key to index.
             if history.value.isEmpty, !stored.isTombstone {
                 index.raise = stored.revision
                 try history.next()
@@ -94,10 +108,15 @@ extension Store {
             guard 1...KeyArena.maximumLength ~= keyValue.key.count else {
                 throw .corrupt(revision: stored.revision, why: "its key has \(keyValue.key.count) bytes")
             }
-            // The value of a deletion contains only the key.
+
+            // A tombstone stores only its key, so its version must be 0, while a put's is at least 1. The index relies
+            // on that to tell them apart.
             guard stored.isTombstone ? keyValue.version == 0 : keyValue.version > 0 else {
                 throw .corrupt(revision: stored.revision, why: "its version is \(keyValue.version)")
             }
+
+            // Take the create revision and version from the stored key-value pair. We can't work them out by counting
+            // puts, because the earlier ones may have been compacted.
             index.restore(
                 keyValue.key, at: stored.revision, created: keyValue.createRevision.rawValue, version: keyValue.version,
                 hasLease: keyValue.lease != .none)
@@ -108,22 +127,26 @@ extension Store {
 }
 
 extension Store {
-    /// Raises the revision of a restored database, and returns the new one.
+    /// Bumps a restored database's revision by `amount` (`--bump-revision`) and returns the new revision.
     ///
-    /// A restored snapshot may be older than what clients have already seen. Then a client that asks for the changes
-    /// since revision 900 would wait for a revision that the new cluster reaches much later, with other changes. To
-    /// prevent that (`--bump-revision`), the tools add one change with the new revision, but without a key or a value,
-    /// and schedule a compaction there, which tells such clients to start again. No request can read this change. It is
-    /// kept and hashed like a key, because etcd does so.
+    /// A snapshot may be older than what clients have already seen. Without a bump, a client that resumes its watch at
+    /// revision 900 would wait until the new cluster got there, much later and through different changes.
     package static func raiseRevision(by amount: Int64, in backend: inout Backend) throws(StoreError) -> Revision {
         try onFile { () throws(BoltError) in
             var cursor = try backend.tree(.key).cursor()
             let newest = try cursor.last() ? StoredKey(cursor.key)?.revision : nil
-            // These limits keep the result far below 2^63, so that enough revisions are left for later writes.
+
+            // Cap both terms so the sum stays well below 2^63, leaving plenty of revisions for later writes.
             let raised = Revision(rawValue: min(newest?.main.rawValue ?? 0, 1 << 62) + min(amount, 1 << 61))
             let key = StoredKey(KeyRevision(main: raised, sub: newest?.sub ?? 0)).bytes
             let mark = StoredKey(KeyRevision(main: raised, sub: 0)).bytes
+
+            // At startup, the current revision comes from the last stored change, so write a placeholder with no key or
+            // value at the new revision. No request can read it, but to match etcd we keep and hash it like a key.
             try key.withView { (key) throws(BoltError) in try backend.put(key, ByteView(), in: .key) }
+
+            // Schedule a compaction at the same revision. A client that asks for an older one is then told that it has
+            // been compacted, which is its cue to start over.
             try mark.withView { (mark) throws(BoltError) in
                 try backend.put(Compaction.scheduledMark, mark, in: .meta)
             }

@@ -1,28 +1,25 @@
 // KeyHashTable.swift: a hash table from keys to their rows.
 //
-// Gets and puts usually name a single key. KeyOrder.swift would need three or four steps down a tree to find it; a
-// hash table needs one. But an ordinary hash table grows by copying everything at once. With millions of keys, that
-// would delay all other requests. This one uses extendible hashing (Fagin et al., 1979): it consists of many small
-// tables, and only one of them is split at a time:
+// Most reads and puts name a single key. Finding its row (its record in KeyTable.swift) takes three or four steps down
+// the B+tree in KeyOrder.swift, but only one in a hash table. This is an optimization you can skip on a first read.
 //
-//     hash     0110 1011...                       directory, 2^3 words        tables of 1,024 slots
-//              ^^^                                000 -> A   001 -> A         A: the hashes that begin with 00
-//              the first bits select a table      010 -> B                    B: those that begin with 010
-//                        ^^^^ the last bits       011 -> C                    C: those that begin with 011
-//                             select a slot       100 ... 111 -> D            D: those that begin with 1
+// An ordinary hash table grows by copying everything at once, which with millions of keys would stall every other
+// request. So we use extendible hashing (Fagin et al., 1979): a directory points to many small tables, and when one of
+// them is three quarters full, we split just that one.
 //
-// When table C is three quarters full, it is split in two, for hashes that begin with 0110 and 0111. C already used
-// all three bits of the directory, so the directory is doubled first. That is cheap, because the directory has only
-// a few words per table.
+//     hash     0110 1011...                       directory, 2^3 entries      tables of 1,024 slots
+//              ^^^                                000 -> A   001 -> A         A: hashes that start with 00
+//              the first bits select a table      010 -> B                    B: hashes that start with 010
+//                        ^^^^ the last bits       011 -> C                    C: hashes that start with 011
+//                             select a slot       100 ... 111 -> D            D: hashes that start with 1
 //
-//     slot      hash, 32 bits | row + 1, 32 bits          0: free
+// Each slot stores the hash next to the row number, so a split never has to read or rehash a key:
 //
-// The hash is stored next to the row, so a lookup compares keys only if all 32 bits are equal, and splitting a table
-// does not need the keys.
+//     slot      hash, 32 bits | row + 1, 32 bits          adding 1 lets 0 mean an empty slot
 //
-// COST     In a large store a lookup loads three cache lines: slot, row and key. Memory: 8 bytes per key, plus
-//          about as much for free slots.
-// READ NEXT  KeyOrder.swift: finding all keys of a range.
+// COST     In a large store, a lookup loads three cache lines: the slot, the row and the key. Each key takes 8 bytes,
+//          plus about as much again in empty slots.
+// READ NEXT  KeyOrder.swift: finding all the keys in a range.
 
 import Bytes
 import Containers
@@ -31,18 +28,19 @@ import Work
 struct KeyHashTable: ~Copyable {
     private static let tableBits = threshold(10, atLeast: 4)
     private static let tableCount = 1 << tableBits
+    /// The most slots a table may fill. Leaving some empty keeps probes short and guarantees that they end.
     private static let tableLimit = tableCount * 3 / 4
 
-    /// The slots of all tables, `tableCount` for each.
+    /// Every table's slots, stored back to back, `tableCount` at a time.
     private var places = Slab<UInt64>()
-    /// The table for each value of the first `directoryBits` bits of a hash.
+    /// Maps the first `directoryBits` bits of a hash to a table number. Several entries can point to the same table.
     private var directory: [UInt32]
     private var directoryBits = 0
-    /// For each table: how many leading bits all its hashes share, and how many slots are in use.
+    /// For each table, how many leading bits its hashes share (its local depth) and how many slots are in use.
     private var tables: [(bits: Int, taken: Int)]
     let seed: UInt64
 
-    /// `seed` should be secret, so that clients cannot choose keys that all have the same hash.
+    /// Keep `seed` secret, or a client could attack the table by choosing keys whose hashes collide.
     init(seed: UInt64) {
         self.seed = seed
         places.append(repeating: 0, count: Self.tableCount)
@@ -50,7 +48,7 @@ struct KeyHashTable: ~Copyable {
         tables = [(0, 0)]
     }
 
-    /// The hash of a key. It depends on the seed and is never stored in a file.
+    /// Hashes a key. The result depends on the seed and is never written to disk.
     @inline(__always)
     func hash(_ key: ByteView) -> UInt32 { UInt32(truncatingIfNeeded: key.fingerprint(seed: seed)) }
 
@@ -62,14 +60,21 @@ struct KeyHashTable: ~Copyable {
     @inline(__always)
     func find(_ key: ByteView, in keys: borrowing KeyTable) -> UInt32? { find(key, hash(key), in: keys) }
 
-    /// Use this if the hash is already known.
+    /// Returns the key's row, or nil if it has none. Use this overload when you already have the key's hash.
     @inline(__always)
     func find(_ key: ByteView, _ hash: UInt32, in keys: borrowing KeyTable) -> UInt32? {
+        // The hash's high bits pick the table, and its low bits pick the key's home slot there.
         let first = table(of: hash) << Self.tableBits
         var position = Int(truncatingIfNeeded: hash) & (Self.tableCount - 1)
+
+        // If the home slot was taken, the key went into the next empty one (linear probing). So scan forward, wrapping
+        // around, until we find the key or an empty slot tells us it isn't here.
         while true {
             let word = places[first + position]
             if word == 0 { return nil }
+
+            // Different keys can have the same hash, so we have to compare the key itself. Fetching it is likely to
+            // miss the cache, so only do that when all 32 bits match.
             if UInt32(truncatingIfNeeded: word >> 32) == hash {
                 let row = UInt32(truncatingIfNeeded: word) - 1
                 if keys.key(row) == key { return row }
@@ -78,8 +83,9 @@ struct KeyHashTable: ~Copyable {
         }
     }
 
-    /// Adds a row. `hash` is the hash of its key, which must not be in the table yet.
+    /// Adds a row, given its key's hash. The key must not be in the table already.
     mutating func insert(_ row: UInt32, _ hash: UInt32) {
+        // Make room first. One split is almost always enough, but every entry could land in the half we need.
         var table = table(of: hash)
         while tables[table].taken >= Self.tableLimit {
             split(table)
@@ -88,6 +94,7 @@ struct KeyHashTable: ~Copyable {
         put(UInt64(hash) << 32 | UInt64(row + 1), into: table)
     }
 
+    /// Stores an entry in the first empty slot at or after its home slot. The table must have room.
     private mutating func put(_ word: UInt64, into table: Int) {
         let first = table << Self.tableBits
         var position = Int(truncatingIfNeeded: word >> 32) & (Self.tableCount - 1)
@@ -96,11 +103,16 @@ struct KeyHashTable: ~Copyable {
         tables[table].taken += 1
     }
 
-    /// Splits a table in two by the next bit of the hashes.
+    /// Splits a table in two on the next hash bit. Table C in the header's diagram, 011, would become 0110 and 0111.
     private mutating func split(_ table: Int) {
         let bits = tables[table].bits
-        // With a secret seed, it is practically impossible that 768 keys agree in 22 bits.
+
+        // The low 10 bits pick the slot, which leaves 22 to pick the table. With a secret seed, it's practically
+        // impossible for 768 keys to agree in all of them.
         precondition(bits < 22, "too many keys have almost the same hash")
+
+        // Each half needs a directory entry of its own. If the table has only one, as C does, double the directory by
+        // repeating every entry. No keys move, and with only a few entries per table, this is cheap.
         if bits == directoryBits {
             var doubled: [UInt32] = []
             doubled.reserveCapacity(directory.count * 2)
@@ -111,6 +123,9 @@ struct KeyHashTable: ~Copyable {
             directory = doubled
             directoryBits += 1
         }
+
+        // Add a new table and empty the old one. Even the entries that stay have to be reinserted, because those that
+        // leave would open gaps that end a probe too early.
         let other = tables.count
         tables[table] = (bits + 1, 0)
         tables.append((bits + 1, 0))
@@ -122,34 +137,47 @@ struct KeyHashTable: ~Copyable {
             if places[first + position] != 0 { words.append(places[first + position]) }
             places[first + position] = 0
         }
-        // The directory words of one table are adjacent. The upper half of them now refers to the new table.
+
+        // The old table's directory entries are adjacent, and the prefix of any of its hashes tells us where they
+        // start. Point the upper half at the new table. Table D, for example, would keep 100 and 101 and give up 110
+        // and 111.
         let share = 1 << (directoryBits - bits)
         let hash = UInt32(truncatingIfNeeded: words[0] >> 32)
         let start = bits == 0 ? 0 : Int(hash >> UInt32(32 - bits)) * share
         for index in start + share / 2..<start + share { directory[index] = UInt32(other) }
+
+        // Reinsert the entries to match: into the new table if the next hash bit is 1, and the old one if it's 0.
         for word in words {
             let nextBit = (word >> UInt64(63 - bits)) & 1
             put(word, into: nextBit == 1 ? other : table)
         }
     }
 
-    /// Removes a row. Later rows of the same probe sequence move up, so that no search ends too early.
+    /// Removes a row, given its key's hash. The row must be in the table.
     mutating func remove(_ row: UInt32, _ hash: UInt32) {
         let table = table(of: hash)
         let first = table << Self.tableBits
         let mask = Self.tableCount - 1
         let word = UInt64(hash) << 32 | UInt64(row + 1)
+
+        // Probe for the row's slot, which becomes a hole.
         var hole = Int(truncatingIfNeeded: hash) & mask
         while places[first + hole] != word {
             precondition(places[first + hole] != 0, "a row is not in the slots that its hash selects")
             hole = (hole + 1) & mask
         }
+
+        // We can't just clear it. A lookup stops at the first empty slot, so it would miss any entry that was pushed
+        // past this one. Instead, move such an entry back into the hole, and repeat with the hole it leaves until we
+        // reach an empty slot. This is known as backward-shift deletion.
         var position = hole
         while true {
             position = (position + 1) & mask
             let next = places[first + position]
             if next == 0 { break }
-            // A row may move to the hole unless its preferred slot is between the hole and its current slot.
+
+            // An entry must never end up before its home slot, where lookups start. With the hole at 5, an entry at 7
+            // can move if its home is 4 or 5, but not if it's 6 or 7. Comparing distances handles wraparound.
             let home = Int(truncatingIfNeeded: next >> 32) & mask
             if (position - home) & mask >= (position - hole) & mask {
                 places[first + hole] = next

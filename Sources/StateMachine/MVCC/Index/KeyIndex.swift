@@ -1,18 +1,20 @@
-// KeyIndex.swift: the index in memory, which finds the revisions of a key.
+// KeyIndex.swift: the in-memory index that maps each key to its revisions.
 //
-// It consists of three data structures.
+// The backend stores key-value pairs by revision, but clients ask for them by key, so a read first asks the index which
+// revision to fetch. Each key has one record in the index, which we call its row. One data structure holds the rows,
+// and two more find them:
 //
-//     KeyTable    one row per key, with the revisions of its changes
-//     KeyHashTable   a hash table from a key to its row              for gets, puts and comparisons of single keys
-//     KeyOrder    a B+tree of the rows in key order              for ranges
+//     KeyTable       the rows, each with the revisions that changed its key
+//     KeyHashTable   a hash table from key to row                             for reads, puts and compares of one key
+//     KeyOrder       a B+tree of row numbers, sorted by key                   for key ranges
 //
-// A new key is added to all three, and a compaction may remove it from all three. A put of an existing key needs one
-// hash lookup and changes only the key's row in KeyTable.
+// This file keeps the three consistent. A key enters all of them on its first put. Deleting it only records a tombstone
+// (a deletion marker), since clients can still read its old revisions. It takes a compaction to remove the key.
 //
-// COST     For a million keys of 8 bytes: 40 bytes per row, 8 for the key, 17 in KeyHashTable and 14 in KeyOrder,
-//          which is 79 MB in total.
-// IN ETCD    server/storage/mvcc/index.go: treeIndex, a B-tree with one keyIndex for each key.
-// READ NEXT  KeyTable.swift: what a row contains.
+// COST     79 MB for a million 8-byte keys. Each takes 40 bytes for its row, 8 for the key itself, 17 in KeyHashTable
+//          and 14 in KeyOrder.
+// IN ETCD    server/storage/mvcc/index.go: treeIndex, a B-tree with one keyIndex per key.
+// READ NEXT  KeyTable.swift: what's in a row.
 
 import Bytes
 import Containers
@@ -25,17 +27,18 @@ struct KeyIndex: ~Copyable {
     private(set) var table = KeyTable()
     private var finder: KeyHashTable
     private var order = KeyOrder()
-    /// The change without a key that a restore has added to raise the revision (IndexRestore.swift).
+    /// The revision of the keyless placeholder that `raiseRevision` writes to bump a restored database's revision, if
+    /// there is one (IndexRestore.swift).
     var raise: KeyRevision?
 
-    /// `seed` is used for hashing keys (KeyHashTable.swift).
+    /// Creates an empty index. `seed` randomizes the key hashes (KeyHashTable.swift).
     init(seed: UInt64) { finder = KeyHashTable(seed: seed) }
 
     var seed: UInt64 { finder.seed }
 
-    /// The number of keys, including deleted keys that have not been compacted yet.
+    /// The number of keys, including deleted ones that haven't been compacted yet.
     var count: Int { table.count }
-    /// All row numbers are below this limit.
+    /// An exclusive upper bound on row numbers. Some of the rows below it may be free.
     var rowLimit: Int { table.rows.count }
     /// The memory used by the index.
     var byteCount: Int { table.byteCount + finder.byteCount + order.byteCount }
@@ -45,30 +48,31 @@ struct KeyIndex: ~Copyable {
     @inline(__always)
     func row(of key: ByteView) -> UInt32? { finder.find(key, in: table) }
 
-    /// The revision of the newest change of a key up to `revision`. An empty key stands for a raise of the revision.
+    /// Returns the revision of the key's latest put or tombstone at or before `revision`. An empty key refers to the
+    /// revision bump's placeholder, which is returned regardless of `revision`.
     func newestChange(of key: ByteView, at revision: Int64) -> KeyRevision? {
         guard !key.isEmpty else { return raise }
         return row(of: key).flatMap { table.newestChange($0, at: revision)?.revision }
     }
 
-    /// The newest put of a key at `revision`, and before the change `sub` of it. Returns nil if the key did not exist
-    /// then.
+    /// Returns the put that a read at `revision` sees, or nil if the key didn't exist then. Within `revision` itself,
+    /// only sub revisions below `sub` are visible.
     @inline(__always)
     func find(_ key: ByteView, at revision: Int64, before sub: Int64 = .max) -> FoundChange? {
         guard let row = finder.find(key, in: table) else { return nil }
         return table.find(row, at: revision, before: sub)
     }
 
-    /// Whether the key of a row exists at `revision`.
+    /// Whether the row's key exists at `revision`. A free row returns false.
     func exists(_ row: UInt32, at revision: Int64) -> Bool {
         table.isUsed(row) && table.find(row, at: revision) != nil
     }
 
-    /// The bytes of a key. Valid until the index changes.
+    /// Returns the row's key as a view (borrowed bytes), which is valid until the index changes.
     @inline(__always)
     func key(_ row: UInt32) -> ByteView { table.key(row) }
 
-    /// The rows of a range in key order, also those of deleted keys. Valid until the index changes.
+    /// A cursor over a range's rows in key order, including deleted keys. It's valid until the index changes.
     struct Rows {
         fileprivate var first = OrderPosition.end
         fileprivate var end = OrderPosition.end
@@ -76,13 +80,16 @@ struct KeyIndex: ~Copyable {
         var isEmpty: Bool { first == end || first.isEnd }
     }
 
-    /// Finds where a range begins and ends in key order. `end` must not be `.point`.
+    /// Returns a cursor from `key` up to, but not including, `end`. `end` must not be `.point`.
     func rows(from key: ByteView, to end: RangeEnd) -> Rows {
+        // Look up both ends now, so that iterating only has to compare positions rather than keys. An open-ended range
+        // runs to the end of the tree.
         guard let end = end.key else { return Rows(first: order.position(notBelow: key, table)) }
         if end <= key { return Rows() }
         return Rows(first: order.position(notBelow: key, table), end: order.position(notBelow: end, table))
     }
 
+    /// Returns the cursor's next row and advances it, or returns nil at the end of the range.
     @inline(__always)
     func takeFirst(_ rows: inout Rows) -> UInt32? {
         if rows.isEmpty { return nil }
@@ -90,7 +97,7 @@ struct KeyIndex: ~Copyable {
         return order.row(at: rows.first)
     }
 
-    /// Calls `body` for the rows of a range in key order, until it returns false. Rows of deleted keys are included.
+    /// Calls `body` for each row in a range, in key order, until it returns false. Deleted keys are included.
     @inline(__always)
     func forEachRow(from key: ByteView, to end: RangeEnd, _ body: (UInt32) -> Bool) {
         if case .point = end {
@@ -103,12 +110,13 @@ struct KeyIndex: ~Copyable {
 
     // MARK: Changes
 
-    /// Records a put. Returns the key's row, the revision that created the key, the number of puts since then, and
-    /// whether the key had a lease before.
+    /// Records a put. Returns the key's row, its create revision, its new version, and whether it had a lease before.
     @inline(__always)
     mutating func put(
         _ key: ByteView, at revision: KeyRevision, hasLease: Bool
     ) -> (row: UInt32, created: Int64, version: Int64, hadLease: Bool) {
+        // Find the key's row, or create one. Only a key without a row has to be inserted into the B+tree, so an
+        // overwrite costs just one hash lookup and a row update.
         let hash = finder.hash(key)
         let row: UInt32
         if let known = finder.find(key, hash, in: table) {
@@ -117,6 +125,9 @@ struct KeyIndex: ~Copyable {
             row = add(key, hash)
             order.insert(row, table)
         }
+
+        // Version 0 means the key is new or was deleted. In that case the put starts a new generation, with version 1
+        // and this revision as its create revision. Otherwise the create revision carries over.
         let before = table.rows[row]
         let version = before.version + 1
         let created = before.version == 0 ? revision.main.rawValue : before.created
@@ -124,13 +135,14 @@ struct KeyIndex: ~Copyable {
         return (row, created, version, before.detail.hasLease)
     }
 
+    /// Creates a row and adds it to the hash table. The caller is responsible for getting it into `order`.
     private mutating func add(_ key: ByteView, _ hash: UInt32) -> UInt32 {
         let row = table.add(key)
         finder.insert(row, hash)
         return row
     }
 
-    /// Records a deletion. The key must exist. Returns whether it had a lease.
+    /// Records a tombstone for a key, which must exist. Returns whether the key had a lease.
     mutating func delete(_ row: UInt32, at revision: KeyRevision) -> Bool {
         let hadLease = table.rows[row].detail.hasLease
         precondition(table.rows[row].version > 0, "MVCC-K3: deleting a key that does not exist")
@@ -140,8 +152,8 @@ struct KeyIndex: ~Copyable {
 
     // MARK: Restoring
 
-    /// Records a change that was read from the file: a put, or a deletion if `version` is 0. After a compaction, the
-    /// first change of a key may be a deletion. Call `restored` after the last change.
+    /// Records a change read from the backend: a put, or a tombstone if `version` is 0. A key's first change can be a
+    /// tombstone if its puts were compacted. Pass the changes in revision order, then call `restored`.
     @inline(__always)
     mutating func restore(_ key: ByteView, at revision: KeyRevision, created: Int64, version: Int64, hasLease: Bool) {
         let hash = finder.hash(key)
@@ -149,18 +161,21 @@ struct KeyIndex: ~Copyable {
         table.record(row, at: revision, created: created, version: version, hasLease: hasLease)
     }
 
-    /// Sorts all keys. Call it once, after everything has been read.
+    /// Sorts the restored keys and builds the B+tree that range lookups need. Call it once, after the last `restore`.
     mutating func restored() {
         order.build(KeySorting.sorted(table), table)
     }
 
     // MARK: Compaction
 
-    /// Removes the changes of one row that a compaction at `revision` does not keep. Returns them as a linked list,
-    /// which the caller must pass to `free`.
+    /// Compacts one row at `revision`. Returns the discarded changes as a linked list, which the caller must pass to
+    /// `free`.
     mutating func cut(_ row: UInt32, at revision: Int64) -> UInt32 {
         guard table.isUsed(row) else { return KeyTable.none }
         let (chain, isEmpty) = table.cut(row, at: revision)
+
+        // If none of the key's history is left, remove the key itself. The row has to go last, because searching the
+        // B+tree reads the key's bytes from it.
         if isEmpty {
             let hash = finder.hash(table.key(row))
             order.remove(row, table)
@@ -170,9 +185,9 @@ struct KeyIndex: ~Copyable {
         return chain
     }
 
-    /// Frees up to `limit` changes of such a list. Returns the rest of the list and the number of changes freed.
+    /// Frees up to `limit` changes from a list that `cut` returned. Returns the rest of the list and the number freed.
     mutating func free(_ chain: UInt32, limit: Int) -> (rest: UInt32, count: Int) { table.free(chain, limit: limit) }
 
-    /// Checks the rules of the index, for tests. Returns a description of the first problem.
+    /// Checks the index's invariants, for tests. Returns a description of the first violation, if any.
     func check() -> String? { order.check(table) ?? table.check() }
 }

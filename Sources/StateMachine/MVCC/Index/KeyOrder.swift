@@ -1,10 +1,11 @@
-// KeyOrder.swift: all keys in order, for ranges.
+// KeyOrder.swift: an in-memory B+tree that keeps the keys sorted for range requests.
 //
-// This is a B+tree in memory. Its elements are the 4-byte numbers of rows. Searching compares keys, and fetching
-// a key takes two memory accesses that are likely to miss the cache. Among a million keys, a search would need
-// about forty of them. To avoid most of them, each element is stored together with eight bytes of its key.
-// Neighbouring keys often begin with the same bytes, so each node stores how many bytes all its keys share and
-// skips these:
+// A hash table can't list the keys in a range, so the index also has a B+tree. On a first read, you can treat it as a
+// sorted set and skip this file. Instead of keys, it holds 4-byte ids, which are row numbers in KeyTable.swift.
+//
+// The catch is that fetching an id's key takes two memory accesses that are likely to miss the cache, or about forty
+// per search among a million keys. To avoid most of them, we store eight bytes of the key, a word, with each id.
+// Neighboring keys often start the same way, so each node skips its common prefix and takes the words from after it:
 //
 //     node   skip 15 ("/registry/pods/")
 //            +------------------+------------------+------------------+
@@ -12,23 +13,19 @@
 //            +------------------+------------------+------------------+   so comparing the numbers compares the keys
 //     ids    |       811        |       12         |       97         |
 //            +------------------+------------------+------------------+
-//     search "/registry/pods/kube-x":  1. Does it begin with the shared bytes?       fetches one key
-//                                      2. Search for "kube-x.." among the words.     6 comparisons of numbers
-//                                      3. Where words are equal, compare whole keys. (as for 811 and 12)
 //
-// COST     12 bytes per key in a full leaf. An insertion among a million keys takes about 0.5 us, mostly for cache
-//          misses.
-// RULES    MVCC-O1  Keys ascend strictly within a node and from leaf to leaf.
-//          MVCC-O2  Element i of a branch is the first key of its child i.
-//          MVCC-O3  All keys of a node share their first `skip` bytes.
-//          MVCC-O4  Only the root may be empty, and a branch has at least two children.
+// COST     12 bytes per key in a full leaf. Inserting among a million keys takes about 0.5 us, mostly in cache misses.
+// RULES    MVCC-O1  Keys are in strictly ascending order, both within a node and from one leaf to the next.
+//          MVCC-O2  Element i of a branch is the first key of child i.
+//          MVCC-O3  All the keys in a node share their first `skip` bytes.
+//          MVCC-O4  Only the root may be empty, and every branch has at least two children.
 // READ NEXT  KeySorting.swift: building this tree at startup.
 
 import Bytes
 import Containers
 import Work
 
-/// A position in key order: an element of a leaf.
+/// A position in the sorted keys: a leaf and an index within it.
 struct OrderPosition: Equatable {
     var node: UInt32
     var index: Int
@@ -37,26 +34,27 @@ struct OrderPosition: Equatable {
     var isEnd: Bool { node == KeyTable.none }
 }
 
-/// An id is the number of a row, and stands for its key. A branch contains the id of the first key of each child. If
-/// the first key of a leaf changes, the branches above it are updated. An insertion splits full nodes on its way down,
-/// so there is always space for a new sibling. A node that becomes too empty is merged with a neighbour or receives
-/// some of its elements.
+/// A B+tree of row numbers, sorted by their keys. The leaves hold every row and are linked from left to right for range
+/// scans. A branch holds the first row of each of its children.
 struct KeyOrder: ~Copyable {
     static let capacity = 64
-    /// A node with `most` elements is split, and one with less than `fewest` is merged with its neighbour.
+    /// A node is full at `most` elements, and is rebalanced with a sibling if a removal leaves it below `fewest`.
     private let most = threshold(capacity, atLeast: 8)
     private var fewest: Int { most / 4 }
 
-    /// The properties of a node, without its elements.
+    /// A node's header. Its elements are stored separately, in `words` and `ids`.
     struct Head: BitwiseCopyable {
         var count: UInt16
+        /// The length of a prefix that all the node's keys share. It doesn't have to be the longest one.
         var skip: UInt16
         var isLeaf: Bool
-        /// For a leaf: the next leaf. For a branch: the position of its children in `children`. For a free leaf:
-        /// the next free one.
+        /// In a leaf, the next leaf. In a branch, the number of its block in `children`. In a free leaf, the next free
+        /// one.
         var link: UInt32
     }
 
+    /// Indexed by node number. Each node also owns a block of `capacity` cells in `words` and in `ids`, and a branch
+    /// owns one in `children` too.
     private var heads = Slab<Head>()
     private var words = Slab<UInt64>()
     private var ids = Slab<UInt32>()
@@ -76,7 +74,8 @@ struct KeyOrder: ~Copyable {
 
     // MARK: Searching
 
-    /// Compares a key with the prefix that all keys of a node share: negative, zero (it has that prefix) or positive.
+    /// Compares `key` with the node's shared prefix. Returns zero if it starts with that prefix, a negative number if
+    /// it sorts before it, and a positive number if it sorts after.
     @inline(__always)
     private func prefixOrder(_ node: UInt32, _ key: ByteView, _ keys: borrowing KeyTable) -> Int {
         let skip = Int(heads[node].skip)
@@ -87,12 +86,19 @@ struct KeyOrder: ~Copyable {
         return key.count < skip ? -1 : 0
     }
 
-    /// The first element of a node that is >= `key`, and whether it is equal.
+    /// Returns the index of the node's first element that's >= `key` (its count if none is), and whether it equals
+    /// `key`.
     @inline(__always)
     private func search(_ node: UInt32, _ key: ByteView, _ keys: borrowing KeyTable) -> (index: Int, isExact: Bool) {
         let head = heads[node]
+
+        // Check the shared prefix first, which costs one key fetch. Words only tell us anything about a key that has
+        // this prefix. Any other key sorts before or after the entire node.
         let order = prefixOrder(node, key, keys)
         if order != 0 { return (order < 0 ? 0 : Int(head.count), false) }
+
+        // Binary search the words, which takes about 6 integer comparisons. To find "/registry/pods/kube-x" in the
+        // header's example, we'd look for "kube-x", padded with zeros.
         let wanted = key.word(after: Int(head.skip))
         let first = Self.cell(node, 0)
         var low = 0
@@ -101,6 +107,7 @@ struct KeyOrder: ~Copyable {
             let middle = (low + high) >> 1
             let word = words[first + middle]
             if word == wanted {
+                // Different keys can have the same word, like 811 and 12 in the example, so compare the whole key.
                 let order = keys.key(ids[first + middle]).compare(key)
                 if order == 0 { return (middle, true) }
                 if order < 0 { low = middle + 1 } else { high = middle }
@@ -113,15 +120,19 @@ struct KeyOrder: ~Copyable {
         return (low, false)
     }
 
-    /// The child whose subtree contains `key` if the key exists.
+    /// Returns the index of the child whose subtree `key` belongs in.
     @inline(__always)
     private func childIndex(_ node: UInt32, _ key: ByteView, _ keys: borrowing KeyTable) -> Int {
+        // We want the last child whose first key is <= `key`. If the children start at "c", "m" and "t", then "p"
+        // belongs under "m". A key that's smaller than all of them goes to the first child.
         let (index, isExact) = search(node, key, keys)
         return isExact || index == 0 ? index : index - 1
     }
 
-    /// The position of the first key that is >= `key`.
+    /// Returns the position of the first key that's >= `key`, or `.end` if there's none.
     func position(notBelow key: ByteView, _ keys: borrowing KeyTable) -> OrderPosition {
+        // Descend to the leaf where the key belongs. If everything there is smaller, the answer is the first key in the
+        // next leaf.
         var node = root
         while !heads[node].isLeaf { node = child(node, childIndex(node, key, keys)) }
         let index = search(node, key, keys).index
@@ -133,6 +144,7 @@ struct KeyOrder: ~Copyable {
     @inline(__always)
     func row(at position: OrderPosition) -> UInt32 { id(position.node, position.index) }
 
+    /// Returns the following position, which is `.end` after the last key.
     @inline(__always)
     func next(_ position: OrderPosition) -> OrderPosition {
         if position.index + 1 < count(position.node) {
@@ -143,6 +155,7 @@ struct KeyOrder: ~Copyable {
 
     // MARK: Nodes
 
+    /// Allocates an empty node, reusing a freed one of the same kind if possible.
     private mutating func makeNode(isLeaf: Bool) -> UInt32 {
         if isLeaf, freeLeaf != KeyTable.none {
             let node = freeLeaf
@@ -171,15 +184,15 @@ struct KeyOrder: ~Copyable {
         }
     }
 
-    /// The number of leading bytes that all keys of a node share. The keys are sorted, so it is enough to compare the
-    /// first and the last one.
+    /// Returns the length of the prefix that all the node's keys share, or 0 if it has fewer than two. They're sorted,
+    /// so comparing the first and last is enough.
     private func commonPrefix(of node: UInt32, _ keys: borrowing KeyTable) -> Int {
         let count = count(node)
         if count < 2 { return 0 }
         return min(keys.key(id(node, 0)).commonPrefix(with: keys.key(id(node, count - 1))), Int(UInt16.max))
     }
 
-    /// Computes the words of a node again, for a new number of skipped bytes.
+    /// Changes a node's `skip` and recomputes its words, which means fetching every one of its keys.
     private mutating func rewrite(_ node: UInt32, skip: Int, _ keys: borrowing KeyTable) {
         heads[node].skip = UInt16(skip)
         for index in 0..<count(node) {
@@ -187,17 +200,22 @@ struct KeyOrder: ~Copyable {
         }
     }
 
-    /// Inserts an element into a node that is not full.
+    /// Inserts an element at `index` in a node that has room for it. `child` is nil for a leaf.
     private mutating func insert(
         _ row: UInt32, child: UInt32?, at index: Int, in node: UInt32, _ keys: borrowing KeyTable
     ) {
         let key = keys.key(row)
         let count = count(node)
+
+        // Every key in the node must share the skipped prefix (MVCC-O3). If the new one doesn't, shorten the prefix and
+        // recompute the words. Adding "/app/x" to a node that skips "/api/" leaves it skipping only "/ap".
         let skip = Int(heads[node].skip)
         if skip > 0 {
             let common = min(skip, key.commonPrefix(with: keys.key(id(node, 0))))
             if common < skip { rewrite(node, skip: common, keys) }
         }
+
+        // Shift the later elements right to open a gap, and fill it.
         let cell = Self.cell(node, index)
         words.move(from: cell, to: cell + 1, count: count - index)
         ids.move(from: cell, to: cell + 1, count: count - index)
@@ -221,14 +239,18 @@ struct KeyOrder: ~Copyable {
             children.move(from: cell + 1, to: cell, count: count - index - 1)
         }
         heads[node].count = UInt16(count - 1)
+
+        // The prefix's bytes are read from the node's first key, so an empty node can't have a prefix.
         if count == 1 { heads[node].skip = 0 }
     }
 
-    /// Updates element `index` of a branch to the first key of its child (MVCC-O2).
+    /// Updates a branch's element `index` so that it's the first key of that child again (MVCC-O2).
     private mutating func updateElement(_ index: Int, of node: UInt32, _ keys: borrowing KeyTable) {
         let first = id(child(node, index), 0)
         if id(node, index) == first { return }
         ids[Self.cell(node, index)] = first
+
+        // The new key may shorten the branch's shared prefix, which changes every word rather than just its own.
         let common = commonPrefix(of: node, keys)
         if common < Int(heads[node].skip) {
             rewrite(node, skip: common, keys)
@@ -239,9 +261,12 @@ struct KeyOrder: ~Copyable {
 
     // MARK: Insertion
 
-    /// Inserts a row. Its key must not be in the tree yet.
+    /// Inserts a row whose key isn't in the tree yet.
     mutating func insert(_ row: UInt32, _ keys: borrowing KeyTable) {
         let key = keys.key(row)
+
+        // A split needs a parent, so put a new root above a full one. The descent then splits the old root like any
+        // other full child. The tree only grows at the top, which keeps all the leaves at the same depth.
         if count(root) == most {
             let old = root
             root = makeNode(isLeaf: false)
@@ -250,27 +275,39 @@ struct KeyOrder: ~Copyable {
         insert(row, key, below: root, keys)
     }
 
-    /// Inserts a row into a leaf below `node`, which is not full.
+    /// Inserts a row into the subtree rooted at `node`, which must not be full.
     private mutating func insert(_ row: UInt32, _ key: ByteView, below node: UInt32, _ keys: borrowing KeyTable) {
         if heads[node].isLeaf {
             return insert(row, child: nil, at: search(node, key, keys).index, in: node, keys)
         }
+
+        // Split a full child before descending into it. That way a parent always has room for the new sibling, and
+        // splits never cascade back up. The key could belong in either half, so choose the child again afterward.
         var index = childIndex(node, key, keys)
         if count(child(node, index)) == most {
             split(index, of: node, key, keys)
             index = childIndex(node, key, keys)
         }
         insert(row, key, below: child(node, index), keys)
+
+        // On the way back up, update the branch in case the new key is now its child's first.
         updateElement(index, of: node, keys)
     }
 
-    /// Splits a full child in two. If keys are inserted in ascending order, the left node remains almost full.
+    /// Splits the full child at `index` in two, to make room for `key`. `parent` must not be full.
     private mutating func split(_ index: Int, of parent: UInt32, _ key: ByteView, _ keys: borrowing KeyTable) {
         let left = child(parent, index)
         let isLeaf = heads[left].isLeaf
+
+        // We normally split in the middle. But if keys arrive in ascending order, the left half never gets another one
+        // and stays half empty. So when this looks like an append, move only two elements, the fewest that a branch may
+        // have (MVCC-O4).
         let isLast = isLeaf ? heads[left].link == KeyTable.none : index == count(parent) - 1
         let isAscending = isLast && keys.key(id(left, most - 1)) < key
         let cut = isAscending ? most - 2 : most / 2
+
+        // Move the upper elements to a new right sibling. A leaf is linked into the chain of leaves, while a branch
+        // takes the matching children with it.
         let right = makeNode(isLeaf: isLeaf)
         let moved = most - cut
         words.copy(from: Self.cell(left, cut), to: Self.cell(right, 0), count: moved)
@@ -286,18 +323,25 @@ struct KeyOrder: ~Copyable {
         heads[left].count = UInt16(cut)
         heads[right].count = UInt16(moved)
         heads[right].skip = heads[left].skip
+
+        // Each half covers a narrower key range, so it may have a longer shared prefix. Skipping more makes its words
+        // better at telling the keys apart.
         for node in [left, right] {
             let common = commonPrefix(of: node, keys)
             if common != Int(heads[node].skip) { rewrite(node, skip: common, keys) }
         }
+
+        // Finally, add the new sibling to the parent under its first key.
         insert(id(right, 0), child: right, at: index + 1, in: parent, keys)
     }
 
     // MARK: Removal
 
-    /// Removes a row. Its key must still be in the table.
+    /// Removes a row. Its key must still be in `keys`, because we need it to search the tree.
     mutating func remove(_ row: UInt32, _ keys: borrowing KeyTable) {
         remove(row, keys.key(row), below: root, keys)
+
+        // If a merge left the root with one child, that child becomes the root and the tree gets a level shorter.
         while !heads[root].isLeaf, count(root) == 1 {
             let old = root
             root = child(old, 0)
@@ -305,6 +349,8 @@ struct KeyOrder: ~Copyable {
         }
     }
 
+    /// Removes a row from the subtree rooted at `node`. If that leaves `node` underfull, it's up to the caller to fix
+    /// it.
     private mutating func remove(_ row: UInt32, _ key: ByteView, below node: UInt32, _ keys: borrowing KeyTable) {
         if heads[node].isLeaf {
             let (index, isExact) = search(node, key, keys)
@@ -313,6 +359,10 @@ struct KeyOrder: ~Copyable {
         }
         let index = childIndex(node, key, keys)
         remove(row, key, below: child(node, index), keys)
+
+        // On the way back up, rebalance an underfull child with its left sibling, or its right one if it's the first
+        // child. In both cases, refresh the branch's copy of the child's first key. We can't keep a removed key as a
+        // separator, as many B+trees do, because its row is about to be freed and may be reused for another key.
         if count(child(node, index)) < fewest, count(node) > 1 {
             rebalance(index == 0 ? 0 : index - 1, of: node, keys)
         } else {
@@ -320,7 +370,7 @@ struct KeyOrder: ~Copyable {
         }
     }
 
-    /// Merges children `index` and `index + 1`. If their elements do not fit into one node, distributes them evenly.
+    /// Merges the children at `index` and `index + 1`, or evens them out if they have too many elements to merge.
     private mutating func rebalance(_ index: Int, of parent: UInt32, _ keys: borrowing KeyTable) {
         let left = child(parent, index)
         let right = child(parent, index + 1)
@@ -329,10 +379,15 @@ struct KeyOrder: ~Copyable {
         for node in [left, right] {
             for index in 0..<count(node) { elements.append((id(node, index), isLeaf ? 0 : child(node, index))) }
         }
+
+        // Merge only if there's room to spare, so the next few insertions don't split the node again. Otherwise, give
+        // each sibling half the elements.
         let isOne = elements.count <= most - fewest / 2
         let cut = isOne ? elements.count : elements.count / 2
         fill(left, elements[..<cut], keys)
         if isOne {
+            // The left node has everything now, so drop the right one. That can leave the parent underfull in turn,
+            // which `remove` deals with one level up.
             if isLeaf { heads[left].link = heads[right].link }
             free(right)
             removeElement(index + 1, from: parent)
@@ -343,6 +398,7 @@ struct KeyOrder: ~Copyable {
         updateElement(index, of: parent, keys)
     }
 
+    /// Replaces a node's elements, and recomputes its prefix and words.
     private mutating func fill(
         _ node: UInt32, _ elements: ArraySlice<(id: UInt32, child: UInt32)>, _ keys: borrowing KeyTable
     ) {
@@ -356,14 +412,18 @@ struct KeyOrder: ~Copyable {
 
     // MARK: Building
 
-    /// Builds the tree from rows in key order. The tree must be empty.
+    /// Bulk loads the tree, which must be empty, from rows that are sorted by key.
     mutating func build(_ sorted: [UInt32], _ keys: borrowing KeyTable) {
         precondition(count(root) == 0 && heads[root].isLeaf, "a tree is only built once, while it is empty")
         guard !sorted.isEmpty else { return }
+
+        // Build from the bottom up, with no searches or splits. Pack the rows into leaves, then pack each leaf's first
+        // row into branches, and so on until a level fits in a single node, which is the root.
         var level: [(id: UInt32, child: UInt32)] = sorted.map { ($0, 0) }
         var isLeaf = true
         while true {
-            // Nodes of equal size, each with a few free places.
+            // Spread the elements evenly, and leave a few cells free in each node so the first insertion won't split
+            // it.
             let nodes = (level.count - 1) / (most - 4) + 1
             var above: [(id: UInt32, child: UInt32)] = []
             var last = KeyTable.none
@@ -387,7 +447,7 @@ struct KeyOrder: ~Copyable {
     /// The memory used by the tree.
     var byteCount: Int { heads.byteCount + words.byteCount + ids.byteCount + children.byteCount }
 
-    /// Checks the rules, for tests. Returns a description of the first problem.
+    /// Checks the tree's invariants, for tests. Returns a description of the first violation, if any.
     func check(_ keys: borrowing KeyTable) -> String? {
         var last: ByteView?
         var leaves: [UInt32] = []
@@ -428,7 +488,7 @@ struct KeyOrder: ~Copyable {
 }
 
 extension ByteView {
-    /// Eight bytes of a key as a big-endian number. Bytes after the end of the key count as zero.
+    /// Returns the eight bytes at offset `skip` as a big-endian integer, padded with zeros if the key ends early.
     @inline(__always)
     func word(after skip: Int) -> UInt64 {
         if count - skip >= 8 { return bigEndian(at: skip) }
@@ -441,6 +501,9 @@ extension ByteView {
     func commonPrefix(with other: ByteView) -> Int {
         let limit = min(count, other.count)
         var length = 0
+
+        // Compare eight bytes at a time. XOR turns equal bytes into zeros, and little-endian order puts the first byte
+        // lowest, so the trailing zeros tell us how many bytes match.
         while length + 8 <= limit {
             let difference: UInt64 = littleEndian(at: length) ^ other.littleEndian(at: length)
             if difference != 0 { return length + difference.trailingZeroBitCount / 8 }

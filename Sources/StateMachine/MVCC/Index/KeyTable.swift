@@ -1,50 +1,50 @@
-// KeyTable.swift: the revisions of each key.
+// KeyTable.swift: each key's revision history.
 //
-// The file is ordered by revision, but requests name keys. The index connects the two: for each key, this table
-// stores when the key was changed. The values remain in the file. KeyHashTable.swift finds the row of a key, and
-// KeyOrder.swift iterates over the rows in key order.
+// The backend is ordered by revision, but requests name keys. This table connects the two. Each key has a record,
+// called its row, that lists the revisions at which it changed. The values stay in the backend. KeyHashTable.swift
+// finds a key's row, and KeyOrder.swift iterates over the rows in key order.
 //
-//     row 7   key ----> "/app/leader" in the arena, which contains the bytes of all keys (Containers/KeyArena.swift)
+//     row 7   key ----> "/app/leader" in the arena, which holds every key's bytes (Containers/KeyArena.swift)
 //               newest    main 90, sub 0     created 41, version 4           enough to answer most requests
 //               history --> 88_0 --> 61_0 --> 41_0 --> 40_0 t --> 12_3       24 bytes each, newest first
-//                                                      ^ a deletion: older changes belong to an earlier generation
+//                                                      ^ a tombstone: the key was deleted at revision 40
 //
-// THE NEWEST CHANGE is stored separately, because almost every request reads the current revision. For it, one record
-// of 40 bytes contains everything: the revision to fetch from the file, and also the creation revision and version, for
-// requests that need no value. An older change is in a list (OlderChanges.swift). Its creation revision and version
-// must be read from the file, where they are stored with the value.
+// Almost every request reads the current revision, so the newest change is stored in the row itself. That includes its
+// create revision and version, for requests that don't need the value. Older changes go into a linked list
+// (OlderChanges.swift) without those two fields, which we then have to read from the backend along with the value.
 //
-// GENERATIONS. A generation of a key begins with a put and ends with a deletion. The version of a key counts the
-// puts of the current generation. If the newest change is a deletion, the version is 0.
+// A generation is one lifetime of a key, from the put that creates it to the tombstone that deletes it. The version
+// counts the puts in the current generation. The key above is in its second generation, which has had four puts.
 //
-// COST     40 bytes per key, 24 bytes for each older change, and the bytes of the key itself.
-// RULES    MVCC-K1  Within the history of a key, each change has a greater revision than the one before it.
-//          MVCC-K2  `created` and `version` are those of the newest put. Both are 0 if the newest change is a deletion.
-//          MVCC-K3  Only an existing key can be deleted. After a compaction at revision C, the history of a key begins
-//              with a put, or with a deletion at exactly C.
-// IN ETCD    server/storage/mvcc/key_index.go: keyIndex, with a list of generations.
+// COST     40 bytes per key, plus 24 for each older change, plus the key itself.
+// RULES    MVCC-K1  Each change in a key's history has a higher revision than the previous one.
+//          MVCC-K2  `created` and `version` describe the newest put. Both are 0 if the newest change is a tombstone.
+//          MVCC-K3  Only a key that exists can be deleted. After a compaction at revision C, a key's history starts
+//              with either a put or a tombstone at exactly C.
+// IN ETCD    server/storage/mvcc/key_index.go: keyIndex, which keeps a list of generations.
 // READ NEXT  OlderChanges.swift: finding an old revision of a key.
 
 import Bytes
 import Containers
 import Identifiers
 
+/// A key's record in the index: its newest change, and a link to the older ones.
 struct KeyRow: BitwiseCopyable {
-    /// The address of the key's bytes in the arena; 0 if the row is free.
+    /// The address of the key's bytes in the arena, or 0 if the row is free.
     var key: UInt64
     /// The main revision of the newest change.
     var main: Int64
-    /// The revision that began the current generation; 0 after a deletion.
+    /// The create revision, which started the current generation, or 0 if the key is deleted.
     var created: Int64
-    /// The number of puts in the current generation; 0 after a deletion.
+    /// The number of puts in the current generation, or 0 if the key is deleted.
     var version: Int64
     /// The sub revision and flags of the newest change.
     var detail: ChangeDetail
-    /// The previous change. If the row is free: the next free row.
+    /// The head of the key's list in `OlderChanges`. A free row uses this field to link to the next free row.
     var older: UInt32
 }
 
-/// The sub revision of a change (30 bits) and two flags, in four bytes.
+/// A change's sub revision (30 bits) and two flags, packed into four bytes.
 struct ChangeDetail: BitwiseCopyable {
     private var bits: UInt32
 
@@ -57,32 +57,35 @@ struct ChangeDetail: BitwiseCopyable {
     var hasLease: Bool { bits & (1 << 30) != 0 }
 }
 
-/// The newest change of a key at some revision.
+/// The result of a lookup: a key's latest change as of the requested revision.
 struct FoundChange: BitwiseCopyable {
     var row: UInt32
     var detail: ChangeDetail
     var main: Int64
-    /// Both 0 if this is not the key's newest change. They must then be read from the file.
+    /// The create revision and version. Both are 0 for an older change, so read them from the backend in that case.
     var created: Int64 = 0
     var version: Int64 = 0
 
+    /// Whether this is the put that holds the key's current value, in which case `created` and `version` are set.
     var isNewest: Bool { version > 0 }
     var revision: KeyRevision { KeyRevision(main: Revision(rawValue: main), sub: detail.sub) }
 }
 
-/// The rows of all keys, identified by their number.
+/// Every key's row. A row keeps its number until compaction removes the key, after which the number can be reused.
 struct KeyTable: ~Copyable {
+    /// The null link, which ends a list.
     static let none = UInt32.max
 
     private(set) var rows = Slab<KeyRow>()
     private var history = OlderChanges()
     private(set) var arena = KeyArena()
+    /// The head of the list of free rows.
     private var freeRow = KeyTable.none
     /// The number of rows in use.
     private(set) var count = 0
-    /// The number of keys whose newest change is a put.
+    /// The number of keys that currently exist, meaning their newest change is a put.
     private(set) var existingCount = 0
-    /// The number of older changes in use.
+    /// The number of older changes across all keys.
     var olderCount: Int { history.count }
 
     @inline(__always)
@@ -92,7 +95,7 @@ struct KeyTable: ~Copyable {
 
     // MARK: Changes
 
-    /// Adds a key. Its first change must be recorded next.
+    /// Adds a key and returns its row, reusing a free one if possible. The caller must `record` its first change next.
     mutating func add(_ key: ByteView) -> UInt32 {
         let row = KeyRow(
             key: arena.insert(key), main: 0, created: 0, version: 0,
@@ -109,7 +112,7 @@ struct KeyTable: ~Copyable {
         return number
     }
 
-    /// Removes a key. Its history must have been removed before.
+    /// Removes a key and frees its row. Detach its history with `cut` first.
     mutating func remove(_ row: UInt32) {
         arena.remove(rows[row].key)
         rows[row].key = 0
@@ -118,17 +121,19 @@ struct KeyTable: ~Copyable {
         count -= 1
     }
 
-    /// Moves the newest change to the list of older changes, because a new one follows.
+    /// Copies the row's newest change onto its list of older changes, so that a new one can overwrite it.
     @inline(__always)
     mutating func push(_ row: UInt32) {
         let newest = rows[row]
-        // A new row has no change yet. It is recognised by version 0 without a deletion mark, because in files of
-        // other programs even revision 0 may be in use.
+
+        // A new row has no change to save. We recognize it by version 0 without a tombstone. Checking for revision 0
+        // wouldn't work, because a database written by another program may actually use that revision.
         if newest.version == 0, !newest.detail.isTombstone { return }
         rows[row].older = history.add(main: newest.main, newest.detail, to: newest.older)
     }
 
-    /// Records a put, or a deletion if `version` is 0.
+    /// Records a put, or a tombstone if `version` is 0. `revision` must be newer than the key's other changes
+    /// (MVCC-K1).
     @inline(__always)
     mutating func record(_ row: UInt32, at revision: KeyRevision, created: Int64, version: Int64, hasLease: Bool) {
         if rows[row].version > 0 { existingCount -= 1 }
@@ -142,37 +147,47 @@ struct KeyTable: ~Copyable {
 
     // MARK: Lookup
 
-    /// The newest put of the key at `revision`. Returns nil if the key did not exist then. With `sub`, only the changes
-    /// of `revision` before that one are visible.
+    /// Returns the put that a read at `revision` sees, or nil if the key didn't exist then. Within `revision` itself,
+    /// only sub revisions below `sub` are visible.
     @inline(__always)
     func find(_ row: UInt32, at revision: Int64, before sub: Int64 = .max) -> FoundChange? {
+        // The newest visible change decides. If it's a tombstone, the key was deleted at that point, and looking any
+        // further back would bring its old value back to life.
         guard let found = newestChange(row, at: revision, before: sub), !found.detail.isTombstone else { return nil }
         return found
     }
 
-    /// The newest change of the key at `revision`, which may be a deletion.
+    /// Returns the newest change that a read at `revision`, before `sub`, can see. It may be a tombstone.
     @inline(__always)
     func newestChange(_ row: UInt32, at revision: Int64, before sub: Int64 = .max) -> FoundChange? {
+        // Most reads want the key's newest change, which is right in the row. A transaction's changes all share one
+        // main revision, so `sub` keeps a read in the middle of it from seeing the writes that come later.
         let newest = rows[row]
         let isVisible = newest.main < revision || (newest.main == revision && newest.detail.sub < sub)
         if isVisible {
             return FoundChange(
                 row: row, detail: newest.detail, main: newest.main, created: newest.created, version: newest.version)
         }
+
+        // The key has changed since then, so search its older changes.
         guard let number = history.find(in: newest.older, at: revision, before: sub) else { return nil }
         return FoundChange(row: row, detail: history[number].detail, main: history[number].main)
     }
 
-    /// The generation of the key's newest change, counted from 1 among those still in the history. Returns 0 if the
-    /// history has `limit` or more older changes. `compacted` is the revision of the last compaction.
+    /// Returns which generation the key's newest change belongs to, for tracing. The oldest one still in the history is
+    /// 1. Gives up and returns 0 if there are `limit` or more older changes. `compacted` is the last compaction's
+    /// revision.
     ///
-    /// Inlined, because a call would copy the table to the stack.
+    /// This is inlined because a call would copy the table onto the stack.
     @inline(__always)
     func generation(of row: UInt32, limit: Int, compacted: Int64) -> Int {
         let newest = rows[row]
-        // If the generation began after the last compaction, each of its puts is still in the history, so the
-        // history is known to be too long.
+
+        // If this generation started after the last compaction, all its puts are still in the history. A high version
+        // then tells us the list is too long without walking it.
         if newest.version > limit, newest.created > compacted { return 0 }
+
+        // Each older tombstone ended one generation, so count them.
         var generation = 1
         var number = newest.older
         for _ in 0..<limit {
@@ -186,22 +201,35 @@ struct KeyTable: ~Copyable {
 
     // MARK: Compaction
 
-    /// Removes what a compaction at `revision` does not need. It keeps the newest change up to `revision` and
-    /// everything after it. If that change is a deletion before `revision`, it is removed too. A deletion at
-    /// exactly `revision` is kept, for watchers that start there. Returns the removed changes as a linked list for
-    /// `free`, and whether the key has no changes left.
+    /// Compacts a key's history at `revision`, keeping the newest change at or before `revision` and everything after
+    /// it. If that change is a tombstone from before `revision`, it's dropped too. A tombstone at exactly `revision`
+    /// stays, because a watcher that starts there still needs the event.
+    ///
+    /// Returns the dropped changes as a linked list to pass to `free`, and whether the key has no changes left.
     mutating func cut(_ row: UInt32, at revision: Int64) -> (chain: UInt32, isEmpty: Bool) {
+        // If the key hasn't changed since `revision`, every read that's still allowed sees its newest change, so the
+        // whole list can go. If that change is a tombstone from before `revision`, so can the key.
         let newest = rows[row]
         if newest.main <= revision {
             rows[row].older = Self.none
             return (newest.older, newest.detail.isTombstone && newest.main < revision)
         }
+
+        // Otherwise, find the change that a read at `revision` sees. If there's none, the whole history is newer than
+        // the compaction and has to stay.
         guard let number = history.find(in: newest.older, at: revision, before: .max) else {
             return (Self.none, false)
         }
+
+        // Choose the first change to drop, `rest`. Compacting the header's example at 70 keeps the put at 61, which is
+        // still the key's value then, and drops 41 and older. An old tombstone doesn't need keeping, since finding no
+        // change at all also tells a read that the key didn't exist.
         let change = history[number]
         let isOldDeletion = change.detail.isTombstone && change.main < revision
         let rest = isOldDeletion ? number : change.older
+
+        // Detach the list from `rest` on, but don't free it yet. It could hold a million changes, so the caller frees
+        // it a little at a time.
         if rest == newest.older {
             rows[row].older = Self.none
         } else if rest != Self.none {
@@ -210,11 +238,10 @@ struct KeyTable: ~Copyable {
         return (rest, false)
     }
 
-    /// Frees up to `limit` changes of a list that `cut` has returned. Returns the rest of the list and the number of
-    /// changes freed.
+    /// Frees up to `limit` changes from a list that `cut` returned. Returns the rest of the list and the number freed.
     mutating func free(_ chain: UInt32, limit: Int) -> (rest: UInt32, count: Int) { history.free(chain, limit: limit) }
 
-    /// Checks the jumps in the history of each key, for tests. Returns a description of the first problem.
+    /// Checks that every key's history has enough jumps to search quickly, for tests. Describes the first that doesn't.
     func check() -> String? {
         for row in 0..<UInt32(rows.count) where isUsed(row) && !history.isQuickToSearch(rows[row].older) {
             return "the history of row \(row) has too few jumps"

@@ -1,44 +1,45 @@
-// OlderChanges.swift: the history of each key, and how to find a revision in it quickly.
+// OlderChanges.swift: each key's older changes, in a linked list that's fast to search.
 //
-// The older changes of a key are a linked list, newest first. A key that a client renews every second has 86,400 of
-// them after a day, and following them one by one would make a read at an old revision slow. Each change therefore
-// has a second link, a JUMP over 1, 3, 7, 15, ... changes:
+// A key's older changes form a linked list, newest first. A key that's updated every second collects 86,400 of them in
+// a day, and walking them one by one would make reads at old revisions slow. So, much as in a skip list, each change
+// has a second link, called a jump, that goes back 1, 3, 7, 15, ... changes:
 //
 //     newest   90 -> 88 -> 75 -> 61 -> 52 -> 41 -> 40 -> 12   oldest
 //                    '-----------------^
 //                                      '-----------------^
 //              '-----------------------------------------^
 //
-// A search takes the jump unless it leads too far, and otherwise the next change. If the two jumps after a new change
-// have the same length, its own jump spans both. Jumps thus contain each other, and never cross. (This is the list of
-// Eugene Myers, "An applicative random-access stack", 1983.)
+// Jumps nest inside each other and never cross. They only make searches faster, so you can ignore them on a first read.
+// The data structure comes from Eugene Myers, "An applicative random-access stack" (1983).
 //
-// COST     24 bytes per change. Adding one takes constant time, and a search or a cut about 2 log2(n) steps.
-// READ NEXT  KeyHashTable.swift: finding the row of a key. It and the two files after it make the index fast; to
-//            understand a get, you can skip to RangePlan.swift.
+// COST     24 bytes per change. Adding one takes constant time, and a search or a cut takes about 2 log2(n) steps.
+// READ NEXT  KeyHashTable.swift: finding a key's row. That file and the next two are about making the index fast, so
+//            skip to RangePlan.swift if you just want to follow a range request.
 
 import Containers
 
+/// A put or tombstone that a newer change to the same key has superseded.
 struct OlderChange: BitwiseCopyable {
     let main: Int64
     let detail: ChangeDetail
-    /// The previous change, and the target of the jump. Either can be `KeyTable.none`.
+    /// Links to the next older change and to the jump's target. Either can be `KeyTable.none`.
     fileprivate(set) var older: UInt32
     fileprivate var jump: UInt32
-    /// The jump leads over 2^(level + 1) - 1 changes.
+    /// The jump goes back 2^(level + 1) - 1 changes.
     fileprivate var level: UInt8 = 0
 
-    /// Whether this change is too new for a read at `revision`, before `sub`.
+    /// Whether this change is too new to be seen by a read at `revision`, before sub revision `sub`.
     fileprivate func isHidden(at revision: Int64, before sub: Int64) -> Bool {
         main > revision || (main == revision && detail.sub >= sub)
     }
 }
 
-/// The lists of all keys. A list is the number of its first change.
+/// Storage for every key's list. Changes are numbered, and a list is identified by the number of its newest change.
 struct OlderChanges: ~Copyable {
     private static let none = KeyTable.none
 
     private var changes = Slab<OlderChange>()
+    /// The head of the list of freed changes, which are linked through `older` and reused by `add`.
     private var firstFree = none
     private(set) var count = 0
 
@@ -46,9 +47,12 @@ struct OlderChanges: ~Copyable {
 
     subscript(number: UInt32) -> OlderChange { changes[number] }
 
-    /// Returns the list with one more change at its beginning.
+    /// Prepends a change to `list` and returns the new head.
     @inline(__always)
     mutating func add(main: Int64, _ detail: ChangeDetail, to list: UInt32) -> UInt32 {
+        // By default, the jump just goes to the next change. But if the list starts with two consecutive jumps of the
+        // same length, the new one spans both. In the header's diagram, 88 -> 52 and 52 -> 12 each go back 3 changes,
+        // so 90 jumps straight to 12, which is 1 + 3 + 3 = 7 changes back.
         var change = OlderChange(main: main, detail: detail, older: list, jump: list)
         if list != Self.none, changes[list].jump != Self.none {
             let first = changes[list]
@@ -66,8 +70,10 @@ struct OlderChanges: ~Copyable {
         return number
     }
 
-    /// The newest change of a list that a read at this revision sees.
+    /// Returns the newest change in `list` that a read at `revision`, before `sub`, can see, or nil if there's none.
     func find(in list: UInt32, at revision: Int64, before sub: Int64) -> UInt32? {
+        // The list runs from newest to oldest, so the first change that isn't too new is the answer. That goes for
+        // tombstones too: if we skipped one, the read would find the value from before the deletion.
         var number = list
         while number != Self.none {
             let change = changes[number]
@@ -77,32 +83,41 @@ struct OlderChanges: ~Copyable {
         return nil
     }
 
-    /// The next change that a search examines: the target of the jump, unless that may be too old.
+    /// Returns the next change for a search to examine, given that `change` is too new.
     @inline(__always)
     private func step(from change: OlderChange, towards revision: Int64, before sub: Int64) -> UInt32 {
+        // If the jump's target is still too new, so is everything in between, and it's safe to skip. Otherwise we might
+        // overshoot, so go back just one change. In the header's diagram, a search for 45 visits 90, 88, 52 and 41.
         let mayJump = change.jump != Self.none && changes[change.jump].isHidden(at: revision, before: sub)
         return mayJump ? change.jump : change.older
     }
 
-    /// Ends a list before `rest`, which is one of its older changes, and removes the jumps into the part that is cut
-    /// off. Jumps never cross, so a search for `rest` passes all of those.
+    /// Truncates `list`, detaching `rest` and everything older. `rest` must be in the list, but can't be its head.
     mutating func cut(_ list: UInt32, before rest: UInt32) {
+        // Clearing the link to `rest` isn't enough. The detached changes will be reused, so a leftover jump to one of
+        // them could lead a search into another key's history. We find those jumps by searching for `rest`, as a read
+        // just after it would.
         let main = changes[rest].main
         let sub = changes[rest].detail.sub + 1
         var number = list
         while number != rest {
             let change = changes[number]
+
+            // Take any jump that lands in the part we're keeping. Jumps never cross, so none of the changes we skip can
+            // have a jump that reaches further.
             if change.jump != Self.none, changes[change.jump].isHidden(at: main, before: sub) {
                 number = change.jump
                 continue
             }
+
+            // If this change has a jump, it lands in the detached part, so clear it. End the list once `rest` is next.
             changes[number].jump = Self.none
             if change.older == rest { changes[number].older = Self.none }
             number = change.older
         }
     }
 
-    /// Frees up to `limit` changes of a list. Returns the rest of the list and the number of changes freed.
+    /// Frees up to `limit` changes from the front of a detached list. Returns the rest of it and the number freed.
     mutating func free(_ list: UInt32, limit: Int) -> (rest: UInt32, count: Int) {
         var number = list
         var done = 0
@@ -117,7 +132,7 @@ struct OlderChanges: ~Copyable {
         return (number, done)
     }
 
-    /// Whether a search passes through a whole list in at most 64 steps, for tests.
+    /// Whether a search can get through the whole list in at most 64 steps, for tests.
     func isQuickToSearch(_ list: UInt32) -> Bool {
         var number = list
         for _ in 0..<64 where number != Self.none { number = step(from: changes[number], towards: 0, before: 0) }

@@ -1,18 +1,18 @@
-// Range.swift: executing a get.
+// Range.swift: executing a range request, which is how clients read one key or many.
 //
-//     request -> RangePlan -> index: which keys, and the revision of each -> file: the pairs -> response
+// Clients ask for data by key, but the backend stores it by revision. So a read first asks the in-memory index which
+// keys existed and which revision holds each one's value, and then fetches those revisions from the backend:
 //
-// Gets, the gets of transactions, `prev_kv` and RangeStream are all the function `read` below. The file stores pairs in
-// the encoding in which they are sent, so reading a pair means copying it.
+//     request -> RangePlan -> index: the keys and their revisions -> backend: key-value pairs -> response
 //
-// A LONG RANGE is read in slices. Each iterator in `read` throws `.paused` when the slice's budget is spent. A later
-// call of `read` with the same `progress` continues there, and at the same revision (Reader.swift).
+// One function, `read`, does this for range requests (inside transactions too), `prev_kv` and RangeStream.
 //
-// COUNT. The field `count` is the number of all keys in the range, whatever the limit and the filters are. A get
-// therefore visits its whole range, unless an earlier page of the same list has counted it (PageCounts.swift).
+// Reading a large range in one go would block other requests, so we read it in slices: bounded pieces of work, each
+// with its own budget. When the budget runs out, whichever iterator `read` is using throws `.paused`. The next call
+// picks up where that one left off, at the same revision (Reader.swift).
 //
 // IN ETCD    server/etcdserver/txn/range.go: Range, and rangeKeys in server/storage/mvcc/kvstore_txn.go.
-// READ NEXT  KeyCursor.swift: the keys of a range.
+// READ NEXT  KeyCursor.swift: iterating over the keys in a range.
 
 package import Backend
 package import Bytes
@@ -21,17 +21,17 @@ import Identifiers
 import Trace
 package import Work
 
-/// How far a get has come.
+/// The state that a range read needs in order to resume after a pause.
 struct RangeProgress {
     fileprivate var keys: KeyCursor
-    /// Nil if the keys are found in the wanted order.
+    /// Nil if the index already yields the keys in the requested order.
     fileprivate let sorter: Sorter?
-    /// The number of all keys in the range, if it is known without visiting them.
+    /// The total number of keys in the range, if we know it from an earlier scan.
     fileprivate let total: KnownCount?
-    /// The keys so far, and how many of them are in the response.
+    /// How many keys we've found so far, and how many of those went into the response.
     fileprivate(set) var count = 0
     fileprivate(set) var returned = 0
-    /// Whether the limit has left out a pair.
+    /// Whether the limit cut off at least one result. This becomes the response's `more` field.
     fileprivate(set) var hasMore = false
 
     @inline(__always)
@@ -43,13 +43,22 @@ struct RangeProgress {
 }
 
 extension Store {
-    /// Writes the pairs of a range, and then its count.
+    /// Writes a range's key-value pairs to `reader`, followed by `more` and `count` if they're for a range request.
+    /// Throws `.paused` when the budget runs out. Call it again with the same `progress` to resume.
     func read(_ plan: RangePlan, _ progress: inout RangeProgress, _ reader: inout Reader) throws(StoreError) {
+        // The response's `count` covers every key in the range, regardless of the limit and filters. We may already
+        // know it from an earlier page of the same list (PageCounts.swift) or from the first pass over a long response
+        // (Response.swift). On a first read, assume that we don't and `total` is nil.
         let total = try progress.total?.value(in: index, &reader)
-        // Once the limit is reached, the walk continues only to count the keys, unless their number is known.
+
+        // Scan the range in key order. Unless we know the total, we have to keep going past the limit just to count the
+        // remaining keys, so even a request with a limit of 1 visits the whole range in the index.
         while !progress.hasMore || total == nil, let found = try progress.keys.next(in: index, &reader) {
             progress.count += 1
             guard !progress.hasMore, progress.count <= plan.fetchLimit else { continue }
+
+            // A key that passes the filters normally goes straight into the response. If the client wants a different
+            // order, it has to wait in the sorter, because the last key we find might sort first.
             guard try plan.filters.pass(found, &reader) else { continue }
             if let sorter = progress.sorter {
                 try sorter.add(found, &reader)
@@ -57,14 +66,19 @@ extension Store {
                 try take(found, plan, &progress, &reader)
             }
         }
+
+        // Now that the sorter has seen all its keys, drain it up to the limit. If we pause here, the next call falls
+        // through the loop above because the cursor is exhausted.
         while !progress.hasMore, let found = try progress.sorter?.next(&reader) {
             try take(found, plan, &progress, &reader)
         }
+
+        // Finish with `more` and `count`, which put and delete responses don't have.
         progress.count = total ?? progress.count
         if plan.purpose == .get { reader.write(hasMore: progress.hasMore, count: progress.count) }
     }
 
-    /// Writes the next pair of the result, unless it exceeds the limit.
+    /// Adds a key-value pair to the response, or sets `hasMore` if the limit has already been reached.
     @inline(__always)
     private func take(
         _ found: FoundChange, _ plan: RangePlan, _ progress: inout RangeProgress, _ reader: inout Reader
@@ -74,7 +88,12 @@ extension Store {
             return
         }
         progress.returned += 1
+
+        // The backend stores key-value pairs in their wire format, so normally we just copy the bytes.
         guard plan.keysOnly else { return reader.write(try reader.storedKeyValue(found), for: plan.purpose) }
+
+        // A keys-only request needs a new message without the value. For a key's newest put, the index has every field
+        // we need, so we don't touch the backend unless the key has a lease.
         let (created, version) = try reader.numbers(of: found)
         let lease = try reader.lease(of: found)
         reader.write(
@@ -83,14 +102,17 @@ extension Store {
             for: plan.purpose)
     }
 
-    /// Serves a get. If it asks for one key with a short value, as most do, this appends the `RangeResponse`. Otherwise
-    /// it returns a response that has not begun yet.
+    /// Serves a range request. Either appends the complete `RangeResponse` to `buffer`, or appends nothing and returns
+    /// a `Response` for the caller to run in slices.
     package mutating func range(
         _ request: RangeRequest.View, _ header: HeaderFields, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
     ) throws(StoreError) -> ResponseEncoding {
         operations.countGet()
         let plan = try RangePlan(request, current: revision, compacted: compacted)
+
+        // This is a fast path, which you can skip on a first read. Most requests ask for one key with a small value, so
+        // try to answer right away, without allocating a `Response` or copying the key for later.
         if case .point = plan.end {
             let start = buffer.count
             buffer.append(header: header, revision: revision)
@@ -103,13 +125,14 @@ extension Store {
                 if trace.isOn { report(progress, plan) }
                 return .appended
             }
-            // The value is long, or the budget is spent. Discard this attempt, and read the key again in slices.
+
+            // The value is too large or the budget ran out. Discard this attempt and start over in slices.
             buffer.truncate(to: start)
         }
         return .incremental(Response(to: .range(at: revision, PlannedRange(plan)), header))
     }
 
-    /// The same for RangeStream, a call of etcd 3.7 whose response has several messages.
+    /// Like `range`, but for etcd 3.7's RangeStream RPC, which returns its results as a stream of messages.
     package mutating func stream(_ request: RangeRequest.View, _ header: HeaderFields) throws(StoreError) -> Response {
         operations.countGet()
         let plan = try RangePlan(request, current: revision, compacted: compacted)

@@ -1,16 +1,14 @@
-// RangePlan.swift: the meaning of a get request.
+// RangePlan.swift: working out what a range request is asking for.
 //
-// The request has thirteen fields, and their rules have grown over the years. This file evaluates them once, before
-// anything is read:
+// A range request has thirteen fields, and they've picked up a number of special cases over the years. We resolve those
+// once, before reading anything, so that the scan can follow a simple plan:
 //
-//     range_end    empty: one key    one zero byte: no end    else: up to this key, excluding it (may be empty)
-//     revision     0 or less: the current one      in the future: rejected      before the last compaction: rejected
-//     limit        0 or less: no limit
-//     sort_order   NONE with target KEY: key order       NONE with another target: ascending, but see below
-//
-// SORTING WITH A LIMIT has a trap. If the request has a sort order or a filter, etcd reads all keys, sorts them,
-// and then applies the limit. But if it has only a sort target, etcd first reads limit + 1 keys and sorts only
-// those. Clients can observe this, so we do the same.
+//     range_end    Empty means a single key, and one zero byte means no upper bound. Anything else is an exclusive
+//                  upper bound, which may leave the range empty.
+//     revision     0 or less means the current revision. Future and compacted revisions are rejected.
+//     limit        0 or less means no limit.
+//     sort_order   NONE means ascending by the sort target, which is the key by default. With another target and a
+//                  limit, it has a quirk that the initializer explains.
 //
 // READ NEXT  Range.swift: executing the plan.
 
@@ -18,11 +16,11 @@ package import Bytes
 import EtcdAPI
 import Identifiers
 
-/// The end of a range in a request.
+/// Where a range ends, decoded from a request's `range_end` field.
 package enum RangeEnd {
     /// The range is a single key.
     case point
-    /// The range includes all keys from its first key on.
+    /// The range has no upper bound.
     case open
     /// The range ends before this key.
     case before(ByteView)
@@ -40,9 +38,9 @@ package enum RangeEnd {
     var key: ByteView? { if case .before(let key) = self { key } else { nil } }
 }
 
-/// The evaluated request. Valid as long as the request's bytes.
+/// A description of what to read. It borrows its keys from the request, so it's only valid while those bytes are.
 struct RangePlan {
-    /// Bounds for a pair's revisions, inclusive; 0 means no bound.
+    /// Inclusive bounds on a key's mod revision and create revision. 0 means unbounded.
     struct Filters {
         var minimumModified: Int64
         var maximumModified: Int64
@@ -54,18 +52,21 @@ struct RangePlan {
         @inline(__always)
         func pass(_ found: FoundChange, _ reader: inout Reader) throws(StoreError) -> Bool {
             if isEmpty { return true }
-            // No revision is below 0, so a lower bound of 0 needs no special case.
+
+            // Check the mod revision first, since the index always has it. Revisions are never negative, so a lower
+            // bound of 0 needs no special case.
             guard found.main >= minimumModified, maximumModified == 0 || found.main <= maximumModified else {
                 return false
             }
-            // The creation revision may have to be read from the file.
+
+            // Getting the create revision may take a backend lookup, so only do it if a filter needs it.
             if minimumCreated == 0, maximumCreated == 0 { return true }
             let created = try reader.numbers(of: found).created
             return created >= minimumCreated && (maximumCreated == 0 || created <= maximumCreated)
         }
     }
 
-    /// The response for which the pairs are read.
+    /// What the key-value pairs are for: a range response, a put's `prev_kv`, or a delete's previous values.
     enum Purpose { case get, replacedKeyValue, deletedKeyValues }
 
     var purpose = Purpose.get
@@ -73,30 +74,36 @@ struct RangePlan {
     var end: RangeEnd
     /// The revision to read at.
     var at: Int64
-    /// Of the changes in that revision, only those before this one are visible. For a get inside a transaction.
+    /// Within revision `at`, only changes with a lower sub revision than this are visible. That lets a read inside a
+    /// transaction see the writes before it but not the ones after it.
     var sub = Int64.max
-    /// The maximum number of pairs to return; `Int.max` if there is no limit.
+    /// The maximum number of key-value pairs to return, or `Int.max` if there's no limit.
     var limit: Int
-    /// Keys after this many are only counted.
+    /// How many keys, in key order, are candidates for the response. The rest are only counted.
     var fetchLimit = Int.max
     var keysOnly: Bool
     var filters: Filters
-    /// What to sort by; nil if no sorting is needed, because keys are found in the wanted order.
+    /// The field to sort by, or nil if the index already yields the keys in the requested order.
     var sortTarget: RangeRequest.SortTarget?
     var isDescending: Bool
 
-    /// The oldest revision that a compaction must keep for this read. A read in the middle of a revision also sees
-    /// pairs that this revision has replaced.
+    /// The oldest revision that compaction must preserve for this read. A read in the middle of a revision needs the
+    /// previous one too, because it can see values that the rest of its revision overwrites or deletes.
     var oldestRevision: Int64 { sub == .max ? at : at - 1 }
 
-    /// Throws if the revision cannot be read. `current` is the newest revision.
+    /// Plans a range request against a store whose latest revision is `current`. Throws if the requested revision is in
+    /// the future or has been compacted.
     @inline(__always)
     init(_ request: RangeRequest.View, current: Revision, compacted: Revision) throws(StoreError) {
         key = request.key
         end = RangeEnd(request.rangeEnd)
+
+        // Resolve "the current revision" to a number now, so that writes during a pause can't change what we read.
         at = request.revision.rawValue <= 0 ? current.rawValue : request.revision.rawValue
         if at > current.rawValue { throw .rejected(.futureRevision) }
         if at < compacted.rawValue { throw .rejected(.compacted) }
+
+        // Cap the limit just below `Int.max`, which stands for no limit. That also keeps `limit + 1` from overflowing.
         limit = request.limit > 0 ? Int(min(request.limit, Int64(Int.max - 1))) : Int.max
         keysOnly = request.keysOnly
         filters = Filters(
@@ -104,17 +111,23 @@ struct RangePlan {
             minimumCreated: request.minCreateRevision.rawValue, maximumCreated: request.maxCreateRevision.rawValue)
         isDescending = request.sortOrder == .descend
         let isByKey = request.sortTarget == .key
-        // Keys are found in ascending order, and a single key needs no sorting.
+
+        // The index yields keys in ascending order, so that order needs no sorting. Neither does a single key.
         let isInOrder = (isByKey && !isDescending) || request.rangeEnd.isEmpty
         sortTarget = isInOrder ? nil : request.sortTarget
         if request.countOnly {
             fetchLimit = 0
         } else if sortTarget != nil, request.sortOrder == .unordered, filters.isEmpty, limit != Int.max {
+            // This is an etcd quirk. Given a sort order or a filter, etcd fetches every key, sorts, and then applies
+            // the limit. Given only a sort target, it fetches the first limit + 1 keys and sorts just those. So with
+            // keys a, b and c and a limit of 1, it never returns c, even if c would sort first. Clients can observe
+            // this, so we do the same.
             fetchLimit = limit + 1
         }
     }
 
-    /// The pairs that a put or a deletion is about to replace, for `prev_kv`. `change` is its first change.
+    /// Plans the `prev_kv` read for a put or delete, which sees the keys as they were just before `change`, the
+    /// operation's first change.
     init(_ purpose: Purpose, _ key: ByteView, to end: RangeEnd = .point, before change: KeyRevision) {
         self.purpose = purpose
         self.key = key

@@ -1,38 +1,39 @@
-// Sorting.swift: returning pairs in the order that the client requested.
+// Sorting.swift: returning key-value pairs in the order the client asked for.
 //
-// The index finds keys in ascending order. For any other order, all keys must be found before the first pair can be
-// returned. The sort moves only references of 32 bytes each. The values stay in the file.
+// The index yields keys in ascending order. For any other order, such as by mod revision, we have to collect all the
+// keys before we can return the first one. We only sort 32-byte references and leave the values in the backend.
 //
 //     found      [ a: mod 9, version 1 | b: mod 4, version 7 | c: mod 9, version 2 ]
 //     by MOD     [ b | a | c ]
 //
-// Sorting a million keys at once would delay other requests, so this is a merge sort that can pause. A few keys at a
-// time are sorted into a RUN, and the runs are merged one element at a time (Containers/GradualMerge.swift).
+// Sorting a million keys in one go would hold up other requests, so we use a merge sort that can pause. As keys arrive,
+// we sort them in small batches called runs. Then we merge the runs one element at a time
+// (Containers/GradualMerge.swift).
 //
-// etcd does not define the order of equal elements. We return them in key order, for ascending and descending sorts.
-//
-// COST     n log n comparisons of numbers. If two values begin with the same eight bytes, comparing them reads the file.
-// READ NEXT  PageCounts.swift: a list in pages.
+// COST     n log n integer comparisons. Comparing two values with the same first eight bytes also reads the backend.
+// READ NEXT  PageCounts.swift: making paginated lists fast.
 
 import Bytes
 import Containers
 import EtcdAPI
 import Work
 
+/// A pausable merge sort. Call `add` for every key, then `next` to get them back in sorted order.
 final class Sorter {
+    /// A reference to a put, along with what we need to sort it.
     private struct Item {
         let row: UInt32
         let detail: ChangeDetail
         let main: Int64
-        /// The field to sort by. For a value: its first eight bytes.
+        /// The sort target as an integer. When sorting by value, this only covers the first eight bytes.
         let number: Int64
-        /// Its position in key order.
+        /// The item's position in key order, which breaks ties.
         let position: Int64
 
         var found: FoundChange { FoundChange(row: row, detail: detail, main: main) }
     }
 
-    /// A run is sorted without a pause, so it ends after this many keys or bytes of values.
+    /// We can't pause while sorting a run, so a run ends once it has this many keys or this many bytes of values.
     private static let runKeys = threshold(64, atLeast: 1)
     private static let runBytes = 128 << 10
 
@@ -40,6 +41,7 @@ final class Sorter {
     private let isDescending: Bool
     private let limit: Int
     private var added: Int64 = 0
+    /// The run we're filling, which isn't sorted yet, and the total size of its values if we're sorting by value.
     private var run: [Item] = []
     private var valueBytes = 0
     private var merge = GradualMerge<Item>()
@@ -50,8 +52,10 @@ final class Sorter {
         self.limit = limit
     }
 
-    /// Adds the next key in key order.
+    /// Adds a key to the sort. Keys must be added in ascending key order.
     func add(_ found: FoundChange, _ reader: inout Reader) throws(StoreError) {
+        // Reduce the sort target to an integer, so that comparisons are cheap. Keys arrive in order, so when sorting by
+        // key, a counter can stand in for the key itself.
         added += 1
         var number = added
         switch target {
@@ -61,22 +65,31 @@ final class Sorter {
         case .version: number = try reader.numbers(of: found).version
         case .value:
             let value = try reader.keyValue(found).value
-            // Adding `.min` turns unsigned numbers into signed ones of the same order.
+
+            // Read as an unsigned big-endian integer, the first eight bytes sort the same way the bytes do. Adding
+            // `.min` flips the top bit, which preserves that order in a signed integer.
             number = Int64(bitPattern: value.word(after: 0)) &+ .min
             valueBytes += value.count
         }
+
+        // Sort each run as soon as it fills up, which spreads that work over the scan.
         run.append(Item(row: found.row, detail: found.detail, main: found.main, number: number, position: added))
         if run.count == Self.runKeys || valueBytes >= Self.runBytes { endRun(&reader) }
     }
 
-    /// The next key in the wanted order. Call it after all keys were added.
+    /// Returns the next key in sorted order, or nil at the end. Only the first `limit` + 1 results are meaningful. Call
+    /// it after all keys have been added. Throws `.paused` if the budget runs out, and resumes on the next call.
     func next(_ reader: inout Reader) throws(StoreError) -> FoundChange? {
         let order = order
         while !reader.isSpent {
+            // The last run is usually only partly full, so it still needs sorting before the merge can start.
             guard run.isEmpty else {
                 endRun(&reader)
                 continue
             }
+
+            // Advance the merge by one element. Runs are merged two at a time into longer runs (`.moved`), and only the
+            // final merge yields results, so we may pause many times before returning the first key.
             reader.count(steps: 1)
             switch merge.next(by: { order.isBefore($0, $1, &reader) }) {
             case .moved: break
@@ -87,14 +100,17 @@ final class Sorter {
         throw .paused
     }
 
-    /// Sorts the current run, and adds it to the merge.
+    /// Sorts the current run and hands it to the merge.
     private func endRun(_ reader: inout Reader) {
         let order = order
         run.sort { order.isBefore($0, $1, &reader) }
-        // One more than the limit shows that there are more. Later keys of a run can never be in the response.
+
+        // A key that isn't among the first `limit` of its own run can't be among the first `limit` overall, so we can
+        // drop it now. Keep one extra, so the caller can tell that the limit cut something off.
         let kept = Array(run.prefix(min(limit, run.count) + 1))
         merge.add(kept)
-        // While two runs are merged, their elements exist twice.
+
+        // Account for half as much memory again, because merging two runs temporarily duplicates their elements.
         reader.tally.allocatedBytes += kept.count * MemoryLayout<Item>.stride * 3 / 2
         run.removeAll(keepingCapacity: true)
         valueBytes = 0
@@ -111,11 +127,16 @@ final class Sorter {
             if left.number != right.number {
                 return isDescending ? left.number > right.number : left.number < right.number
             }
-            // `add` has read both pairs without an error.
+
+            // Values with the same first eight bytes have to be fetched and compared in full. We can ignore errors here
+            // because `add` has already read both successfully.
             if isByValue, let first = try? reader.keyValue(left.found), let second = try? reader.keyValue(right.found) {
                 let difference = reader.compare(first.value, second.value)
                 if difference != 0 { return isDescending ? difference > 0 : difference < 0 }
             }
+
+            // etcd leaves the order of ties unspecified. We use ascending key order, even in a descending sort. That
+            // makes the result deterministic, although the merge itself isn't stable.
             return left.position < right.position
         }
     }

@@ -1,17 +1,19 @@
-// Encoding.swift: encoding responses, without building messages first.
+// Encoding.swift: writing responses directly in protobuf's wire format.
 //
-// The response to a get consists mainly of key-value pairs, which the file already stores in the encoding of the
-// response. Decoding them into Swift structs and encoding those again would copy every value twice and allocate
-// memory for each key. Instead, responses are written field by field into the caller's buffer. A pair is copied
-// as bytes, and never decoded:
+// A range response is mostly key-value pairs, and the backend already stores those as protobuf messages. Decoding them
+// into Swift structs only to encode them again would copy every value twice and allocate memory for every key. Instead,
+// we write the response into the caller's buffer field by field, and copy the stored bytes as they are:
 //
-//     RangeResponse    0a 1c <header>   12 2d <pair as stored>   12 31 <pair as stored>   18 01    20 07
-//                      header           kvs                      kvs                      more     count
+//     RangeResponse    0a 1c <header>   12 2d <stored KeyValue>   12 31 <stored KeyValue>   18 01    20 07
+//                      header           kvs                       kvs                       more     count
 //
-// This file encodes only the small fields around the pairs, and the pair that a put stores. It is the only file of the
-// module that knows the numbers of fields.
+// Each field starts with a tag: the field number shifted left by three bits, plus a wire type. Type 0 is an integer,
+// and type 2 is a length followed by that many bytes. So hex 12 2d means "field 2, 45 bytes long".
 //
-// READ NEXT  ReplyParts.swift: other long messages.
+// That leaves little to encode: the small fields around the key-value pairs, and the key-value pair that a put stores.
+// No other file in this module knows the field numbers.
+//
+// READ NEXT  ReplyParts.swift: other kinds of long messages.
 
 package import Bytes
 import EtcdAPI
@@ -25,27 +27,27 @@ extension ByteBuffer {
         ResponseStart(header: fields.response(at: revision)).encode(into: &self)
     }
 
-    /// Appends a stored pair to the list of a response.
+    /// Appends an already encoded key-value pair, in the response field that `purpose` selects.
     @inline(__always)
     mutating func append(keyValue: ByteView, for purpose: RangePlan.Purpose) {
         append(field: purpose.field, length: keyValue.count)
         append(keyValue)
     }
 
-    /// The same for a pair that is not stored in this form.
+    /// Encodes and appends a key-value pair that we can't copy from the backend, such as a keys-only result.
     mutating func append(keyValue: KeyValueFields, for purpose: RangePlan.Purpose) {
         append(field: purpose.field, length: keyValue.encodedSize)
         keyValue.encode(into: &self)
     }
 
-    /// Appends the fields of a `RangeResponse` that follow its pairs.
+    /// Appends `more` and `count`, which follow the key-value pairs in a `RangeResponse`.
     @inline(__always)
     mutating func append(hasMore: Bool, count: Int) {
         append(field: 3, number: hasMore ? 1 : 0)
         append(field: 4, number: count)
     }
 
-    /// Appends a `RangeStreamResponse`. Only the last one of a stream has a header.
+    /// Appends a `RangeStreamResponse`. Only the last message in a stream has a header.
     mutating func append(streamed keyValues: ByteView, header: ResponseHeader?) {
         let start = header.map { ResponseStart(header: $0) }
         append(field: 1, length: (start?.encodedSize ?? 0) + keyValues.count)
@@ -56,7 +58,8 @@ extension ByteBuffer {
     mutating func append(deleted count: Int) { append(field: 2, number: count) }
     mutating func append(succeeded: Bool) { append(field: 2, number: succeeded ? 1 : 0) }
 
-    /// Begins an element of `TxnResponse.responses`: a `ResponseOp` that contains the response to one operation.
+    /// Starts an element of `TxnResponse.responses`. The caller must follow it with the operation's response, which has
+    /// to be exactly `length` bytes long.
     mutating func beginResponse(to operation: OperationResult, length: Int) {
         let field: UInt8 =
             switch operation {
@@ -65,18 +68,21 @@ extension ByteBuffer {
             case .deleteRange: 3
             case .txn: 4
             }
+
+        // There are two levels of nesting, each with a tag and a length. The outer one is a `ResponseOp`, and the inner
+        // one is the response, whose field number tells the client what kind of operation it's for.
         append(field: 3, length: FieldSize.of(length: length))
         append(field: field, length: length)
     }
 
-    /// Begins a field whose bytes follow.
+    /// Appends the tag and length of a length-delimited field. The caller appends the contents.
     @inline(__always)
     private mutating func append(field: UInt8, length: Int) {
         append(field << 3 | 2)
         append(varint: UInt64(length))
     }
 
-    /// Zero is omitted, as in protobuf.
+    /// Appends an integer field, unless it's zero. Protobuf omits default values.
     @inline(__always)
     private mutating func append(field: UInt8, number: Int) {
         guard number != 0 else { return }
@@ -86,11 +92,12 @@ extension ByteBuffer {
 }
 
 extension RangePlan.Purpose {
-    /// `RangeResponse.kvs`, `PutResponse.prev_kv` or `DeleteRangeResponse.prev_kvs`.
+    /// The field number of `RangeResponse.kvs`, `PutResponse.prev_kv` or `DeleteRangeResponse.prev_kvs`.
     fileprivate var field: UInt8 { self == .deletedKeyValues ? 3 : 2 }
 }
 
-/// The sizes of the fields above, for a response that is measured before it is written.
+/// The encoded sizes of the fields above, tags included, for measuring a response before writing it. They must match
+/// the encoders exactly, because length prefixes are computed from them.
 enum FieldSize {
     @inline(__always)
     static func of(length: Int) -> Int { 1 + varintSize(UInt64(length)) + length }
@@ -103,11 +110,11 @@ enum FieldSize {
         ResponseStart(header: fields.response(at: revision)).encodedSize
     }
 
-    /// An element of `TxnResponse.responses`.
+    /// The size of an element of `TxnResponse.responses` that wraps a response of `length` bytes.
     static func of(response length: Int) -> Int { of(length: of(length: length)) }
 }
 
-/// A response with only its header.
+/// A message with only a header field, which is how every response starts.
 private struct ResponseStart: WireEncodable {
     let header: ResponseHeader
 
@@ -115,7 +122,8 @@ private struct ResponseStart: WireEncodable {
     func write(to writer: inout WireWriter) { writer.required(1, header) }
 }
 
-/// The fields of a `KeyValue` message, which is both stored and sent. Its bytes are copied only when it is encoded.
+/// The fields of a `KeyValue` message, the format used both in the backend and on the wire. The key and value are
+/// borrowed, and aren't copied until the message is encoded.
 package struct KeyValueFields: WireEncodable {
     var key: ByteView
     var created: Int64 = 0
@@ -134,6 +142,7 @@ package struct KeyValueFields: WireEncodable {
     }
 
     package func write(to writer: inout WireWriter) {
+        // The writer fills its buffer back to front, so the last field goes first.
         writer.field(6, lease)
         writer.field(5, value)
         writer.field(4, version)
@@ -144,6 +153,6 @@ package struct KeyValueFields: WireEncodable {
 }
 
 extension KeyValueFields {
-    /// The pair in the event of a deletion.
+    /// Creates the key-value pair for a delete event, which only has the key and the revision that deleted it.
     package init(deleted key: ByteView, at revision: Revision) { self.init(key: key, modified: revision.rawValue) }
 }

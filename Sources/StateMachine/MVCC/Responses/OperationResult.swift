@@ -1,7 +1,8 @@
-// OperationResult.swift: what an operation has done, and which keys its response needs.
+// OperationResult.swift: what an operation did, and what we still have to read to respond to it.
 //
-// Every member executes a write, but only one has a client that waits for it. An operation therefore returns only a
-// small result. Where the response needs keys, the result says which ones, and at which moment of the write:
+// Every member applies a write, but only one has a client waiting for the response. Reading keys for that response
+// would be wasted work on the others. So applying an operation only produces a small result, which records the ranges
+// the response needs and the point in the write at which to read them (91_1 is revision 91's second change):
 //
 //     txn at revision 91      changes      result
 //     put a=2 (prev_kv)       91_0         put; previous: a, before 91_0
@@ -9,31 +10,32 @@
 //     delete a, b             91_1 91_2    deleted: 2
 //     get a                                range: a, before 91_3
 //
-// The member with the client reads these ranges like any other get, in slices if they are long, and then joins them
-// with the other fields. Later entries do not wait for that.
+// Because the store keeps old versions, we can do these reads afterward and get the same answers. The member with the
+// client treats them like any other range request, reading large ones in slices (bounded pieces of work), and combines
+// them with the response's other fields. Meanwhile it can go on applying later log entries.
 //
-// IN ETCD    server/etcdserver/txn/txn.go: executeTxn reads the ranges at once, while it applies the entry.
-// READ NEXT  Response.swift: from the result to the bytes for the client.
+// IN ETCD    server/etcdserver/txn/txn.go: executeTxn reads the ranges immediately, while applying the entry.
+// READ NEXT  Response.swift: turning a result into bytes for the client.
 
 package import Bytes
 package import Identifiers
 import Protobuf
 
-/// A range that a response contains.
+/// A range that has to be read for a response, along with its measurements once it has been.
 package final class PlannedRange {
     let plan: RangePlan
-    /// `plan` points into these copies, because the bytes of the request are soon gone.
+    /// `plan` points into these copies, because it has to outlive the request's bytes.
     private let key: ByteSlice
     private let end: ByteSlice?
 
-    // Set by the first pass of `Response`.
+    // `Response` fills in the rest during its first pass.
 
-    /// The position of its pairs among those of all ranges, and their size.
+    /// The byte offset and length of this range's output within the combined output of all the ranges.
     var start = 0
     var byteCount = 0
-    /// The number of all keys in the range.
+    /// The total number of keys in the range, regardless of the limit and filters.
     var count = 0
-    /// In a long response: the fields between the range before and this one.
+    /// For a long response, the encoded fields that go between the previous range (if any) and this one.
     var fieldsBefore = ByteSlice()
 
     init(_ plan: RangePlan) {
@@ -56,14 +58,16 @@ package enum ResponseEncoding {
     case incremental(Response)
 }
 
-/// What an operation has done. `at` is the revision of the store after it.
+/// The outcome of an operation. `at` is the store's revision after the operation, and `previous` is the range to read
+/// if the client asked for `prev_kv`.
 package enum OperationResult {
     case range(at: Revision, PlannedRange)
     case put(at: Revision, previous: PlannedRange?)
     case deleteRange(at: Revision, deleted: Int, previous: PlannedRange?)
     case txn(at: Revision, succeeded: Bool, [OperationResult])
 
-    /// Appends the response if it contains no range, like that of most writes. Otherwise returns one that reads them.
+    /// Appends the response right away if there are no ranges to read, which is true of most writes. Otherwise, returns
+    /// a `Response` that will read them.
     @inline(__always)
     package func respond(_ header: HeaderFields, into buffer: inout ByteBuffer) -> ResponseEncoding {
         if hasRanges { return .incremental(Response(to: self, header)) }
@@ -96,7 +100,7 @@ package enum OperationResult {
         }
     }
 
-    /// The size of the response, once all of its ranges are read or measured.
+    /// Returns the number of bytes that `write` produces. Only valid once every range has been read or measured.
     func size(_ header: HeaderFields?) -> Int {
         let start = FieldSize.of(header: header ?? HeaderFields(), revision: revision(header))
         return switch self {
@@ -111,7 +115,8 @@ package enum OperationResult {
         }
     }
 
-    /// Appends the fields of the response, and calls `keyValues` where those of a range belong.
+    /// Appends the response's fields, calling `keyValues` at each point where a range's contents belong. `header` is
+    /// nil for an operation inside a transaction.
     func write(
         _ header: HeaderFields?, into buffer: inout ByteBuffer, keyValues: (PlannedRange, inout ByteBuffer) -> Void
     ) {
@@ -124,6 +129,9 @@ package enum OperationResult {
             if let previous { keyValues(previous, &buffer) }
         case .txn(_, let succeeded, let results):
             buffer.append(succeeded: succeeded)
+
+            // Protobuf prefixes each nested response with its length. That's why we can't write a transaction's
+            // response until its ranges have been measured.
             for result in results {
                 buffer.beginResponse(to: result, length: result.size(nil))
                 result.write(nil, into: &buffer, keyValues: keyValues)
@@ -131,8 +139,8 @@ package enum OperationResult {
         }
     }
 
-    /// The revision in the header of the response. `header` is nil for an operation inside a transaction. Such an
-    /// operation reports only its revision, and a nested transaction reports 0.
+    /// Returns the revision to report in the response header. `header` is nil for an operation inside a transaction,
+    /// whose header contains nothing but this revision. A nested transaction reports 0.
     func revision(_ header: HeaderFields?) -> Revision {
         switch self {
         case .range(let revision, _), .put(let revision, _), .deleteRange(let revision, _, _): revision

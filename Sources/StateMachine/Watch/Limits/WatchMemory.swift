@@ -1,42 +1,43 @@
-// WatchMemory.swift: how the clients share the memory for events and for watchers.
+// WatchMemory.swift: sharing the memory for events and watchers fairly between clients.
 //
-// A limit for each stream is not enough, because a client can open thousands of streams. With a limit for all streams
-// together, the client that reaches it stops all the others. The hub therefore counts for each CLIENT, which is one
-// connection with all its streams, and serves those first that hold little:
+// A per-stream limit isn't enough, because a client can open thousands of streams. A global limit isn't enough either,
+// because one client could use it all and stall everyone else. So the hub also tracks memory per client, meaning one
+// connection with all its streams. Under memory pressure, it favors the clients that are using little:
 //
-//     unread events of all clients
-//     0                              half of the limit                            the limit
-//     |--------------------------------------|----------------------------------------|
-//      all clients get events                 only clients that have read theirs       only short events, until the
-//                                                                                      shell has closed slow clients
+//     unread events across all clients
+//     0                            half the limit                           the limit
+//     |----------------------------------|--------------------------------------|
+//      all clients get events             only clients that are keeping up       only small events, until the
+//                                                                                shell has closed slow clients
 //
-// Responses to requests do not count here. They cannot be held back, and a client needs no login to cause them. The
-// shell limits them like any other response (HTTP/Limits/ClientMemory.swift).
+// Responses to requests aren't counted here, since they can't be held back and even an unauthenticated client can
+// trigger them. The shell (the server's I/O code) limits them like any other response (HTTP/Limits/ClientMemory.swift).
 //
-// WATCHERS stay as long as their clients want, so waiting for their memory would not help. If it is used up, a client
-// with less than an equal share gets its watcher, and the client with the most loses its newest ones.
+// The watchers themselves have a separate limit. A watcher lives for as long as its client wants, so waiting for memory
+// to free up wouldn't help. When it runs out, a client that's below its fair share can still create a watcher, and we
+// make room by canceling watchers of the client that's using the most.
 //
 // SHOWN BY   WatchCrowdTests, Tests/Processes/Limits/test_client_memory.py and test_slow_clients.py
-// READ NEXT  WatchInvariants.swift: checking the rules.
+// READ NEXT  WatchLargeRevision.swift: a revision that's too large to read in one call.
 
 import Containers
 
-/// What the streams of one connection hold together.
+/// The memory used by one connection, summed over its streams.
 final class WatchClient {
     fileprivate let connection: UInt64
     fileprivate var streamCount = 0
-    /// Its parts of `WatchMemory.eventBytes` and `WatchMemory.watcherBytes`.
+    /// This client's share of `WatchMemory.eventBytes` and `WatchMemory.watcherBytes`.
     fileprivate var eventBytes = 0
     fileprivate var watcherBytes = 0
-    /// The streams that have left the catch-up queue because this client has too many unread events.
+    /// The streams that are parked outside the catch-up queue because this client has too many unread events.
     fileprivate var blockedStreams: [StreamRow] = []
-    /// Whether it is in `WatchMemory.blockedClients`.
+    /// Whether this client is in `WatchMemory.blockedClients`.
     fileprivate var isListed = false
 
     fileprivate init(_ connection: UInt64) { self.connection = connection }
 }
 
-/// The memory that all clients hold together.
+/// The memory used by all clients combined.
 struct WatchMemory {
     /// The clients with open streams, by connection.
     fileprivate var clients = GradualDictionary<UInt64, WatchClient>()
@@ -44,7 +45,7 @@ struct WatchMemory {
     fileprivate var blockedClients: [WatchClient] = []
     /// The bytes of events that the clients haven't taken yet.
     fileprivate(set) var eventBytes = 0
-    /// The approximate size of the active watchers. A key counts once for each of its watchers.
+    /// The approximate size of the active watchers. Each is charged for its keys, even if it shares them with others.
     fileprivate var watcherBytes = 0
 
     /// Counts a new stream and returns its client.
@@ -58,17 +59,18 @@ struct WatchMemory {
 
 extension WatchHub {
     package var watcherBytes: Int { memory.watcherBytes }
-    /// The events of a large revision that are encoded but not sent yet.
+    /// The size of the events that have been encoded for a large revision but not sent yet.
     package var collectedBytes: Int { scan.largeRevision?.byteCount ?? 0 }
 
-    /// The memory allocated for the tables. The operating system may not have provided all of it yet.
+    /// The memory allocated for the tables. Not all of it is necessarily resident.
     package var memoryBytes: Int {
         watchers.memoryBytes + ranges.memoryBytes + streams.rows.capacity * MemoryLayout<WatchStream>.stride
     }
 
-    /// Counts one stream of a client as closed, and forgets the client after its last one.
+    /// Records that one of a client's streams has closed, and forgets the client if that was its last.
     mutating func removeStream(of client: WatchClient) {
-        // The row of a closed stream is freed only when the stream leaves the queue.
+        // The closed stream may be parked. Its row is only freed when it comes off the catch-up queue, so put the
+        // parked streams back there or the row could leak.
         unblock(client)
         client.streamCount -= 1
         guard client.streamCount == 0 else { return }
@@ -83,13 +85,15 @@ extension WatchHub {
         memory.eventBytes <= limits.totalBytes && (isHalfEmpty || hasReadItsEvents(streams[stream].client))
     }
 
-    /// Whether these events are short enough to be sent although `hasMemoryForEvents` is false. With them, the client's unread
-    /// events must fit into a sixteenth of a stream's limit. All clients together may exceed their limit by half in
-    /// this way.
+    /// Whether these events are small enough to send even though `hasMemoryForEvents` is false. This keeps a client
+    /// with light traffic up to date while slow clients are holding all the memory.
     func fitsInReserve(_ matches: Range<Int>, of batch: EventBatch, for stream: StreamRow) -> Bool {
+        // The reserve is bounded too: it ends when the total reaches one and a half times the limit.
         guard memory.eventBytes / 3 <= limits.totalBytes / 2 else {
             return false
         }
+
+        // The new events plus the client's unread ones must fit in a sixteenth of a stream's limit, 32 KiB by default.
         var left = limits.streamBytes / 16 - streams[stream].client.eventBytes
         for match in batch.matches[matches] {
             left -= batch.changes[match.change].byteCount
@@ -98,17 +102,22 @@ extension WatchHub {
         return true
     }
 
-    /// Whether unsynced watchers wait only because other clients have not read their events.
+    /// Whether streams are ready to catch up but have to wait because unread events exceed the global limit.
     package var lacksMemory: Bool { !scan.queue.isEmpty && memory.eventBytes > limits.totalBytes }
 
     private var isHalfEmpty: Bool { memory.eventBytes <= limits.totalBytes / 2 }
 
+    /// Whether a client's unread events, across all its streams, are within the limit for a single stream.
     private func hasReadItsEvents(_ client: WatchClient) -> Bool { client.eventBytes <= limits.streamBytes }
 
-    /// Keeps a stream out of the queue while its client gets no events. Returns false if the client may get some.
+    /// Parks a stream that was just taken off the catch-up queue if its client has too many unread events to get more.
+    /// Returns whether it was parked.
     mutating func parkIfClientIsBlocked(_ stream: StreamRow) -> Bool {
         let client = streams[stream].client
         if isHalfEmpty || hasReadItsEvents(client) { return false }
+
+        // If the stream went back in the queue, `hasWork` would stay true and we'd spin without sending anything. Its
+        // `isQueued` flag stays set while it's parked, which stops `enqueue` from adding it.
         client.blockedStreams.append(stream)
         if !client.isListed { memory.blockedClients.append(client) }
         client.isListed = true
@@ -124,7 +133,7 @@ extension WatchHub {
         streams[stream].client.eventBytes += byteCount
     }
 
-    /// Forgets the responses that were sent to a stream, because they were read or the stream is closed.
+    /// Stops charging a stream for its responses, either because the client has read them or because the stream closed.
     mutating func releaseResponses(of stream: StreamRow) {
         let client = streams[stream].client
         client.eventBytes -= streams[stream].eventBytes
@@ -133,6 +142,9 @@ extension WatchHub {
         streams[stream].eventBytes = 0
         streams[stream].outstandingBytes = 0
         streams[stream].outstandingEvents = 0
+
+        // Freeing memory may let parked streams resume. This client's streams can if it's now keeping up, and
+        // everyone's can if the total is down to half the limit.
         guard !memory.blockedClients.isEmpty else { return }
         if hasReadItsEvents(client) { unblock(client) }
         guard isHalfEmpty else { return }
@@ -143,7 +155,7 @@ extension WatchHub {
         memory.blockedClients = []
     }
 
-    /// Puts the blocked streams of a client back into the queue.
+    /// Returns a client's parked streams to the catch-up queue.
     private mutating func unblock(_ client: WatchClient) {
         for stream in client.blockedStreams { scan.queue.append(stream) }
         client.blockedStreams = []
@@ -151,13 +163,14 @@ extension WatchHub {
 
     // MARK: Watchers
 
+    /// Charges a watcher's memory to its client if `sign` is 1, or refunds it if `sign` is -1.
     mutating func countMemory(of row: WatcherRow, sign: Int) {
         let bytes = sign * byteCount(ofWatcher: row)
         memory.watcherBytes += bytes
         streams[watchers[row].stream].client.watcherBytes += bytes
     }
 
-    /// The approximate memory of a watcher without its keys.
+    /// The approximate size of a watcher, excluding its keys.
     static let bytesPerWatcher = 96
 
     func byteCount(ofWatcher row: WatcherRow) -> Int {
@@ -165,18 +178,26 @@ extension WatchHub {
         return Self.bytesPerWatcher + ranges.key(range).count + ranges.end(range).count
     }
 
-    /// Whether a stream may have a further watcher of this size. A single client gets at most half of the memory.
+    /// Whether a stream's client may create another watcher of this size. Adding it can push the total over the limit,
+    /// so check `excessWatchers` afterward.
     func mayAddWatcher(ofBytes bytes: Int, to stream: StreamRow) -> Bool {
+        // A client may grow until it's using as much memory as remains free, so a lone client stops at about half.
+        // However little is free, it may also have an equal share, calculated as if one more client were connected.
         let equalShare = limits.watcherBytes / (memory.clients.count + 1)
         return streams[stream].client.watcherBytes + bytes <= max(limits.watcherBytes - memory.watcherBytes, equalShare)
     }
 
-    /// The watchers that must end because the limit is exceeded: the newest ones of the client that has the most.
+    /// Chooses the watchers to cancel if the memory limit has been exceeded. They all belong to the client that's using
+    /// the most memory.
     func excessWatchers() -> [WatcherRow] {
         guard memory.watcherBytes > limits.watcherBytes else { return [] }
         let largest = streams.rows.lazy.map(\.client).max { $0.watcherBytes < $1.watcherBytes }
-        // A little more than necessary, so that the streams need not be searched again for the next watcher.
+
+        // Free a little more than we need, so that we don't have to search all the streams for every new watcher.
         var missing = memory.watcherBytes - limits.watcherBytes + min(limits.watcherBytes / 1000, 16 << 10)
+
+        // Go through that client's streams, taking each one's watchers newest first until we have enough. Those that a
+        // compaction canceled have already been refunded, so taking them wouldn't help.
         var rows: [WatcherRow] = []
         for stream in streams.rows where stream.client === largest {
             var row = stream.newest

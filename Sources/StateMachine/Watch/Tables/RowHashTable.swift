@@ -1,51 +1,52 @@
 // RowHashTable.swift: a hash table that stores only row numbers.
 //
-// The hub finds watchers by stream and ID, and ranges by their keys. These are already stored in the rows of
-// `Watcher` and `WatchRange`, and a dictionary would store them a second time. This table uses open addressing with
-// linear probing: a row number is stored in the slot that its hash selects, or in the next free one after it. A
-// lookup compares the contents of the rows:
+// The hub looks up watchers by stream and ID, and ranges by their keys. Those are already stored in the `Watcher` and
+// `WatchRange` records, and a dictionary would keep a second copy. This table holds only each record's row number (its
+// index), and relies on the caller to hash and compare the records.
+//
+// It uses open addressing with linear probing. A row goes in its home slot, the one its hash selects, or in the next
+// free slot if that's taken:
 //
 //     hash("a") = 5                     0   1   2   3   4   5   6   7
 //     hash("b") = 5                   +---+---+---+---+---+---+---+---+
 //     hash("c") = 6                   |   |   |   |   |   | a | b | c |         a search ends at the first free slot
 //                                     +---+---+---+---+---+---+---+---+
 //
-// REMOVING a row leaves no deletion mark. Instead, a later row that a search would no longer reach moves into the
-// free slot, and so on up to the next free one. Searches stay fast after many removals.
+// Removal leaves no tombstones, so lookups stay fast however many rows come and go.
 //
-// RESIZING is gradual, so that no step moves a million rows. The old slots stay until they are empty. Each insertion
-// and removal moves a few rows out of them, and a search looks in both places.
+// Resizing is incremental, because rehashing a million rows at once would stall other requests. We keep the old array
+// until it's empty. Each insertion or removal migrates a few rows, and in the meantime lookups check both arrays.
 //
-// RULES    Watch-H1  There is no free slot between the slot that a row's hash selects and the slot that contains the
-//                    row.
-//          Watch-H2  At most three quarters of the slots are used, so every search ends.
-// COST     Four bytes per slot, which is 5 to 11 bytes per row in a growing table.
-// READ NEXT  WatchRanges.swift: finding the watchers of a key.
+// RULES    Watch-H1  There's never a free slot between a row's home slot and the slot it's stored in.
+//          Watch-H2  The table is at most three quarters full, so every search terminates.
+// COST     Four bytes per slot, which works out to 5 to 11 bytes per row in a growing table.
+// READ NEXT  WatchRanges.swift: finding a key's watchers.
 
 import Work
 
-/// Enough to empty `old` before the next resizing is due.
+/// How many slots each insertion or removal migrates. It's enough to empty `old` before the next resize is due.
 private let slotsPerStep = 32
+/// A table only shrinks if it has more slots than this.
 private let shrinksAbove = threshold(1024, atLeast: 16)
 
 struct RowHashTable<Record> {
     private var slots = Slots<Record>(size: 16)
+    /// The array we're migrating from during a resize. Otherwise it's a single free slot, so searches end immediately.
     private var old = Slots<Record>(size: 1)
-    /// A free slot of `old`. The row just before it moves next. No search needs to pass that row, because it would end
-    /// at the free slot, so removing the row keeps Watch-H1.
+    /// The migration's position in `old`. This slot is always free, and the one before it is migrated next.
     private var boundary = 0
 
     var count: Int { slots.count + old.count }
     var memoryBytes: Int { (slots.rows.capacity + old.rows.capacity) * 4 }
 
-    /// Calls `matches` for each row that may have this hash, and returns the first one for which it is true. `matches`
-    /// must compare the contents of the row, because a search also passes rows with other hashes.
+    /// Returns the first candidate row for this hash that satisfies `matches`. The closure has to compare the actual
+    /// records, because probing also visits rows with other hashes.
     @inline(__always)
     func find(_ hash: UInt32, where matches: (Row<Record>) -> Bool) -> Row<Record>? {
         slots.find(hash, where: matches) ?? old.find(hash, where: matches)
     }
 
-    /// Adds a row. `hash` must return the hash of any row in the table.
+    /// Adds a row. `hash` must work for every row in the table, since others may have to move.
     mutating func insert(_ row: Row<Record>, hash: (Row<Record>) -> UInt32) {
         if (count + 1) * 4 > slots.size * 3 { resize(to: slots.size * 2) }
         slots.insert(row, hash(row))
@@ -56,10 +57,14 @@ struct RowHashTable<Record> {
     mutating func remove(_ row: Row<Record>, hash: (Row<Record>) -> UInt32) {
         let wasFound = slots.remove(row, hash) || old.remove(row, hash)
         precondition(wasFound, "Watch-H1: row \(row.index) is not in the table")
+
+        // Shrink when less than an eighth full. That's far from the point where we grow, so alternating insertions and
+        // removals can't make the table resize back and forth.
         if slots.size > shrinksAbove, count * 8 < slots.size { resize(to: slots.size / 2) }
         moveOldRows(hash)
     }
 
+    /// Starts a resize by switching to an empty array. `moveOldRows` brings the rows over later.
     private mutating func resize(to size: Int) {
         precondition(old.count == 0, "Watch-H2: the last resizing has not ended")
         old = slots
@@ -69,6 +74,10 @@ struct RowHashTable<Record> {
 
     private mutating func moveOldRows(_ hash: (Row<Record>) -> UInt32) {
         guard old.size > 1 else { return }
+
+        // Lookups still use `old`, so we mustn't open a gap between a row and its home slot (Watch-H1). In the diagram
+        // above, taking "a" first would hide "b". So we walk backward from a free slot, taking "c", "b" and then "a".
+        // Each is the last of its run when we take it, which means no search needs to get past it.
         for _ in 0..<slotsPerStep {
             boundary = (boundary - 1) & old.mask
             if let row = old.take(at: boundary) { slots.insert(row, hash(row)) }
@@ -77,7 +86,7 @@ struct RowHashTable<Record> {
     }
 }
 
-/// A table of a fixed size, which is a power of two.
+/// A fixed-size hash table. Its size is a power of two, so `& mask` wraps a position around to the start.
 private struct Slots<Record> {
     /// A free slot holds `.none`.
     private(set) var rows: [Row<Record>]
@@ -106,7 +115,7 @@ private struct Slots<Record> {
         count += 1
     }
 
-    /// Returns false if the row is not here.
+    /// Removes a row, or returns false if it isn't in this array.
     mutating func remove(_ row: Row<Record>, _ hash: (Row<Record>) -> UInt32) -> Bool {
         var position = Int(truncatingIfNeeded: hash(row)) & mask
         while rows[position] != row {
@@ -118,7 +127,7 @@ private struct Slots<Record> {
         return true
     }
 
-    /// Empties a slot. The one after it must be free.
+    /// Empties a slot and returns its row, if any. The next slot must be free, or later rows could become unreachable.
     mutating func take(at position: Int) -> Row<Record>? {
         let row = rows[position]
         guard row != .none else { return nil }
@@ -127,15 +136,20 @@ private struct Slots<Record> {
         return row
     }
 
-    /// Moves later rows into the free slot if searches would no longer find them (Watch-H1).
+    /// Removes the row at `emptied` while keeping all the others reachable. This is known as backward-shift deletion.
     private mutating func closeGap(at emptied: Int, _ hash: (Row<Record>) -> UInt32) {
+        // A search stops at the first free slot, so just clearing this one could hide the rows after it (Watch-H1).
+        // Instead, we scan the rest of the run for a row that can fill the gap. Moving it leaves a new gap, and we
+        // repeat. Removing "a" in the diagram above moves "b" to slot 5 and "c" to slot 6, and frees slot 7.
         var gap = emptied
         var position = gap
         while true {
             position = (position + 1) & mask
             let row = rows[position]
             guard row != .none else { break }
-            // The row may move if the free slot is between its preferred slot and its current one.
+
+            // A row can't move to before its home slot, because that's where searches for it start. So it only fills
+            // the gap if its home is at least as far back. Comparing distances makes this work across the wraparound.
             let home = Int(truncatingIfNeeded: hash(row)) & mask
             if (position - home) & mask >= (position - gap) & mask {
                 rows[gap] = row

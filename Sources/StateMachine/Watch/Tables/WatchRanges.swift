@@ -1,18 +1,21 @@
 // WatchRanges.swift: finding all watchers whose range contains a key.
 //
-// The hub looks up these watchers for every change, and may find none or 100,000. A watcher names a single key, a range
-// (mostly a prefix), or all keys from some key on. Many watchers name the same range: for example, all nodes of a
-// Kubernetes cluster watch the same few prefixes. Each range is stored only once, with a list of its watchers:
+// For every change, the hub has to find out who's watching the key. The answer may be nobody or 100,000 watchers, and
+// testing each watcher in turn would be too slow, so we index them by what they watch. That can be a single key, a
+// range (usually a prefix), or an open-ended range, which covers everything from some key onward.
+//
+// Many watchers want the same range. Every node in a Kubernetes cluster watches the same few prefixes, for example. So
+// we store each distinct range once, along with a list of its watchers:
 //
 //     key "/pods/a"  --- hash table --->   range 4  "/pods/a"             synced -> w4 <-> w2
 //                \
 //                 `---- interval tree -->  range 0  "/pods/" ... "/pods0"  synced -> w9
 //                                          range 7  "/" ...                synced -> w1, w3
 //
-// Single keys are found by their hash. Ranges are found in an interval tree (WatchIntervals.swift).
+// A key's exact match is found in a hash table, and the ranges around it in an interval tree (WatchIntervals.swift).
 //
-// MEMORY. The keys are stored in an arena, because a separate allocation for each would take more memory than most
-// keys. Neither the keys nor the rows move when more are added, so adding the millionth takes no longer than the first.
+// Keys are stored in an arena, because the overhead of a separate allocation would be larger than most keys. Neither
+// keys nor range records move as more are added, so storing the millionth takes no longer than the first.
 //
 // COST     56 bytes per range, plus the bytes of its keys.
 // IN ETCD    server/storage/mvcc/watcher_group.go: watcherGroup.
@@ -24,21 +27,21 @@ import MVCC
 
 /// A watched range or single key.
 struct WatchRange {
-    /// The handles of its first key and its end key in the arena. A single key has `noEnd`, and a range of all keys
-    /// from the first one on has `openEnd`.
+    /// Arena handles for the start key and the exclusive end key. `end` is `noEnd` for a single key and `openEnd` for
+    /// an open-ended range.
     var key: UInt64 = 0
     var end = noEnd
-    /// The hash of both keys.
+    /// A hash of both keys, which doubles as the range's priority in the interval tree.
     var hash: UInt32 = 0
-    /// The number of watchers. The range is removed when this becomes 0.
+    /// The number of watchers using this range, including unsynced ones. The range is removed when it drops to 0.
     var referenceCount: UInt32 = 0
-    /// Its synced watchers, and those that are reading history.
+    /// The range's synced watchers, and the ones that are reading the current slice of history.
     var synced = WatchList()
     var reading = WatchList()
     /// Its children in the interval tree.
     var left = RangeRow.none
     var right = RangeRow.none
-    /// The range that ends last, among this one and all ranges below it in the tree.
+    /// The range that ends last in this node's subtree, which may be this one.
     var maxEnd = RangeRow.none
 
     static let noEnd: UInt64 = 0
@@ -47,10 +50,11 @@ struct WatchRange {
     var isOpen: Bool { end == Self.openEnd }
 }
 
+/// Every range that's being watched, deduplicated and reference counted.
 struct WatchRanges: ~Copyable {
     var rows = Slab<WatchRange>()
     private var freeRows: [RangeRow] = []
-    /// Finds a range by its keys.
+    /// Looks up a range by its exact start and end. It holds all the ranges, not just single keys.
     private var table = RowHashTable<WatchRange>()
     private var keys = KeyArena()
     private let seed: UInt64
@@ -61,18 +65,17 @@ struct WatchRanges: ~Copyable {
     var count: Int { table.count }
     var memoryBytes: Int { rows.byteCount + freeRows.capacity * 4 + table.memoryBytes + keys.byteCount }
 
-    /// The first key of a range. Valid until the range is removed.
+    /// A range's start key. The bytes are borrowed, and stay valid until the range is removed.
     @inline(__always)
     func key(_ row: RangeRow) -> ByteView { keys.view(rows[row].key) }
 
-    /// The end key of a range; empty for single keys and ranges without end.
+    /// A range's end key, which is empty for a single key or an open-ended range.
     @inline(__always)
     func end(_ row: RangeRow) -> ByteView {
         rows[row].isPoint || rows[row].isOpen ? ByteView() : keys.view(rows[row].end)
     }
 
-    /// A hash of both keys. Clients do not know the seed, so they cannot choose keys that collide or unbalance the
-    /// tree.
+    /// Hashes both keys. Clients don't know the seed, so they can't choose keys that collide or unbalance the tree.
     @inline(__always)
     private func hash(_ key: ByteView, _ end: RangeEnd) -> UInt32 {
         let first = key.fingerprint(seed: seed)
@@ -80,8 +83,8 @@ struct WatchRanges: ~Copyable {
         return UInt32(truncatingIfNeeded: end.fingerprint(seed: first))
     }
 
-    /// Returns the row of a range and adds the range if necessary. Balance each call with `release`. `key` must not be
-    /// empty.
+    /// Returns a range's row, adding the range if nobody is watching it yet. Balance each call with `release`. `key`
+    /// must not be empty.
     mutating func acquire(_ key: ByteView, _ end: RangeEnd) -> RangeRow {
         let hash = self.hash(key, end)
         let row = find(key, end, hash) ?? add(key, end, hash)
@@ -107,6 +110,9 @@ struct WatchRanges: ~Copyable {
         case .before(let end): range.end = keys.insert(end)
         case .open: range.end = WatchRange.openEnd
         }
+
+        // Store the range, reusing a free row if there is one, and index it. Every range goes in the hash table so that
+        // `acquire` can share it. A single key only ever matches exactly, so it doesn't need to be in the tree.
         let row = freeRows.popLast() ?? Row(rows.append(range))
         rows[row] = range
         table.insert(row) { rows[$0].hash }
@@ -114,11 +120,13 @@ struct WatchRanges: ~Copyable {
         return row
     }
 
-    /// Call this when a watcher no longer uses the range. The last one removes it.
+    /// Drops one watcher's reference to a range, and removes the range if that was the last.
     mutating func release(_ row: RangeRow) {
         rows[row].referenceCount -= 1
         let range = rows[row]
         guard range.referenceCount == 0 else { return }
+
+        // Take the range out of both indexes before freeing it, since they need its keys and hash to find it.
         if !range.isPoint { removeInterval(row) }
         table.remove(row) { rows[$0].hash }
         keys.remove(range.key)
@@ -127,8 +135,8 @@ struct WatchRanges: ~Copyable {
         freeRows.append(row)
     }
 
-    /// Finds all ranges that contain `key`: first the single key, then the others in the order of the tree. Returns
-    /// false if they are more than `limit`; `found` is then incomplete.
+    /// Fills `found` with the ranges that contain `key`: the single key first, then the rest in tree order. Returns
+    /// false if there are more than `limit`, in which case `found` may be incomplete.
     @inline(__always)
     func gather(containing key: ByteView, limit: Int, into found: inout [RangeRow]) -> Bool {
         found.removeAll(keepingCapacity: true)

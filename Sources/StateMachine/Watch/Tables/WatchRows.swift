@@ -1,6 +1,24 @@
 // WatchRows.swift: the tables that store watchers and streams, and typed row numbers that refer to them.
 //
-// READ NEXT  RowHashTable.swift
+// A large cluster has tens of thousands of watchers, most of them idle, so a watcher needs to be small. Rather than
+// allocate an object for each, we store them in a table and refer to them by a four-byte index, which we call a row.
+// Streams and ranges work the same way. Here's a watcher's layout, in bytes:
+//
+//     id 8 | next 8 | stream 4 | range 4 | before, after 4 + 4 | newer, older 4 + 4 | options 1 | state 1 | reader 2
+//
+// Lists of watchers are intrusive: the links are stored in the watchers themselves, so moving one to another list takes
+// constant time and allocates nothing. A watcher can be in two lists at once:
+//
+//     stream 7: newest    --> w9 <-> w4 <-> w1     newer, older:   all of a stream's watchers
+//     range 3:  synced    --> w4 <-> w2            before, after:  a range's synced watchers
+//     stream 7: unsynced  --> w9 <-> w1            before, after:  a stream's unsynced watchers, in serving order
+//
+// The last two can share their links because a watcher is never both synced and unsynced (Watch-W3).
+//
+// Unlike a reference, a row doesn't keep its record alive. Once it's freed, it may be reused for a different record.
+//
+// COST       48 bytes per watcher, including padding. Rows are reused, but their number never shrinks.
+// READ NEXT  RowHashTable.swift: finding a watcher by its ID.
 
 import Containers
 
@@ -36,10 +54,10 @@ struct WatchList {
     var last = WatcherRow.none
 }
 
-/// Every watcher of the hub. Free rows are reused.
+/// All of the hub's watchers, accessible by row or by stream and watch ID.
 struct WatcherTable: ~Copyable {
     private var rows = Slab<Watcher>()
-    /// The free rows, linked through `after`.
+    /// The head of the list of free rows, which are linked through `after`.
     private var firstFree = WatcherRow.none
     private var byID = RowHashTable<Watcher>()
     /// Clients don't know the seed, so they can't choose watch IDs whose hashes collide.
@@ -60,30 +78,35 @@ struct WatcherTable: ~Copyable {
         byID.find(Self.hash(id, stream, seed)) { rows[$0].id == id && rows[$0].stream == stream }
     }
 
-    /// Stores a watcher as the newest one on its stream.
+    /// Stores a watcher as the newest one on its stream, and returns its row.
     mutating func insert(_ watcher: Watcher, into stream: inout WatchStream) -> WatcherRow {
+        // Reuse a free row, or grow the table if there isn't one.
         var row = firstFree
         if row == .none { row = Row(rows.append(watcher)) } else { firstFree = rows[row].after }
         rows[row] = watcher
         byID.insert(row) { Self.hash(rows[$0].id, rows[$0].stream, seed) }
 
+        // Link the watcher in at the front of its stream's list.
         rows[row].older = stream.newest
         if stream.newest != .none { rows[stream.newest].newer = row }
         stream.newest = row
         return row
     }
 
+    /// Removes a watcher from its stream and frees its row. It must already have been unlinked from any `WatchList`.
     mutating func remove(_ row: WatcherRow, from stream: inout WatchStream) {
         let watcher = rows[row]
         if watcher.newer == .none { stream.newest = watcher.older } else { rows[watcher.newer].older = watcher.older }
         if watcher.older != .none { rows[watcher.older].newer = watcher.newer }
 
+        // The hash table needs the watcher's ID and stream to find the row, so update it before clearing the record.
         byID.remove(row) { Self.hash(rows[$0].id, rows[$0].stream, seed) }
         rows[row] = Watcher(after: firstFree)
         firstFree = row
     }
 
-    /// IDs are small consecutive numbers and repeat on every stream. Two multiplications distribute them.
+    /// Hashes a watch ID together with its stream. IDs tend to be small consecutive numbers that repeat on every
+    /// stream, so we mix the bits with two multiplications to spread them over the table.
     static func hash(_ id: Int64, _ stream: StreamRow, _ seed: UInt64) -> UInt32 {
         var mixed = (UInt64(bitPattern: id) ^ seed) &* 0x9E37_79B9_7F4A_7C15
         mixed = (mixed ^ (mixed >> 29) ^ UInt64(stream.number)) &* 0xBF58_476D_1CE4_E5B9
@@ -98,7 +121,7 @@ struct WatcherTable: ~Copyable {
         list.last = row
     }
 
-    /// Removes a watcher from a list.
+    /// Removes a watcher from a list, which it must be in.
     mutating func unlink(_ row: WatcherRow, from list: inout WatchList) {
         let before = rows[row].before
         let after = rows[row].after
@@ -107,7 +130,7 @@ struct WatcherTable: ~Copyable {
     }
 }
 
-/// Every stream of the hub. Free rows are reused.
+/// All of the hub's streams, accessible by row or by ID. Free rows are reused.
 struct StreamTable {
     /// Includes closed streams.
     private(set) var rows: [WatchStream] = []
@@ -131,7 +154,7 @@ struct StreamTable {
         byID[stream.id] = row
     }
 
-    /// The row stays reserved until `free`, because the catch-up queue may still refer to it.
+    /// Marks a stream as closed. Its row stays reserved until `free`, because the catch-up queue may still refer to it.
     mutating func close(_ row: StreamRow) {
         byID[rows[row.index].id] = nil
         rows[row.index].isOpen = false
