@@ -1,18 +1,19 @@
-// Thresholds.swift: numbers above which the code takes another path.
+// Thresholds.swift: size limits that simulations shrink to exercise rare code paths.
 //
-// A response of more than 128 KB is sent in pieces, and a table with 768 keys is split. Such paths are rare in
-// production and absent from small tests, so a mistake in them could stay unnoticed for years. Each of these numbers is
-// therefore written with the smallest value at which the code is still correct:
+// Some code only runs at scale. For example, a response over 128 KB is sent in pieces, and a table is split when it
+// reaches 768 keys. These paths are rare in production and small tests never reach them, so a bug there could go
+// unnoticed for years. So we declare each such number along with the smallest value at which the code is still correct:
 //
 //     private static let partBytes = threshold(256 << 10, atLeast: 16)
 //
-// In the server, this is simply 256 KB. The simulated server replaces the function when it is linked, and lets its seed
-// choose a value between the two (SmallThresholds.swift). FoundationDB calls such numbers
-// knobs.
+// In the real server, that's simply 256 KB. The simulated server replaces the function at link time and uses its random
+// seed to pick a value between the two (SmallThresholds.swift). FoundationDB calls these knobs.
 //
-// A number that decides what an entry does must not be a threshold, because all members have to agree on it.
+// Never use a threshold for a number that affects the outcome of a log entry. Members with different values would apply
+// the entry differently, and their data would diverge.
 
-/// Returns `usual`. Store the result: a simulation returns another value for each call. Call it only from other
-/// modules, because the linker cannot replace a call within this one.
+/// Returns `usual`, except in a simulation, where it can be as low as `least`. Store the result, because a simulation
+/// may return a different value each time. Only call this from other modules, since the linker can't redirect a call
+/// within this one.
 @inline(never) @_semantics("optimize.no.crossmodule") @_silgen_name("etcd_threshold")
 public func threshold(_ usual: Int, atLeast least: Int, in file: StaticString = #fileID) -> Int { usual }

@@ -1,44 +1,47 @@
-// Work.swift: how long work shares one thread with everything else. START HERE.
+// Work.swift: how long-running work shares one thread with everything else. START HERE.
 //
-// One thread serves a member's clients and runs its Raft. A function that takes a second would delay all heartbeats by
-// that second, so long work is done in one of two ways:
+// A member serves clients and runs Raft on a single thread. A function that ran for a second would hold up heartbeats
+// for that long, which could trigger an election. So we either split long work into short slices and run other work in
+// between, or move it to a background thread as a job:
 //
-//     work                                        how                                       what waits for it
-//     reading: ranges, hashes, lagging watchers   in SLICES, with other work between        only its own client
-//     cleaning up: compaction, defragmentation    in slices                                 nothing
-//     an EXPENSIVE write, or its events           as a JOB: whole, but on another thread    other requests for data
+//     work                                        how it runs                        what has to wait for it
+//     reads: ranges, hashes, unsynced watchers    in slices                          only its own client
+//     cleanup: compaction, defragmentation        in slices                          nothing
+//     an expensive write, or its watch events     all at once, as a job              other requests for data
 //
-// Work in slices always has the same shape. A cursor stores the position, and the caller continues it until it is
-// finished:
+// Sliced work always looks the same. A cursor remembers the position, and the caller keeps resuming it until it's done:
 //
 //     var budget = limits.budget(limits.slice)
 //     if try cursor.runSlice(&budget) == .finished { ... }
 //
-// A BUDGET has a number of units, and 10 ms from the moment when its work begins. It is spent when either is used up.
-// One UNIT is what it takes to visit a key or to copy a kilobyte: at most about a microsecond. Normally the units end a
-// slice. The time is for what a count cannot see: a key that is read from the disk takes thousands of times as long.
+// A budget ends the slice after a given number of work units or 10 ms, whichever comes first. One unit is the cost of
+// visiting a key or copying a kilobyte, about a microsecond at most. The units normally run out first. The deadline
+// catches what counting can't see: a key that has to be read from disk takes thousands of times longer.
 //
-// The clock belongs to the shell. It decides when and where work is done, but never what its result is. A simulator
-// passes a simulated clock or none, so that a seed always gives the same run.
+// The clock comes from the shell, the I/O code that drives the member. It affects when and where work runs, but never
+// the result. Simulators pass a simulated clock or none at all, so the same seed always produces the same run.
 //
-// IN ETCD    each request has a goroutine, and Go's scheduler interrupts it. Only a compaction counts its work.
+// IN ETCD    Each request gets a goroutine, which Go's scheduler preempts. Only compaction counts its work.
 // READ NEXT  WorkLimits.swift
 
-/// The work that a function may do, and the work that it has done.
+/// Tracks how much work a function has done against how much it's allowed. This is cooperative: the function has to
+/// call `spend` as it goes and stop once `isSpent` is true.
 @frozen
 public struct Budget: Sendable {
-    /// Returns nanoseconds since any origin.
+    /// Returns the time in nanoseconds since an arbitrary starting point.
     public typealias Stopwatch = @Sendable () -> UInt64
 
+    /// The number of work units allowed.
     public let limit: Int
     public let stopwatch: Stopwatch?
     @usableFromInline var units = 0
     public private(set) var isOutOfTime = false
-    /// The value of `units` at which the time is checked again.
+    /// We next read the clock when `units` reaches this value.
     @usableFromInline var nextCheck: Int
+    /// When the time runs out. Nil until the first call to `spend`.
     @usableFromInline var deadline: UInt64?
 
-    /// Without a stopwatch, only the units count.
+    /// Creates a budget of `limit` work units. Without a stopwatch, it has no deadline.
     @inlinable public init(_ limit: Int, timedBy stopwatch: Stopwatch? = nil) {
         self.limit = limit
         self.stopwatch = stopwatch
@@ -51,7 +54,8 @@ public struct Budget: Sendable {
     @inlinable public var isSpent: Bool { units >= limit || isOutOfTime }
     @inlinable public var left: Int { isSpent ? 0 : limit - units }
 
-    /// Counts work that was done. It may exceed the limit, because a step that has begun is completed.
+    /// Records `count` units of work, plus one per full kilobyte of `bytes`. The total can overshoot the limit, because
+    /// callers always finish a step they've started.
     @inlinable public mutating func spend(_ count: Int = 1, bytes: Int = 0) {
         units += count + bytes >> 10
         if units >= nextCheck { checkTime() }
@@ -60,16 +64,19 @@ public struct Budget: Sendable {
     @usableFromInline mutating func checkTime() {
         guard let now = stopwatch?() else { return }
         nextCheck = units + WorkLimits.unitsBetweenChecks
+
+        // The first check starts the timer. A budget may be created long before it's used, and it shouldn't be charged
+        // for whatever else ran in the meantime.
         if let deadline { isOutOfTime = now >= deadline } else { deadline = now + WorkLimits.nanoseconds }
     }
 }
 
-/// How far a call has come with its work.
+/// How far a call got with its work.
 @frozen
 public enum Completion: Sendable {
     case finished
-    /// The budget is spent. The next call continues.
+    /// The budget ran out. Call again to continue.
     case unfinished
-    /// The next piece of work cannot be split, and costs more than the caller allows. None of it was done.
+    /// The next piece of work can't be split and costs more than the caller allows, so none of it was done.
     case expensive
 }

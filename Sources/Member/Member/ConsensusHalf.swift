@@ -1,17 +1,18 @@
 // ConsensusHalf.swift: the half of a member that runs Raft.
 //
-// Raft asks for effects. This half passes some of them to the shell, and keeps the others for the serving half, which
-// may be busy on another thread:
+// Raft has to keep sending heartbeats and answering its peers even while the serving half, which owns the data, is busy
+// with a background job. So this half never calls the serving half. It runs Raft and routes the resulting effects (the
+// things Raft wants done). Some go to the shell, which does the I/O, and the rest wait here to be picked up:
 //
-//     persist, send     go to the shell unchanged
-//     promise           the message is held back until the log write that it depends on is durable, then it is sent
-//     apply             moves `lastToApply`; the serving half fetches the entries when it is ready (Applying.swift)
-//     all others        become `RaftEvent`: a new leader, a ReadIndex, a snapshot to send or to restore
+//     persist, send     go straight to the shell
+//     sendDeferred      waits until the WAL write it depends on is durable, then goes to the shell
+//     apply             advances `lastToApply`; the serving half fetches the entries when it's ready (Applying.swift)
+//     most others       are queued as a `RaftEvent`: a new leader, a ReadIndex, a snapshot to send or restore
 //
-// THE BORDER. The serving half knows Raft only through a copy of its `RaftStatus`, the news, and the functions at the
-// end of this file, and it gives inputs to Raft with `step`. Nothing here calls the serving half.
+// The interface between the halves is narrow. The serving half sees Raft only through a copy of `RaftStatus`, the event
+// queue and the functions at the end of this file, and it feeds Raft through `step`.
 //
-// IN ETCD    server/etcdserver/raft.go: raftNode. What this file calls effects is a `Ready` there.
+// IN ETCD    server/etcdserver/raft.go: raftNode, which receives these effects as a Ready struct.
 // READ NEXT  Applying.swift
 
 import Bytes
@@ -21,46 +22,47 @@ import Raft
 import RaftMessages
 import Trace
 
-/// What the serving half may know about Raft.
+/// The part of Raft's state that's visible to the serving half.
 struct RaftStatus {
     var leader = MemberID.none
     var isLeader = false
     var term = Term.zero
-    /// The log: its entries up to `compacted` are deleted, and those up to `durable` are on disk.
+    /// Raft log indexes. Entries up to `compacted` have been discarded, and those up to `durable` are on disk.
     var compacted = LogIndex.zero
     var committed = LogIndex.zero
     var durable = LogIndex.zero
     var last = LogIndex.zero
-    /// Raft has passed on the committed entries up to this index for applying.
+    /// The last committed entry that Raft has released for applying.
     var lastToApply = LogIndex.zero
-    /// Whether an entry of the current term is committed.
+    /// Whether an entry from the current term has committed. Until then, a new leader's commit index may be stale.
     var isTermCommitted = false
     /// Whether this member is the only voter. As leader it can then serve reads without asking other members.
     var isOnlyVoter = false
-    /// When this member was last elected.
+    /// When this member last took over as leader. Being reelected with no other known leader in between doesn't count.
     var electedAt: Int64?
-    /// The number of the last `confirmLeadership` that a majority has answered.
+    /// The sequence number of the last `confirmLeadership` round that a quorum answered.
     var lastConfirmation = 0
     /// When the current connection to each peer was opened.
     var connectedSince: [MemberID: Int64] = [:]
 
-    /// Whether this member has been connected to the other one since before this time.
+    /// Whether this member has been continuously connected to `peer` since before `time`.
     func isConnected(to peer: MemberID, since time: Int64) -> Bool { connectedSince[peer].map { $0 < time } ?? false }
 }
 
 struct ConsensusHalf {
-    /// What the serving half must react to.
+    /// Something that happened in Raft, queued until the serving half can handle it.
     enum RaftEvent {
-        /// The role, the leader or the term has changed.
+        /// The role, leader or term has changed. `isNewLeader` means there's a leader and it isn't `lastLeader`.
         case leadership(isNewLeader: Bool)
+        /// The reads identified by `context` can be served once this index has been applied.
         case readIndex(LogIndex, context: ByteSlice)
-        /// A leader's snapshot has replaced the log.
+        /// A snapshot from the leader has replaced the Raft log.
         case restore(Snapshot)
-        /// A follower needs a snapshot. The event has reported the message in the trace.
+        /// A follower needs a snapshot. Carries the message to send and its trace event.
         case sendSnapshot(Message, EventSequence)
     }
 
-    /// A message that must not be sent before a log write is durable.
+    /// A message that must not be sent until the WAL write with ticket (sequence number) `after` is durable.
     private struct DeferredMessage {
         var message: Message
         var after: Raft.Ticket
@@ -70,33 +72,35 @@ struct ConsensusHalf {
     private(set) var raft: Raft
     var now: Int64 = 0
     private(set) var status = RaftStatus()
-    /// Whether the serving half has to look at `status` and the news again.
+    /// Whether the serving half needs to check `status` and the event queue again.
     private(set) var hasChanged = true
     private(set) var isRemoved = false
     private(set) var hasFailed = false
 
-    /// Empty between two inputs.
+    /// A reusable buffer for Raft's effects. It's empty between inputs.
     private var raftOutput = Raft.Output()
     private var raftEvents = Queue<RaftEvent>()
-    /// Ordered by ticket.
+    /// Messages waiting for an fsync, in ticket order. This is etcd's msgsAfterAppend.
     private var messagesAfterAppend: [DeferredMessage] = []
     private var durableTicket = Raft.Ticket.zero
-    /// The last known leader. It is kept while the member knows no current one.
+    /// The most recent leader we knew of. Unlike Raft's own field, it isn't cleared during an election.
     private var lastLeader = MemberID.none
-    /// After a start, Raft gets this many ticks at once (`tick`).
+    /// How many ticks to fast-forward after startup (see `tick`). Nil once used, or if that's turned off.
     private var firstTicks: Int?
     private var hasRejectedProposal = false
     private var reportedApplied: LogIndex
-    /// When `confirmLeadership` last asked the followers. Nil if it does not wait for their answer.
+    /// When the `confirmLeadership` round in flight started, or nil if there isn't one.
     private var confirmingSince: Int64?
-    /// When it last asked with success. If this member leads, it still led then.
+    /// When the last successful round started. A quorum still accepted this member as leader at that time.
     private var confirmedAt: Int64 = 0
+    /// The next round's sequence number. A caller that needs a fresh confirmation saves this and waits for
+    /// `lastConfirmation` to reach it, since a round that's already in flight may have been answered too early.
     private(set) var nextConfirmation = 1
-    /// The number of Raft's newest round of reads, and when it started.
+    /// The number of Raft's latest ReadIndex round, and when it started.
     private var lastReadRound: (number: UInt64, time: Int64) = (0, 0)
     private let electionMilliseconds: Int64
 
-    /// The contexts of the serving half's reads have another length.
+    /// Tags our own ReadIndex requests. It can't collide with the serving half's contexts, which are 8 bytes long.
     private static let confirmationContext: ByteSlice = "leader?"
 
     init(_ raft: Raft, applied: LogIndex, _ options: Member.Options) {
@@ -120,9 +124,11 @@ struct ConsensusHalf {
         executeEffects(&output)
     }
 
-    /// A member that has just started and reaches another one need not wait for a whole election timeout: if there were
-    /// a leader, its message would arrive within two ticks. (As in etcd.)
+    /// Advances Raft's clock, normally by one tick.
     mutating func tick(into output: inout Output) {
+        // A startup optimization from etcd that you can skip. Once a newly started member reaches a peer, it should
+        // hear from any existing leader within two ticks. So we fast-forward through all but two ticks of the minimum
+        // election timeout, and a cluster with no leader elects one sooner.
         var count = 1
         if !status.connectedSince.isEmpty, let first = firstTicks.take(), raft.leader == .none { count = first }
         for _ in 0..<count { step(.tick, into: &output) }
@@ -133,13 +139,19 @@ struct ConsensusHalf {
         raft.canPipelineReads ? lastReadRound.time + LinearizableReads.batchMilliseconds : nil
     }
 
+    /// Handles a completed fsync that covers every WAL write up to and including `ticket`.
     mutating func logDurable(_ ticket: Raft.Ticket, into output: inout Output) {
+        // Send the messages that were waiting for it. Writes become durable in order, so they're at the front of the
+        // list: with messages waiting on tickets 4, 4 and 6, ticket 5 releases the first two.
         durableTicket = max(durableTicket, ticket)
         let count = messagesAfterAppend.prefix { $0.after <= durableTicket }.count
         for deferred in messagesAfterAppend[..<count] {
             output.effects.append(.send(deferred.message, event: deferred.event))
         }
         if count > 0 { messagesAfterAppend.removeFirst(count) }
+
+        // Tell Raft too. The leader only counts its own copy of an entry toward a quorum once it's durable, so this may
+        // commit entries.
         step(.durable(ticket), into: &output)
     }
 
@@ -168,20 +180,25 @@ struct ConsensusHalf {
         case .persist(let write): output.effects.append(.persist(write))
         case .send(let message, let event): output.effects.append(.send(message, event: event))
         case .sendDeferred(let message, let ticket, let event):
+            // Votes and append acknowledgments can't go out until the state behind them is on disk (thesis 3.8).
+            // Otherwise a follower could vote, crash, forget its vote, and vote for someone else in the same term.
             if ticket <= durableTicket { return output.effects.append(.send(message, event: event)) }
             add(DeferredMessage(message: message, after: ticket, event: event))
         case .apply(_, let through): status.lastToApply = through
         case .replyToRead(_, let context) where context == Self.confirmationContext:
+            // A quorum has answered `confirmLeadership`. Record when the leader asked rather than the current time,
+            // because it could have been deposed while the answers were in transit.
             guard let since = confirmingSince.take() else { return }
             confirmedAt = since
             status.lastConfirmation = nextConfirmation - 1
         case .replyToRead(let index, let context): raftEvents.append(.readIndex(index, context: context))
-        // Raft knows no leader that could respond. LinearizableReads.swift repeats the request.
+
+        // There's no leader to answer the read. LinearizableReads.swift will retry it.
         case .rejectRead: break
         case .rejectProposal(let why, _):
             switch why {
-            // Raft has appended the rest of the batch, and an empty entry instead of this change. Its request times
-            // out.
+            // Only a membership change was refused. Raft replaced it with an empty entry and appended the rest of the
+            // batch, so the proposal as a whole hasn't failed. The change's request will time out.
             case .changePending, .mustLeaveJointFirst, .notJoint, .unreadableChange: break
             default: hasRejectedProposal = true
             }
@@ -192,9 +209,10 @@ struct ConsensusHalf {
         }
     }
 
-    /// While a disk hangs, the leader repeats its last message with every heartbeat, and gets the same reply. Only one
-    /// of them is kept, so that a disk that never responds does not fill the memory.
+    /// Queues a deferred message, unless it duplicates the previous one.
     private mutating func add(_ deferred: DeferredMessage) {
+        // While a follower's disk is hung, the leader resends its last message with every heartbeat, and the follower
+        // produces the same reply each time. Keeping them all would eventually exhaust its memory.
         if let last = messagesAfterAppend.last, last.after == deferred.after, last.message == deferred.message {
             return
         }
@@ -203,6 +221,9 @@ struct ConsensusHalf {
 
     private mutating func note(_ change: Raft.Leadership, into output: inout Output) {
         let isNewLeader = change.leader != .none && change.leader != lastLeader
+
+        // Abandon any confirmation round in flight. It won't be answered now, and would keep `confirmLeadership` from
+        // ever starting another.
         confirmingSince = nil
         if isNewLeader { lastLeader = change.leader }
         if isNewLeader, change.leader == raft.id { status.electedAt = now }
@@ -213,7 +234,8 @@ struct ConsensusHalf {
     private mutating func note(_ alarm: Raft.Alarm, into output: inout Output) {
         switch alarm {
         case .logLost, .badChange: fail(alarm.description, into: &output)
-        // An error of a peer. Raft has ignored the message and traced it.
+
+        // This is the peer's bug, not ours. Raft has already traced the message and ignored it.
         case .badMessage: break
         case .diskHangs: output.warn(alarm.description)
         }
@@ -235,6 +257,7 @@ struct ConsensusHalf {
 
     // MARK: For the serving half and the lessor
 
+    /// Returns the oldest queued event. If there are none left, returns nil and clears `hasChanged`.
     mutating func takeNews() -> RaftEvent? {
         hasChanged = !raftEvents.isEmpty
         return raftEvents.popFirst()
@@ -246,11 +269,15 @@ struct ConsensusHalf {
     func match(of peer: MemberID) -> LogIndex { raft.tracker.match(of: peer) }
     var isTransferringLeadership: Bool { raft.transferee != .none }
 
-    /// The last entry to delete so that the log has at most this size. It stops at `limit`, and on a leader before the
-    /// first entry that a follower lacks.
+    /// Returns the index to compact the Raft log through in order to shrink it to `bytes`. It never picks an entry
+    /// that's past `limit`, unapplied or (on the leader) missing from a follower, so the log may stay larger.
     func lastEntry(beyond bytes: Int, upTo limit: LogIndex) -> LogIndex {
+        // Keep the entries that are still needed. If the leader discarded one that a follower lacks, it would have to
+        // send that follower a whole snapshot.
         var limit = min(limit, raft.log.applied)
         if status.isLeader { limit = raft.tracker.progress.reduce(limit) { min($0, $1.match) } }
+
+        // Walk forward from the oldest entry until we've covered enough bytes.
         var index = raft.log.base.index
         var excess = raft.log.sizeBytes - bytes
         while excess > 0, index < limit {
@@ -271,35 +298,42 @@ struct ConsensusHalf {
     /// Roughly how much memory the Raft log uses, counting 100 bytes of overhead per entry.
     var logMemoryBytes: Int { raft.log.sizeBytes + 100 * raft.log.entries.count }
 
-    /// What a snapshot at an applied index has to say about Raft.
+    /// The Raft metadata for a snapshot at an applied index.
     func metadata(at index: LogIndex) -> SnapshotMetadata {
         SnapshotMetadata(confState: raft.configuration.confState, index: index, term: raft.log.term(at: index) ?? .zero)
     }
 
-    /// Returns false if Raft rejects the entries, for example during a leadership transfer.
+    /// Proposes a batch of entries. Returns false if Raft rejects it, for example during a leadership transfer.
     mutating func propose(_ entries: [Entry], into output: inout Output) -> Bool {
         hasRejectedProposal = false
         step(.propose(entries), into: &output)
         return !hasRejectedProposal
     }
 
-    /// Whether a majority has followed this leader during the last election timeout. If that is not known, it asks.
+    /// Whether a quorum is known to have accepted this leader within the last election timeout. If not, this asks the
+    /// followers, and the caller should try again later. Only meaningful on the leader.
     mutating func hasRecentMajority(into output: inout Output) -> Bool {
+        // A partitioned leader may have been replaced without knowing it, and must not go on renewing leases. Asking a
+        // quorum for every keepalive would be slow, so it trusts its election or last confirmation for one election
+        // timeout. That's safe because a new leader extends every lease by the same amount (LeaseClock.swift).
         if status.isOnlyVoter || now < max(confirmedAt, status.electedAt ?? 0) + electionMilliseconds { return true }
         confirmLeadership(into: &output)
         return false
     }
 
-    /// Asks a majority whether this member still leads, unless it is waiting for such an answer already.
+    /// Asks a quorum to confirm that this member is still the leader, unless a round is already in flight.
     mutating func confirmLeadership(into output: inout Output) {
         guard status.isLeader, confirmingSince == nil else { return }
+
+        // Raft only answers a ReadIndex request once it has confirmed its leadership (thesis 6.4). That's just the
+        // check we need, so we make one and ignore the index that comes back.
         confirmingSince = now
         nextConfirmation += 1
         step(.readIndex(context: Self.confirmationContext), into: &output)
     }
 
-    /// Tells Raft how far the serving half has come. Returns false if that is nothing new, or if a snapshot has
-    /// replaced these entries in the meantime.
+    /// Reports the serving half's applied index to Raft. Returns false if it hasn't advanced, or if a snapshot has
+    /// replaced those entries in the meantime.
     mutating func report(applied: LogIndex, into output: inout Output) -> Bool {
         guard applied > reportedApplied, applied >= status.compacted else { return false }
         reportedApplied = applied

@@ -1,25 +1,32 @@
 // Member.swift: one complete cluster member, without I/O. START HERE.
 //
-// Raft makes the members agree on a log of entries, but does not know what the entries mean. The state machine applies
-// the entries, but does not know which client sent them. A member joins the two, and has one half for each:
+// Raft gets the members to agree on a log, but has no idea what the entries mean. The state machine applies them, but
+// doesn't know which client is waiting for the result. A member connects the two, and has one half for each:
 //
 //                 ConsensusHalf                                ServingHalf
-//     peers <---> Raft, and the messages    <-- proposals ---- requests that wait      <---> clients
-//     log   <---> that wait for the disk    --- committed ---> state machine, watchers <---> database file
+//     peers <---> Raft, and messages        <-- proposals ---- waiting requests        <---> clients
+//     WAL   <---> waiting for an fsync      --- committed ---> state machine, watchers <---> database file
 //                                               entries
 //
-// Both halves run on one thread, so a heartbeat waits until the serving half has finished its current step. Most steps
-// take a microsecond. A long read pauses after each slice, and for an expensive entry, the serving half moves to another
-// thread (Job.swift). Work/WorkLimits.swift says what can still delay a heartbeat. Between the halves is a small third
-// part, which measures the time of leases (Lessor.swift).
+// The halves share a thread, so slow work would delay heartbeats. Most steps take a microsecond, long reads pause
+// regularly, and expensive entries run as background jobs (Job.swift). Work/WorkLimits.swift lists the remaining
+// delays. A small third part, the lessor, sits between the halves and tracks lease expiry (Lessor.swift).
 //
-// RULES    Member-M1  an entry changes the database once, even if the member crashes and reads it again.
-//          Member-M2  a write is acknowledged only when a quorum has it on disk, even if the quorum is one member.
+// To follow a request, start at ServingInputs.swift and Requests.swift, then read these files in order:
+//
+//     put             ProposalBatches.swift, ConsensusHalf.swift, Applying.swift, StateMachine.swift
+//     range request   LinearizableReads.swift (unless serializable), MVCC/Ranges/Range.swift, LongReads.swift (if long)
+//     watch           Watching.swift, Watch/WatchRequests.swift, Watch/WatchNotify.swift, Watch/WatchCatchUp.swift
+//     lease           LeaseRequests.swift grants it through the Raft log, like a put. Keepalives bypass Requests.swift
+//                     and go to Lessor.swift and LeaseCalls.swift. LeaseClock.swift and LeaseExpiry.swift expire it
+//
+// RULES    Member-M1  an entry changes the database exactly once, even if it's replayed after a crash.
+//          Member-M2  a write isn't acknowledged until a quorum has it on disk, even if the quorum is one member.
 //          Member-M3  a linearizable read sees every write that was acknowledged before the read arrived.
-//          Member-M4  the effect of an entry depends only on the entry and the replicated state: not on the time, a
-//              setting or a waiting request. This keeps all members equal.
-//          Member-M5  a member that cannot apply an entry stops and reports the entry. It never skips one.
-//          Member-M6  the database on disk never contains an entry that the log on disk lacks (PageBatches.swift).
+//          Member-M4  an entry's result depends only on the entry and the replicated state, never on the time, the
+//              configuration or a waiting request. Otherwise the members would diverge.
+//          Member-M5  a member that can't apply an entry reports it and stops. It never skips one.
+//          Member-M6  the database file never includes an entry that isn't yet durable in the WAL (PageBatches.swift).
 // IN ETCD    server/etcdserver/server.go: EtcdServer.
 // READ NEXT  ServingHalf.swift
 
@@ -31,11 +38,12 @@ import Work
 
 /// One cluster member.
 ///
-/// It is a value, with no clock, disk, socket, random generator or thread. Time, messages and completed disk writes
-/// arrive as method calls, and everything that the member wants done is appended to an output (MemberOutput.swift). A
-/// test can therefore run a whole cluster, crash a member between any two effects, and repeat the run from its seed.
+/// A member is a plain value with no clock, disk, socket, thread or source of randomness. It learns about time,
+/// messages and completed disk writes through method calls. When it needs something done, it appends an effect to an
+/// output (MemberOutput.swift). This lets a test run a whole cluster, crash a member between any two effects, and
+/// reproduce the run from its seed.
 ///
-/// The caller (the "shell") works in turns, one for each pass of its event loop:
+/// The I/O code that drives a member is called the shell. It works in turns, one per event loop iteration:
 ///
 ///     advance(toMilliseconds:)                                        first, and whenever the time has changed
 ///     tick, received, logDurable, pagesDurable, request, ...          for each event that has arrived
@@ -43,8 +51,8 @@ import Work
 ///     execute `output.effects` in order, then call `output.removeAll()`
 ///     if `hasWork`, begin the next turn at once; otherwise wait for an event or until `nextWakeMilliseconds`
 ///
-/// This file has the inputs for the consensus half, and ServingInputs.swift those for the other one. The properties of
-/// a `Summary`, such as `revision`, can be read as properties of the member.
+/// This file handles the consensus half's inputs, and ServingInputs.swift handles the serving half's. You can read
+/// `Summary` properties such as `revision` directly on the member.
 @dynamicMemberLookup
 package struct Member: ~Copyable {
     package let id: MemberID
@@ -53,17 +61,18 @@ package struct Member: ~Copyable {
     package let trace: Tracer
 
     var consensus: ConsensusHalf
-    /// Nil while it is away in a job.
+    /// Nil during a background job, which takes the whole serving half to another thread.
     var servingIfAvailable: ServingHalf?
     var lessor: Lessor
-    /// Nil unless a job is in progress.
+    /// A copy of the lease state for the lessor to use during a background job. Nil at all other times.
     var appliedLeasesBeforeJob: AppliedLeases?
+    /// Inputs that are queued for the serving half because of a background job.
     var inbox = Inbox()
 
-    /// The work of the last turn that has ended (Work.swift).
+    /// How many work units the last completed turn spent (Work.swift).
     package private(set) var lastTurnWork = 0
 
-    /// MemberStartup.swift restores the halves.
+    /// Assembles a member from the halves that MemberStartup.swift has restored.
     init(_ consensus: ConsensusHalf, _ serving: consuming ServingHalf) {
         id = serving.shared.id
         cluster = serving.shared.cluster
@@ -76,7 +85,7 @@ package struct Member: ~Copyable {
 
     // MARK: Properties
 
-    /// The serving half. Use this only while it is not away.
+    /// The serving half. Accessing it during a background job traps.
     var serving: ServingHalf {
         _read {
             switch servingIfAvailable {
@@ -87,28 +96,29 @@ package struct Member: ~Copyable {
         _modify { yield &servingIfAvailable! }
     }
 
-    /// The time of the last `advance`, in milliseconds from any origin.
+    /// The time passed to the last `advance`, in milliseconds since an arbitrary origin.
     package var now: Int64 { consensus.now }
     package var raft: Raft { _read { yield consensus.raft } }
-    /// The leader that this member knows, or `.none`.
+    /// Who this member believes is the leader, or `.none`.
     package var leader: MemberID { consensus.raft.leader }
     package var isLeader: Bool { consensus.raft.role == .leader }
     package var term: Term { consensus.raft.term }
-    /// The last entry of the log.
+    /// The index of the last entry in the Raft log.
     package var lastEntry: LogIndex { consensus.raft.log.last.index }
-    /// The commit index that this member knows.
+    /// This member's commit index, which may trail the leader's.
     package var committed: LogIndex { consensus.raft.log.committed }
     /// Whether this member was removed from the cluster.
     package var isRemoved: Bool { consensus.isRemoved }
-    /// Whether this member has stopped because of an error. All inputs are then ignored, and requests get an error.
+    /// Whether this member has hit a fatal error. If so, it rejects requests and ignores other inputs.
     package var hasFailed: Bool { consensus.hasFailed || !isBusyWithJob && serving.shared.hasFailed }
 
     // MARK: The turn
 
-    /// Sets the time, in milliseconds from any origin. Requests that waited too long fail.
+    /// Sets the time, in milliseconds since an arbitrary origin, and times out overdue requests.
     ///
-    /// The time must not go back, and the shell must have read it after the next input arrived. With an earlier time, a
-    /// leader that was paused would renew a lease that its successor has revoked.
+    /// The clock must be monotonic, and the shell must read it after the input it's about to deliver has arrived. Given
+    /// a stale time, a leader wouldn't notice that it had been paused, and could renew a lease that its successor has
+    /// already revoked.
     package mutating func advance(toMilliseconds time: Int64, into output: inout Output) {
         precondition(time >= now, "the clock went backwards, from \(now) to \(time) ms")
         consensus.now = time
@@ -117,22 +127,32 @@ package struct Member: ~Copyable {
         inbox.expire(at: time, options, trace, into: &output)
     }
 
-    /// Ends a turn: proposes the new entries, starts the new reads, and continues long work (TurnOrder.swift).
+    /// Ends the turn by proposing new entries, starting new reads and continuing long-running work (TurnOrder.swift).
     package mutating func finishTurn(into output: inout Output) {
         lastTurnWork = 0
         guard !hasFailed else { return }
+
+        // Work through the backlog from the last job first, so those requests can still join this turn's batches. Then
+        // run the serving half's steps. Both are skipped while a job is running.
         deliverWaitingInputs(units: options.work.turn, into: &output)
         lastTurnWork = servingIfAvailable?.finishTurn(&consensus, into: &output) ?? 0
         guard !hasFailed else { return }
+
+        // The lessor runs even during a job, so one client's huge delete needn't hold up another's keepalives.
         lastTurnWork += finishTurnOfLessor(into: &output)
+
+        // An optimization you can skip: if reads are stuck behind a slow ReadIndex round, the leader starts another
+        // one. The timer lives here because Raft only measures time in ticks.
         if let due = consensus.nextReadRound, now >= due { operate(.pipelineReads, into: &output) }
+
+        // This comes last because starting a job takes the serving half off this thread.
         startJobForExpensiveWork(into: &output)
     }
 
-    /// Whether the next turn should begin at once, because work is left that needs no further event.
+    /// Whether there's leftover work, so the shell should start the next turn without waiting for an event.
     package var hasWork: Bool { nextWakeMilliseconds == .atOnce }
 
-    /// When to begin the next turn if no event arrives earlier. Nil means that there is no deadline.
+    /// When to start the next turn if no event arrives first, or nil if there's no deadline.
     package var nextWakeMilliseconds: Int64? {
         if hasFailed { return nil }
         if !isBusyWithJob, !inbox.isEmpty { return .atOnce }
@@ -141,7 +161,7 @@ package struct Member: ~Copyable {
         return wake < .max ? wake : nil
     }
 
-    /// Lets the serving half react to what Raft has done.
+    /// Lets the serving half catch up with Raft. During a job this does nothing, and `takeBack` catches up afterward.
     mutating func reactToRaft(into output: inout Output) { servingIfAvailable?.reactToRaft(&consensus, into: &output) }
 
     /// Advances Raft's clock by one tick, the unit of its election and heartbeat timeouts.
@@ -151,8 +171,8 @@ package struct Member: ~Copyable {
         reactToRaft(into: &output)
     }
 
-    /// Passes an input to Raft. With `transferLeadership`, `proposeChange` or `campaign`, the simulator starts an
-    /// election at any time, or changes the members in ways that etcd does not offer.
+    /// Passes an input straight to Raft. The simulator uses `transferLeadership`, `campaign` and `proposeChange` to
+    /// trigger elections at will, and to make membership changes that etcd's API doesn't offer.
     package mutating func operate(_ input: Raft.Input, into output: inout Output) {
         guard !hasFailed else { return }
         consensus.step(input, into: &output)
@@ -181,22 +201,24 @@ package struct Member: ~Copyable {
         servingIfAvailable?.reads.isLeaderEtcd = isToEtcd
     }
 
-    /// Reports that a peer was connected, or that all connections to it were lost. If the peer leads, it has probably
-    /// crashed, and an election can begin earlier (Raft/Elections.swift).
+    /// Reports that a peer has connected, or that we've lost every connection to it.
     package mutating func peer(_ peer: MemberID, isConnected: Bool, into output: inout Output) {
         consensus.note(peer, isConnected: isConnected)
+
+        // An optimization for faster failover. If the leader's connections have closed, it has probably crashed, so the
+        // follower needn't sit out a full election timeout (Raft/Elections.swift).
         if !isConnected, options.electsEarly, peer == leader { operate(.forgetLeader, into: &output) }
         reactToRaft(into: &output)
     }
 
-    /// Reports that this member is not in the cluster any more. A member that was down during its removal learns it
-    /// from the others, which reject its messages.
+    /// Reports that this member is no longer in the cluster. If it was down when it was removed, it only finds out when
+    /// the others reject its messages.
     package mutating func wasRemoved(into output: inout Output) { consensus.reportRemoval(into: &output) }
 
-    // MARK: The log
+    // MARK: The WAL
 
-    /// Reports that all log writes up to this ticket, the number of a write, are durable. The other arguments are for
-    /// the trace only: the last entry of the sync, and its cost.
+    /// Reports that every WAL write up to and including `ticket` (a write's sequence number) is durable. The other
+    /// arguments are only for tracing: they give the last entry the fsync covered, and what it cost.
     package mutating func logDurable(
         _ ticket: Raft.Ticket, last: Raft.Position? = nil, bytes: Int = 0, records: Int = 0, nanoseconds: UInt64 = 0,
         into output: inout Output
@@ -214,7 +236,7 @@ package struct Member: ~Copyable {
         trace.cause = .none
     }
 
-    /// Stops this member because a write or a sync failed. It can no longer make anything durable, so it must not
+    /// Stops this member after a failed write or fsync. It can no longer make anything durable, so it must not
     /// acknowledge anything either.
     package mutating func storageFailed(_ why: String, into output: inout Output) {
         if !hasFailed { consensus.fail(why, into: &output) }

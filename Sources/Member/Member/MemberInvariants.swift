@@ -1,8 +1,9 @@
-// MemberInvariants.swift: checks that the parts of the serving half agree with each other.
+// MemberInvariants.swift: consistency and leak checks for tests.
 //
-// Each part counts what it holds for requests, and rejects new ones at a limit. If one path forgets to subtract, nothing
-// fails at first. Months later, the member answers everything with "too many requests". No test runs that long, so the
-// simulated server calls these checks instead.
+// Each part of the serving half (the client-facing side of a member) counts the resources it holds for requests, and
+// rejects new requests at a limit. If one code path forgets to decrement a counter, nothing fails at first. Months
+// later, the member answers everything with "too many requests". No test runs that long, so the simulated server calls
+// these checks to catch the leak while it's still small.
 //
 // READ NEXT  MemberFlaws.swift
 
@@ -14,14 +15,19 @@ import StateMachine
 import Watch
 
 extension Member {
-    /// Describes a rule that does not hold between two turns. Examines every lease and watcher.
+    /// Describes a violated invariant, or is nil if none was found. Use it between turns (event loop iterations). It
+    /// visits every lease and watcher, and a violation among the watchers traps instead of being returned.
     package var brokenRule: String? {
         if isBusyWithJob || hasFailed { return nil }
+
+        // The lessor, which tracks lease deadlines, hears about grants and revocations through a queue. It only has to
+        // agree with the state machine once that queue is empty.
         if serving.leaseChanges.isEmpty, let rule = lessor.expiry.brokenRule(appliedLeases, consensus) { return rule }
         return serving.brokenRule
     }
 
-    /// Describes something that a member should not have once its clients are gone and its work is done.
+    /// Describes something the member has leaked, or is nil if there's nothing. Only meaningful once all clients have
+    /// gone and the member has finished its work.
     package var leftover: String? {
         if isBusyWithJob { return "a job" }
         if !lessor.queue.isEmpty { return "calls about leases" }
@@ -33,6 +39,8 @@ extension ServingHalf {
     fileprivate var brokenRule: String? {
         watchers.checkRules()
         if shared.isLearner != shared.state.membership.own?.isLearner ?? false { return "an outdated role" }
+
+        // Everything counted here belongs to a request, so with no requests waiting, every count must be zero.
         guard shared.waiting.count == 0 else { return nil }
         return describe([
             "reads without a request": reads.count, "bytes of such reads": reads.byteCount + longReads.heldBytes,
@@ -43,6 +51,7 @@ extension ServingHalf {
     }
 
     fileprivate var leftover: String? {
+        // The Raft log should hold at most the entries since the last snapshot, plus those kept for slow followers.
         let keptEntries = shared.options.snapshotCount + shared.options.keptEntries
         return describe([
             "requests": shared.waiting.count, "entries to propose": proposals.count,
@@ -54,7 +63,7 @@ extension ServingHalf {
     }
 }
 
-/// The first count that is not zero.
+/// Describes the first nonzero count, as in "3 pinned versions".
 private func describe(_ counts: KeyValuePairs<String, Int>) -> String? {
     counts.first { $0.value != 0 }.map { "\($0.value) \($0.key)" }
 }

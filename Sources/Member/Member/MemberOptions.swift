@@ -1,14 +1,16 @@
-// MemberOptions.swift: the settings of one member.
+// MemberOptions.swift: a member's configuration.
 //
-// They are fixed when the member starts. The defaults are those of etcd 3.5:
+// The options are fixed at startup, and the defaults follow etcd 3.5. These are the ones to know first:
 //
-//     tickMilliseconds (100)    one tick of Raft                                    --heartbeat-interval
-//     raft.electionTicks (10)   an election starts after 1 s without a leader       --election-timeout, in ticks
-//     snapshotCount (100,000)   entries between two snapshots                       --snapshot-count
-//     keptEntries (5,000)       entries before a snapshot that stay in memory, for followers that lag a little
+//     tickMilliseconds (100)    the length of a Raft tick                           --heartbeat-interval
+//     raft.electionTicks (10)   wait at least 1 s for a leader before campaigning   --election-timeout, in ticks
+//     snapshotCount (100,000)   entries between snapshots                           --snapshot-count
+//     keptEntries (5,000)       entries before a snapshot that stay in memory, for followers that are slightly behind
 //
-// Unlike etcd, we also limit the size of the entries in memory (`keptBytes`), and of those between two snapshots
-// (`snapshotBytes`).
+// Counting entries says little about memory when values are large. So unlike etcd, we also limit the total size of the
+// entries in memory (`keptBytes`) and of those between snapshots (`snapshotBytes`).
+//
+// Where a default uses `threshold`, the first argument is the real value. Tests can lower it to reach rare code paths.
 //
 // READ NEXT  MemberInvariants.swift
 
@@ -26,15 +28,16 @@ extension Member {
         package var tickMilliseconds: Int64 = 100
         /// The largest entry that a client's request may create: 1.5 MiB.
         package var requestLimitBytes = 1_572_864
-        /// The limit for the operations in each branch of a transaction, and for its comparisons.
+        /// The maximum number of comparisons in a transaction, and of operations in each of its branches.
         package var txnOperations = 128
-        /// The number of entries applied between two snapshots. Each snapshot allows the log to be shortened.
+        /// How many entries to apply between snapshots. Each snapshot lets us compact the Raft log.
         package var snapshotCount = 100_000
-        /// Entries of this size together lead to a snapshot, however few they are.
+        /// Applying this many bytes of entries also triggers a snapshot, even if `snapshotCount` hasn't been reached.
         package var snapshotBytes = 32 << 20
         /// How many entries before a snapshot stay in memory.
         package var keptEntries = 5_000
-        /// Beyond this size, entries leave memory earlier, unless a leader knows that a follower lacks them.
+        /// Once the in-memory Raft log exceeds this size, applied entries are dropped early. A leader makes an
+        /// exception for entries that a follower still needs.
         package var keptBytes = threshold(16 << 20, atLeast: 0)
         /// How large a leader lets its Raft log grow in memory for a follower that's catching up.
         package var catchUpBytes = 256 << 20
@@ -42,73 +45,71 @@ extension Member {
         package var renewalConnections = 512
         /// How many committed entries may wait to be applied before new writes are rejected.
         package var backlogEntries = threshold(5_000, atLeast: 4)
-        /// Whether twice as many may wait before the revocation of a lease is rejected.
+        /// Whether lease revocations get priority under load, by tolerating a backlog of twice `backlogEntries`.
         package var prefersRevocations = false
-        /// Whether a leader renews a known lease before it has applied all committed entries.
+        /// Whether the leader can renew a lease it knows about without first applying all committed entries.
         package var renewsBeforeApplying = true
-        /// How many requests of one kind may wait, for example without a leader, before more of them are rejected.
+        /// How many requests of each kind can be queued, for example while there's no leader, before we reject more.
         package var waitingRequests = threshold(100_000, atLeast: 4)
-        /// How much memory all reads in slices may hold together (LongReads.swift).
+        /// The total memory limit for reads that are too long to finish in one step (LongReads.swift).
         package var readBytes = 256 << 20
-        /// How much work a turn and a slice may do, and what is expensive.
+        /// How much work the member does before yielding to the event loop, and what counts as expensive.
         package var work = WorkLimits()
-        /// The size that the database file should not exceed: 2 GiB (Quota.swift).
+        /// The space quota for the database file: 2 GiB (Quota.swift).
         package var quotaBytes = Int(clamping: Int64(2) << 30)
-        /// Whether only the pages in use count for the quota, and not the size of the file.
+        /// Whether the quota applies to the pages in use rather than to the size of the file.
         package var quotaCountsPagesInUse = false
-        /// Which part of the history automatic compactions keep (AutoCompaction.swift).
+        /// How much history automatic compaction keeps (AutoCompaction.swift).
         package var retention = Retention.everything
-        /// After a compaction, the file is made smaller if this many bytes are free; 0 means never
-        /// (Defragmenting.swift).
+        /// Defragment after a compaction if this many bytes are free. 0 disables it (Defragmenting.swift).
         package var defragmentsAbove = 0
-        /// The same once after a start.
+        /// Like `defragmentsAbove`, but checked once at startup.
         package var defragmentsAtStartAbove = 0
-        /// The interval between two comparisons of the newest data of all members; 0 means never (CorruptionChecker.swift).
+        /// How often to compare hashes of all members' current data. 0 disables the check (CorruptionChecker.swift).
         package var dataCheckMilliseconds: Int64 = 0
-        /// The interval between two comparisons of the hashes that compactions have computed; 0 means never.
+        /// How often to compare the hashes that members computed while compacting. 0 disables the check.
         package var compactionCheckMilliseconds: Int64 = 0
-        /// How long a token is valid after its last use.
+        /// How long an auth token stays valid after its last use.
         package var tokenMilliseconds: Int64 = 300_000
-        /// Hashes a password that a member with etcd 3.4 has written to the log as plain text.
+        /// Hashes a password that an etcd 3.4 member wrote to the Raft log in plain text.
         package var hashPassword: @Sendable (ByteSlice) -> ByteSlice = { _ in ByteSlice() }
-        /// Whether the leader writes the remaining time of long leases to the log (LeaseExpiry.swift).
+        /// Whether the leader checkpoints the remaining TTL of long leases in the Raft log (LeaseExpiry.swift).
         package var checkpointsLeases = false
         /// Whether these checkpoints are also stored in the database.
         package var storesLeaseCheckpoints = false
-        /// The limits for watchers. The size of a fragment follows from `requestLimitBytes`.
+        /// Limits for watchers. Startup overrides the fragment size with one derived from `requestLimitBytes`.
         package var watches = WatchHub.Limits()
-        /// The version of etcd to be. Nil to keep to that of the cluster (MemberVersions.swift).
+        /// The etcd version to behave as, or nil to follow the cluster's version (MemberVersions.swift).
         package var version: ClusterVersion? = .v3_5
-        /// How often the leader checks whether a downgrade is complete; 0 means never.
+        /// How often the leader checks whether a downgrade has finished. 0 disables the check.
         package var downgradeCheckMilliseconds: Int64 = 5000
         /// How many learners the cluster may have (Membership/LearnerLimit.swift).
         package var maxLearners = 1
         /// This member's name, published to the cluster.
         package var name = "default"
-        /// This member's addresses for clients, published to the cluster.
+        /// The URLs where clients can reach this member, published to the cluster.
         package var clientURLs: [String] = []
-        /// Whether a member that has just started and has reached another one starts an election without waiting for a
-        /// whole election timeout.
+        /// Whether a member that has just started can skip most of its first election timeout once it reaches a peer.
         package var shortensFirstElection = true
-        /// Whether an election begins earlier if all connections to the leader have closed.
+        /// Whether to start an election early when all connections to the leader close, which suggests it has crashed.
         package var electsEarly = true
-        /// Whether a membership change is rejected if the cluster could lose its quorum (MemberChanges.swift).
+        /// Whether to reject membership changes that could make the cluster lose quorum (MemberChanges.swift).
         package var checksReconfiguration = true
-        /// Whether entries that change several members at once (joint consensus) are applied. etcd never proposes such
-        /// an entry, and stops if it finds one; so does this member by default. The simulator sets this, to demonstrate
-        /// and test that part of Raft.
+        /// Whether to apply entries that change several members at once (joint consensus). etcd never proposes these
+        /// and stops if it finds one, so by default we do the same. The simulator turns this on to demonstrate and test
+        /// that part of Raft.
         package var appliesJointChanges = false
-        /// Mistakes that a test has switched on (MemberFlaws.swift). Empty in the server.
+        /// The flaws (deliberate bugs) that a test has switched on (MemberFlaws.swift). Always empty in the server.
         package var flaws: Flaws = []
 
         package init() {}
 
-        /// A member is added only if this member has been connected to a quorum for this time.
+        /// How long a peer must have been connected to count as healthy when we decide if it's safe to add a member.
         static let healthMilliseconds: Int64 = 5000
 
-        /// The election timeout: how long a follower waits for a leader's message.
+        /// The election timeout: how long a follower waits to hear from a leader, before randomization.
         var electionMilliseconds: Int64 { Int64(raft.electionTicks) * tickMilliseconds }
-        /// The shortest TTL is one and a half election timeouts, rounded up to a whole second.
+        /// The lease configuration. The minimum TTL is one and a half election timeouts, rounded up to a whole second.
         var leases: Leases.Options {
             var leases = Leases.Options()
             leases.minimumTTL = (Int64(3 * raft.electionTicks / 2) * tickMilliseconds + 999) / 1000

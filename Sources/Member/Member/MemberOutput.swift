@@ -1,14 +1,17 @@
-// MemberOutput.swift: what the shell has to do after a turn, in this order.
+// MemberOutput.swift: the I/O that a member asks for during a turn.
 //
-// The shell executes the effects one after the other, and then empties the output for the next turn. Each effect
-// carries what it needs, except for responses. These are encoded into one buffer, so that a get allocates no memory:
+// A member does no I/O itself. During each turn (event loop iteration) it builds a list of effects, which are
+// instructions for the shell, the I/O code that drives it. The shell executes them in order and clears the list.
+//
+// Most effects carry their own data. Responses are encoded into one reusable buffer instead, so that a short range
+// request doesn't have to allocate:
 //
 //     effects   persist entries 7...9 | send an append to n2 | reply #7, 0..<28 | reply #9, 28..<91
 //                                                                  |                  |
 //     bytes                                                  [ response to #7   | response to #9 ]
 //
-// HELD-BACK MESSAGES do not appear here. If a message must wait for a log write (Raft/Durability.swift), the member
-// keeps it until the write is durable. The shell may send every message that it sees.
+// Every message in the list is safe to send right away. If Raft defers a message until after an fsync
+// (Raft/Durability.swift), the member keeps it out of the output until then.
 //
 // READ NEXT  TurnOrder.swift
 
@@ -24,10 +27,10 @@ internal import StateMachine
 package import Trace
 package import Watch
 
-/// The shell's number for a call. The response refers to the call by this number.
+/// The ID that the shell assigns to a call, so it can match the response to it.
 ///
-/// The lower 32 bits are a slot in the member's table of waiting requests. Two calls in progress must not have the same
-/// slot, and a new call should use a free one before a new one. The upper bits make the number unique.
+/// The low 32 bits are a slot in the member's table of waiting requests. Concurrent calls must not share a slot, and
+/// the shell should reuse free slots before adding new ones. The high bits keep the ID unique when a slot is reused.
 package struct RequestID: RawRepresentable, Hashable, Sendable {
     package var rawValue: UInt64
     package init(rawValue: UInt64) { self.rawValue = rawValue }
@@ -38,25 +41,27 @@ package struct RequestID: RawRepresentable, Hashable, Sendable {
 typealias Output = Member.Output
 
 extension Member {
-    /// The effects of one turn. Reuse it for the next turn, to keep its memory.
+    /// One turn's effects. Reuse the same output across turns to avoid reallocating its buffers.
     package struct Output: ~Copyable {
-        /// The cases with large values are `indirect`, which keeps all others small.
+        /// Something for the shell to do. A put only involves the first four cases, so start with those.
+        ///
+        /// An enum is as large as its largest case, so the ones with big payloads are `indirect`.
         package enum Effect {
-            /// Append this to the log. If it must be synced, call `logDurable` with its ticket afterwards.
+            /// Append this to the WAL. If it needs an fsync, call `logDurable` with its ticket once that's done.
             indirect case persist(Raft.Write)
-            /// Send this message now. The event has reported it in the trace.
+            /// Send this message now. `event` is its trace event.
             indirect case send(Message, event: EventSequence)
-            /// Write and sync these pages, then call `pagesDurable` with their transaction.
+            /// Write these pages to the database file, fsync, then call `pagesDurable` with their transaction.
             indirect case pages(PageBatch)
-            /// Respond to a call with this part of `bytes`, which is one whole message.
+            /// Respond to a call with this range of `bytes`, which holds one complete message.
             case reply(RequestID, from: Int, count: Int)
-            /// Send this part of `bytes`, which is one whole message, to a call whose response has further messages.
-            /// Call `continueStream` when the client has read it.
+            /// Send this range of `bytes` as one complete message of a streaming response, with more to follow. Call
+            /// `continueStream` once the client has read it.
             case streamMessage(RequestID, from: Int, count: Int)
-            /// The response to a call is one message of this size, which follows in pieces of up to about `pieceBytes`.
-            /// Call `continueStream` when there is memory for one (LongReads.swift).
+            /// Get ready for a single response message of `byteCount` bytes, which will come in pieces of up to about
+            /// `pieceBytes`. Call `continueStream` when there's memory for a piece (LongReads.swift).
             case measured(RequestID, byteCount: Int, pieceBytes: Int)
-            /// This part of `bytes` is the next piece. Unless it is the last, call `continueStream` when it was sent.
+            /// Send this range of `bytes` as the next piece. Once it's sent, call `continueStream` unless `isLast`.
             case piece(RequestID, from: Int, count: Int, isLast: Bool)
             /// Reject a call with this error.
             case reject(RequestID, APIError)
@@ -70,15 +75,15 @@ extension Member {
             case rejectWatch(WatchStreamID, APIError)
             /// Send this response on a watch stream.
             case watch(WatchStreamID, WatchReply.Message)
-            /// Write this snapshot to a file, then its record to the log. Sync both and call `snapshotStored`.
+            /// Write this snapshot to a file, then record it in the WAL. Fsync both and call `snapshotStored`.
             indirect case saveSnapshot(Snapshot)
-            /// Log files that contain only entries up to this index may be deleted: a durable snapshot replaces them.
+            /// WAL segments with no entries past this index may be deleted, since a durable snapshot covers them.
             case releaseLog(upTo: LogIndex)
-            /// The database that `pin` has requested. Its pages are on disk and stay valid until `unpin`.
+            /// The read-only database version that `pin` asked for. Its pages are on disk, and valid until `unpin`.
             indirect case pinned(RequestID, FrozenVersion)
             /// Send this snapshot to a follower, then call `unpin` and `snapshotReported`.
             indirect case sendSnapshot(Offer)
-            /// Open the received database that belongs to this snapshot, which is durable, and call `adopt`.
+            /// The leader's snapshot is durable. Open the database that came with it and call `adopt`.
             indirect case restore(Snapshot)
             /// The list of members, or their names and URLs, may have changed.
             case membership
@@ -89,32 +94,32 @@ extension Member {
             /// Request the hash at the same revision from all other members (GET /members/hashkv), then call
             /// `hashesReported`.
             case compareHash(KeyspaceHash)
-            /// Send `POST /members/promote/<ID>` to the peer URLs of the leader, then call `promotionForwarded`.
+            /// Send `POST /members/promote/<ID>` to the leader's peer URLs, then call `promotionForwarded`.
             case forwardPromotion(RequestID, of: MemberID)
-            /// Log that the history before this revision was deleted.
+            /// Log that the history before this revision has been compacted.
             case compacted(at: Revision, milliseconds: Int64)
-            /// Log that the database file was made smaller, with its size before and after, in bytes.
+            /// Log that the database file has been defragmented, with its old and new sizes in bytes.
             case defragmented(from: Int, to: Int, milliseconds: Int64)
-            /// Execute this task on another thread, because it takes about 50 ms.
+            /// Hash or check a password. That takes about 50 ms, so do it on another thread.
             indirect case password(RequestID, PasswordTask)
             /// Run this job on another thread, then pass it to `takeBack`.
             case job(Job)
             /// Sign a token for this login, add it to its response, and send that.
             indirect case signToken(RequestID, LogIn)
-            /// Send this body to the peer URLs of the leader, with `POST /leases` for a renewal and with
-            /// `POST /leases/internal` otherwise. Then call `leaseForwarded`, also if no response comes.
+            /// Forward this body to the leader's peer URLs, using `POST /leases` for a keepalive and `POST
+            /// /leases/internal` otherwise. Then call `leaseForwarded`, even if there's no response.
             indirect case forwardLease(RequestID, isRenewal: Bool, body: ByteSlice)
-            /// Log a problem that an operator can solve, and how.
+            /// Log a warning that tells the operator what's wrong and how to fix it.
             case warn(String)
-            /// This member was removed from the cluster. Let it serve the requests in progress for a second, then exit.
+            /// This member was removed from the cluster. Give in-flight requests a second to finish, then exit.
             case removed
-            /// Clients may be served from now on (Publishing.swift). Appears once.
+            /// Start serving clients (Publishing.swift). This is only emitted once.
             case ready
             /// This member cannot continue: log the reason and exit.
             case stop(String)
         }
 
-        /// Consecutive commands of the same kind with the same result.
+        /// A run of consecutively applied commands with the same kind and outcome, for the metrics.
         package struct Applied: Sendable {
             let kind: Command.Kind
             package let isRejected: Bool
@@ -131,26 +136,26 @@ extension Member {
         /// A snapshot for a follower.
         package struct Offer: Sendable {
             package var message: Message
-            /// The database at the index of the message's snapshot, valid until `unpin`.
+            /// The database as of the snapshot's index, valid until `unpin`.
             package var version: FrozenVersion
             /// The trace event that reported the message.
             package var event: EventSequence
         }
 
-        /// The effects, in the order in which to execute them.
+        /// The effects, in execution order.
         package internal(set) var effects: [Effect] = []
         /// Encoded responses to calls.
         package internal(set) var bytes = ByteBuffer(capacity: 4096)
-        /// For the metrics: the commands that were applied, and whether a compaction has done a slice.
+        /// For the metrics: the commands applied in this turn, and whether it did any compaction work.
         package private(set) var applied: [Applied] = []
         package internal(set) var hasCompacted = false
 
         package init() {}
 
-        /// How much capacity of `bytes` is kept for the next turn.
+        /// The most capacity `bytes` keeps between turns, so that one burst doesn't tie up memory forever.
         private static var keptBytes: Int { 1 << 20 }
 
-        /// Removes all effects but keeps the memory, up to a limit.
+        /// Clears the output for the next turn, keeping its buffers for reuse.
         package mutating func removeAll() {
             effects.removeAll(keepingCapacity: true)
             bytes.removeAll()
@@ -159,11 +164,13 @@ extension Member {
             hasCompacted = false
         }
 
+        /// Counts a command for the metrics, unless it's a replay of an entry the database already includes.
         mutating func note(_ kind: Command.Kind, _ outcome: StateMachine.Outcome) {
             var isRejected = false
             switch outcome {
             case .applied: break
-            // For etcd, a repeated compaction is a success, too.
+
+            // Like etcd, count an "already compacted" error as a success.
             case .rejected(let error): isRejected = error != .compacted
             case .repeated: return
             }
@@ -180,7 +187,7 @@ extension Member {
             effects.append(.reply(request, from: start, count: bytes.count - start))
         }
 
-        /// Removes and returns a response that is not to be sent yet: everything in `bytes` from `start` on.
+        /// Removes and returns everything in `bytes` from `start` on, for a response that can't be sent yet.
         mutating func takeBytes(since start: Int) -> ByteSlice {
             let response = ByteSlice(copying: bytes.view.dropFirst(start))
             bytes.truncate(to: start)

@@ -1,27 +1,22 @@
-// MemberStartup.swift: how a member starts.
+// MemberStartup.swift: restoring a member from its WAL, snapshot and database.
 //
-// The shell passes what it found on disk: the database, and the content of the log. Before the member does anything, it
-// checks three things:
+// A member keeps its state in several files that are written at different times, so after a crash each of them has
+// reached a different log index. The shell (the I/O code that drives the member) reads the files and passes in what it
+// found. We check that they're consistent and supported, and then restore each part of the state from its own source:
 //
-//     do the files fit together?     the log must reach the database's applied index, and contain every entry after it
-//     is everything supported?       the data in the database, and the entries that are still to be applied (Member-M5)
-//     who are the other members?     read from the newest snapshot file, then updated by the log
+//     Raft log       S ........... D .............. committed ... last        S: the index of the log's snapshot
+//                                                                             D: the database's applied index
+//     membership     read from the snapshot file at S, then every later change is replayed
+//     keys           already in the database up to D, so only later entries change them
+//     commit index   taken from the WAL, but at least D
+//     Raft           starts with S as its applied index, and delivers every committed entry after S again
 //
-// Nothing here writes a file, so tools check a directory by restoring its member (OfflineData/DryStart.swift).
+// The shell calls `checkedMembership`, the initializer and `start`, in that order. Replay then uses the same code as
+// any other committed entry (Applying.swift), and `Startup` does the few things that have to wait until it's over.
 //
-// The parts of the state are restored from different places:
+// Nothing here writes a file, so tools can check a data directory by restoring its member (OfflineData/DryStart.swift).
 //
-//     log         S ........... D .............. committed ... last        D: the applied index of the database
-//                 |             |                |             |        S: the index of the log's snapshot
-//     members     from the snapshot file at S, then every later change is applied again
-//     keys        in the database up to D, then later entries are applied
-//     committed   as the log says, but at least D: only committed entries are applied
-//     Raft        starts as if only S were applied, and passes on all committed entries after S again
-//
-// A CLUSTER WITH ONE VOTER needs no election timeout. No other member could lead, so it votes for itself at once and
-// can serve its first client a few milliseconds later. (etcd waits up to a second here.)
-//
-// This is the last file of the module. StateMachine/StateMachine.swift continues with what an entry does.
+// This is the last file in the module. Continue with StateMachine/StateMachine.swift to see what an entry does.
 //
 // IN ETCD    server/etcdserver/bootstrap.go: bootstrap.
 
@@ -39,38 +34,47 @@ import Watch
 import Work
 
 extension Member {
-    /// Returns the members at the beginning of the log, with which a member is then restored. Throws if the files have a
-    /// later version than this server supports, or than `version`, the value of `--cluster-version`.
+    /// Returns the membership at the start of the Raft log, to pass to the initializer. Throws if the files are
+    /// corrupt, or if their version is newer than this server supports or than `version` (`--cluster-version`).
     package static func checkedMembership(
         of owner: Metadata, _ snapshot: Snapshot?, _ entries: [Entry], _ backend: borrowing Backend,
         version: ClusterVersion? = nil, maxLearners: Int = 1
     ) throws(StopReason) -> Membership {
-        // This comes first, because a later format could look like damage.
+        // Check the storage version first. Otherwise we could mistake a newer format for corruption.
         let format = try reading(Membership.storageVersion(in: backend))
         if let format, format > ClusterVersion.supported.upperBound {
             throw StopReason(
                 "the database has storage version \(format.short), which this server does not support. Use etcd "
                     + "\(format.short) to downgrade it")
         }
+
+        // Take the membership from the snapshot, since that's where replay starts. The database tells us which learners
+        // were accepted before the restart, so replay won't reject them if `--max-learners` has been lowered since.
         var members: Membership
         do { members = try Membership(of: owner, snapshot) } catch {
             if case .v2Store = error { throw StopReason(error.description) }
             throw StopReason(error.description, fault: .logCorrupt)
         }
         try reading(members.limitLearners(to: maxLearners, after: backend))
+
+        // Refuse to run at a lower version than the cluster's, whose data may already depend on newer features.
         let stored = try reading(Membership.storedVersion(in: backend))
         guard let stored, let objection = stored.objection(toSetting: version) else { return members }
-        // A restored database contains the version of the old cluster. The log belongs to a new one, which has no
-        // version yet, and may start lower.
+
+        // There's one exception. A database restored from a backup still records the old cluster's version, but the
+        // Raft log belongs to a new cluster. If that hasn't decided on a version yet, it's free to start lower.
         var logged = members
         logged.readAttributes(in: entries)
         if logged.version == nil, ClusterVersion.supported.contains(stored) { return members }
         throw StopReason("invalid downgrade; server version is lower than determined cluster version: \(objection)")
     }
 
-    /// Restores a member from its files. `memory` is the content of the log; its `applied` and `confState` are those of
-    /// the log's snapshot. `membership` is from that snapshot's file, or empty without one. `requestSeed` is the time
-    /// in milliseconds since 1970. `progress` is called after every 100,000 revisions that the store reads.
+    /// Restores a member from its files. Call `start` next.
+    ///
+    /// `memory` is the state recovered from the WAL, with `applied` and `confState` taken from the log's snapshot.
+    /// `membership` comes from that snapshot's file, and is empty if there's no snapshot. `requestSeed` is the Unix
+    /// time in milliseconds, which keeps request numbers unique across restarts. `progress` is called after every
+    /// 100,000 revisions that the store loads.
     package init(
         id: MemberID, cluster: ClusterID, options: Options = Options(), memory: Raft.PersistentState,
         backend: consuming Backend, membership: Membership, requestSeed: UInt64, trace: Tracer = .off,
@@ -79,25 +83,41 @@ extension Member {
         let setting = options.version ?? (options.flaws.contains(.upgradesUnasked) ? .v3_7 : nil)
         let versions = try reading(Versions(setting: setting, membership, backend, log: memory.entries))
         trace.emit(MemberStarted(name: options.name, cluster: cluster, version: versions.announced.text))
+
+        // The Raft log has to pick up where the database left off. If it starts later, we'd miss the writes in the gap.
+        // If it ends earlier, the WAL has lost entries that were committed.
         try Self.checkFit(memory, backend.applied)
-        // The log may not know yet that its last entries are committed, because a commit index is not synced. But those
-        // in the database are. Without them, this member could not lead followers that need a snapshot: the snapshot
-        // would wait until they are applied, and they would wait for the followers. Raft also writes this commit index
-        // to the log. Otherwise the next start would ignore a snapshot that this member saves now
-        // (WriteAheadLog/LogReader.swift).
+
+        // The WAL's commit index may be stale, because advancing it doesn't trigger an fsync. But only committed
+        // entries are ever applied, so we can tell Raft that everything in the database is committed. Without this, a
+        // leader whose followers need a snapshot could deadlock: the snapshot would wait for those entries to be
+        // replayed, and they couldn't be committed again without the followers.
+        //
+        // Raft also writes the corrected commit index to the WAL. Otherwise the next startup would ignore a snapshot
+        // that we save now (WriteAheadLog/LogReader.swift).
         var memory = memory
         memory.committed = backend.applied.index
+
+        // Rebuild the state machine's in-memory structures from the database.
         var state = try StateMachine(
             restoring: backend, membership: membership, leases: options.leases, maxLearners: options.maxLearners,
             seed: options.raft.seed, trace: trace,
             progress: progress)
         state.auth.hashPassword = options.hashPassword
         state.auth.tokens.lifetimeMilliseconds = options.tokenMilliseconds
+
+        // A member must stop rather than skip an entry it can't apply (Member-M5). Look for such entries now, so we
+        // fail before changing anything instead of halfway through replay.
         if !options.appliesJointChanges { try state.check(memory.entries) }
+
+        // Watchers don't survive a restart, so nobody is owed events up to the current revision.
         var watches = options.watches
         watches.fragmentBytes = threshold(options.requestLimitBytes + 512 << 10, atLeast: 100)
         var hub = WatchHub(notified: state.store.revision, limits: watches, seed: options.raft.seed)
         hub.trace = trace
+
+        // Finally, restore Raft and assemble the two halves: the consensus half runs Raft, and the serving half owns
+        // the data and answers clients. Both count from the snapshot's index, so later membership changes get replayed.
         var raft = Raft(id: id, options: options.raft, restoring: memory)
         raft.trace = trace
         raft.traceStart()
@@ -108,22 +128,22 @@ extension Member {
         self.init(consensus, ServingHalf(shared, hub))
     }
 
-    /// Throws if the database contains entries that are not in the log, or the log begins too late for it.
+    /// Throws unless the Raft log reaches the database's applied index and continues from there without a gap.
     package static func checkFit(_ memory: Raft.PersistentState, _ applied: AppliedState) throws(StopReason) {
         let last = memory.entries.last?.index ?? memory.snapshot.index
         guard let mismatch = applied.mismatch(withLogAfter: memory.snapshot.index, upTo: last) else { return }
         throw StopReason(mismatch.reason, fault: mismatch.fault, advice: mismatch.advice)
     }
 
-    /// Must be the first call, once. Begins to apply the entries that are known to be committed. That can take
-    /// many turns. Meanwhile, this member already takes part in the cluster.
+    /// Starts applying the entries that are known to be committed. Call it exactly once, before any other input. Replay
+    /// can take many turns (event loop iterations), but the member takes part in the cluster in the meantime.
     package mutating func start(into output: inout Output) {
         servingIfAvailable?.start(&consensus, into: &output)
         finishTurn(into: &output)
     }
 }
 
-/// Reads from the database, and reports an error as damage.
+/// Evaluates a database read, and reports any error as corruption.
 private func reading<Value>(_ read: @autoclosure () throws(BoltError) -> Value) throws(StopReason) -> Value {
     do { return try read() } catch {
         throw StopReason("the database cannot be read: \(error)", fault: .databaseCorrupt)
@@ -133,6 +153,9 @@ private func reading<Value>(_ read: @autoclosure () throws(BoltError) -> Value) 
 extension ServingHalf {
     fileprivate mutating func start(_ consensus: inout ConsensusHalf, into output: inout Output) {
         if shared.options.flaws.contains(.forgetsAppliedIndex) { Member.Flaws.forgetAppliedIndex(&shared) }
+
+        // Reporting the applied index prompts Raft to deliver the committed entries after it. We apply as many as fit
+        // in this turn, and remember the last one delivered so `Startup` knows what to wait for.
         consensus.step(.applied(through: shared.applied), into: &output)
         reactToRaft(&consensus, into: &output)
         startup.begin(applyingUpTo: shared.raft.lastToApply)
@@ -140,27 +163,33 @@ extension ServingHalf {
     }
 }
 
-/// What a member has to do once, after it has applied the entries that it found at its start.
+/// One-time tasks that have to wait for log replay. The member polls them at the end of every turn.
 struct Startup {
-    /// The last entry to apply before the start is complete. Nil when it is.
+    /// The last entry to apply before `finish` does its work, or nil once it has.
     private var lastEntry: LogIndex?
-    /// Whether `finishReplay` has yet to run. After a long log, that is later than the end of the start.
+    /// Whether `finishReplay` still has work to do. Raft delivers a long log in several batches, so replay can continue
+    /// past `lastEntry`.
     private var isReplaying = true
 
     fileprivate mutating func begin(applyingUpTo last: LogIndex) { lastEntry = last }
 
-    /// Once those entries are applied, completes a new database, and campaigns if this member is the only voter.
+    /// Once `lastEntry` has been applied, initializes a new database and campaigns if this member is the only voter.
     mutating func finish(_ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output) {
         guard let last = lastEntry, shared.applied >= last else { return }
         lastEntry = nil
         do throws(StopReason) { try shared.state.prepare() } catch {
             return shared.fail(error.description, into: &output)
         }
+
+        // The only voter needn't wait for an election timeout, since nobody else could be the leader. It elects itself
+        // right away and can serve its first client a few milliseconds later. (etcd waits up to a second here.)
         if shared.raft.isOnlyVoter { consensus.step(.campaign, into: &output) }
     }
 
-    /// Once the members in memory are the newest ones, corrects them and the storage version in the database.
+    /// Once replay has caught up with the database, corrects the member list and storage version that are stored there.
     mutating func finishReplay(lastSnapshot: LogIndex, _ shared: inout SharedState, into output: inout Output) {
+        // During replay, the membership in memory can be older than the database's. Repairing the database any earlier
+        // would overwrite its member list with a stale one.
         guard isReplaying, lastEntry == nil, shared.hasReplayed, !shared.hasFailed else { return }
         isReplaying = false
         do throws(StopReason) {

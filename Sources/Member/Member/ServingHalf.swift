@@ -1,6 +1,8 @@
-// ServingHalf.swift: the half of a member that has the data, and serves clients.
+// ServingHalf.swift: the half of a member that owns the data and serves clients.
 //
-// The path of a write:
+// A member can't just execute a write when it arrives, because every member has to apply the same writes in the same
+// order. So the serving half numbers the request and proposes it to Raft, batched with the other writes from that turn
+// (event loop iteration). When the entry comes back committed, the number tells it which client to answer:
 //
 //     request(put) ---> check ---> request number, encoded entry ---> batch of this turn
 //                                                                        | finishTurn proposes the whole batch
@@ -16,9 +18,9 @@
 //     a watcher's range has this key?   --->  watch 3
 //     a batch of changed pages is due?  --->  pages
 //
-// It consists of PARTS. Each has a file and keeps its state private. The extensions of this struct only connect them:
-// Requests.swift for what clients send, Applying.swift for committed entries, DatabaseMaintenance.swift for the database file,
-// LeaseRequests.swift for the lessor, and TurnOrder.swift for the rest.
+// The work is divided among components, each with its own file and private state. This struct's extensions only wire
+// them together: Requests.swift for client requests, Applying.swift for committed entries, DatabaseMaintenance.swift
+// for the database file, LeaseRequests.swift for the lessor, and TurnOrder.swift for everything else.
 //
 // IN ETCD    server/etcdserver/v3_server.go, and applyAll in server.go.
 // READ NEXT  SharedState.swift
@@ -36,7 +38,7 @@ import Work
 struct ServingHalf: ~Copyable {
     var shared: SharedState
 
-    // For clients.
+    // Components that serve clients.
 
     var admission = Admission()
     var passwords = Passwords()
@@ -58,9 +60,10 @@ struct ServingHalf: ~Copyable {
     var dataChecks: CorruptionChecker
     var startup = Startup()
 
-    /// What the lessor has yet to learn about the applied entries.
+    /// Applied lease changes that the lessor hasn't picked up yet.
     var leaseChanges = Queue<LeaseChange>()
-    /// The next entry to apply and the trace event that has committed it, if it needs a job.
+    /// The next entry and the trace event that committed it, if it's expensive enough to need a background job. No
+    /// later entry can be applied while this is set.
     var expensiveEntry: (entry: Entry, cause: EventSequence)?
     /// Whether an entry has removed this member from the cluster.
     private var wasRemoved = false
@@ -73,9 +76,13 @@ struct ServingHalf: ~Copyable {
         self.shared = shared
     }
 
+    /// Sets the time and rejects requests that have timed out.
     mutating func advance(toMilliseconds time: Int64, into output: inout Output) {
         shared.now = time
         shared.state.auth.tokens.advance(toMilliseconds: time)
+
+        // Time out requests oldest first. Thousands can expire together, say after losing quorum, so cap how many we
+        // handle per call. A write that was already proposed may still commit after its client gets the error.
         for _ in 0..<shared.options.work.slice {
             guard let request = shared.waiting.takeOldest(since: time - shared.options.requestMilliseconds) else {
                 break
@@ -83,11 +90,13 @@ struct ServingHalf: ~Copyable {
             let isNeverApplied = forget(request)
             shared.reject(request.call, request.timeout(isNeverApplied: isNeverApplied, shared), into: &output)
         }
+
+        // ReadIndex requests time out too. That fails the whole batch of reads, and `serveDueReads` sends the errors.
         while reads.expire(shared) { serveDueReads(into: &output) }
     }
 
-    /// Lets a part release what it holds for a request that has left the table without its response. Returns true for
-    /// a write whose entry was not proposed yet, and now never will be.
+    /// Releases whatever a component holds for a request that was removed from the waiting table unanswered. Returns
+    /// true for a write that hadn't been proposed yet, and now never will be.
     @discardableResult
     mutating func forget(_ request: WaitingRequests.Request) -> Bool {
         switch request.work {
@@ -100,16 +109,23 @@ struct ServingHalf: ~Copyable {
         return false
     }
 
-    /// Reacts to what Raft has done. Applying entries can lead to more news and more entries, so this repeats until
-    /// nothing is left, or the turn has done enough.
+    /// Handles Raft's events and applies committed entries, until we've caught up or have to pause, for example because
+    /// the turn's budget is spent.
     mutating func reactToRaft(_ consensus: inout ConsensusHalf, into output: inout Output) {
         while !shared.hasFailed, !consensus.hasFailed {
+            // Refresh our copy of Raft's status, and release the database pages that were waiting for the WAL. If they
+            // reached the disk first, a crash could leave the database with entries the WAL doesn't have (Member-M6).
             shared.raft = consensus.status
             pages.release(upTo: shared.raft.durable, into: &output)
+
+            // Handle the events, then apply entries and report our progress to Raft. That can produce more events and
+            // more entries to apply, which is why we loop.
             while let raftEvents = consensus.takeNews() { take(raftEvents, into: &output) }
             guard applyCommitted(&consensus, into: &output) else { break }
         }
-        // A leader that was removed first tells the others, and then steps down (Raft/ConfigurationEntries.swift).
+
+        // A removed leader has to tell the others before it steps down (Raft/ConfigurationEntries.swift), so don't ask
+        // the shell to exit until it has.
         if wasRemoved, !shared.isLeader { consensus.reportRemoval(into: &output) }
     }
 
@@ -118,13 +134,17 @@ struct ServingHalf: ~Copyable {
         case .leadership(let isNewLeader):
             publishing.noteNewTerm(&proposals)
             leaderCalls.retry(at: shared.now)
+
+            // The old leader may never answer our ReadIndex requests. Fail the oldest batch of reads with the error
+            // that etcd's clients expect and retry on. Any later batches ask again right away.
             guard isNewLeader else { return }
             if reads.fail(.leaderChanged) { serveDueReads(into: &output) }
         case .readIndex(let index, let context):
             if reads.indexKnown(index, context, shared) { serveDueReads(into: &output) }
         case .sendSnapshot(let message, let event): pages.wait(to: .offer(message, event))
         case .restore(let snapshot):
-            // This follows `release`, so the shell gets all batches of the old database before it replaces the file.
+            // `reactToRaft` has already called `release`, so the shell gets all of the old database's page batches
+            // before it replaces the file.
             output.effects.append(.restore(snapshot))
         }
     }
@@ -138,18 +158,24 @@ struct ServingHalf: ~Copyable {
         output.effects.append(.membership)
     }
 
-    /// Continues with the database that came with a leader's snapshot (ReplacedDatabase.swift).
+    /// Switches to the database that came with the leader's snapshot (ReplacedDatabase.swift).
     mutating func adopt(_ restored: RestoredState, into output: inout Output) {
+        // Drop the work that's tied to the old database while it's still in place. A half-finished read can't resume in
+        // a different file, and the snapshot already covers any entry that was waiting for a job.
         expensiveEntry = nil
         longReads.endAll(&shared, into: &output)
         dataChecks.abandon(&shared)
         forgetFile(replacedAt: restored.index, into: &output)
+
+        // Swap in the new state, which jumps the applied index to the snapshot's. We'll never apply the entries in
+        // between, so watchers have to get those events from the new store's history, and the membership may have
+        // changed as well.
         restored.replaceState(in: &shared)
         watchers.storeReplaced(shared)
         noteMembership(into: &output)
     }
 
-    /// Where all parts report their events from now on.
+    /// Redirects every component's trace events to `tracer`.
     mutating func report(to tracer: Tracer) {
         shared.trace = tracer
         shared.state.report(to: tracer)

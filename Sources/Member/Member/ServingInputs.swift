@@ -1,8 +1,11 @@
-// ServingInputs.swift: the inputs of a member that go to its serving half.
+// ServingInputs.swift: the entry points for client requests and the serving half's other inputs.
 //
-// Each function passes its input on at once, or adds it to the inbox if the half is away or earlier inputs still wait
-// (Inbox.swift). The half itself never notices the difference: to it, the input has arrived a little later. Renewals
-// and questions about leases go to the lessor instead (Lessor.swift).
+// Inputs keep arriving while the serving half, which owns the data, is busy with a background job on another thread.
+// These functions hide that from the shell (the I/O code that drives the member). They deliver an input immediately if
+// they can, and otherwise queue it in the inbox (Inbox.swift). To the serving half, it just seems to arrive a bit
+// later.
+//
+// Lease keepalives and lease queries are the exception: they go to the lessor (Lessor.swift).
 //
 // READ NEXT  Summary.swift
 
@@ -20,43 +23,56 @@ package import Watch
 import Work
 
 extension Member {
+    /// Delivers an input to the serving half, either now or through the inbox.
     private mutating func pass(into output: inout Output, _ input: @escaping Inbox.Input) {
         guard !hasFailed else { return }
+
+        // `isBusy` stays true after a job until the inbox has drained, which keeps inputs in order. Otherwise a
+        // cancellation could overtake the request it's meant to cancel.
         if isBusy { inbox.add(.other, input) } else { input(&serving, &output) }
     }
 
-    /// The same for an input that has no immediate effect.
+    /// Delivers or queues an input that doesn't need the output.
     private mutating func pass(_ input: @escaping (inout ServingHalf) -> Void) {
         if isBusy { inbox.add { serving, _ in input(&serving) } } else { input(&serving) }
     }
 
-    /// Adds a client's message to the inbox. For each new input, two old ones leave if they can, so that the inbox
-    /// becomes empty however fast clients send.
+    /// Queues a client's message in the inbox.
     private mutating func postpone(
         _ message: ByteView, as kind: Inbox.Kind = .other, into output: inout Output,
         _ input: @escaping (inout ServingHalf, ByteView, inout Output) -> Void
     ) {
+        // The message's bytes are only borrowed for this call, so the inbox needs its own copy.
         let copy = ByteSlice(copying: message)
         inbox.add(kind, byteCount: copy.count) { serving, output in
             withExtendedLifetime(copy) { input(&serving, copy.view, &output) }
         }
+
+        // If the job is over, deliver two old inputs for each new one. That way the inbox drains no matter how fast
+        // clients send.
         deliverWaitingInputs(units: 2 * Cost.request, into: &output)
     }
 
     // MARK: Calls
 
-    /// Starts a call. The output receives exactly one response or error for `id`, now or in a later turn, unless the
-    /// call is cancelled. `message` is not used after this function returns.
+    /// Starts a call. Unless it's canceled, the output gets exactly one response or error for `id`, in this turn or a
+    /// later one. The caller can reuse the memory behind `message` as soon as this returns.
     package mutating func request(
         _ method: Method, _ message: ByteView, as id: RequestID, from credentials: Credentials = .none,
         over connection: ClientConnection = ClientConnection(), into output: inout Output
     ) {
         if hasFailed { return output.reject(id, .stopped) }
+
+        // These calls bypass the inbox. If a keepalive sat there behind a long job, its lease could expire even though
+        // the client renewed it in time.
         switch method {
         case .leaseKeepAlive, .leaseTimeToLive, .leaseLeases:
             return askLessor(method, message, Call(id, over: connection), from: credentials, into: &output)
         default: break
         }
+
+        // Normally everything else goes straight to the serving half (Requests.swift). If that's busy, we queue the
+        // request, or reject it once the inbox is full so that a long job can't run us out of memory.
         if !isBusy {
             return serving.request(method, message, as: id, from: credentials, over: connection, into: &output)
         }
@@ -78,15 +94,16 @@ extension Member {
         } catch { output.effects.append(.malformed(client.id, error)) }
     }
 
-    /// Cancels a call. Its entry is dropped if it was not proposed yet; otherwise it may still be applied.
+    /// Cancels a call. A write is dropped if it hasn't been proposed yet, but otherwise it may still be applied.
     package mutating func cancel(_ id: RequestID) {
         if let call = lessor.queue.take(id) { call.client.reportCancellation(trace) } else { pass { $0.cancel(id) } }
     }
 
-    /// Continues a response in several messages or pieces, because its client is ready for the next one.
+    /// Resumes a streamed response once the client is ready for the next message or piece.
     package mutating func continueStream(_ id: RequestID) { pass { $0.longReads.resume(id, $0.shared) } }
 
-    /// Checks a client of a page that only root may use. The users cannot be looked up during a job.
+    /// Checks access to a root-only HTTP page, returning nil if it's allowed. We can't look up users during a
+    /// background job, so if auth is enabled, everyone is turned away until the job finishes.
     package mutating func rejectionUnlessRoot(_ credentials: Credentials) -> APIError? {
         guard isBusyWithJob else { return Admission.rejectionUnlessRoot(credentials, &serving.shared) }
         return summary.checksUsers ? .tooManyRequests : nil
@@ -94,7 +111,8 @@ extension Member {
 
     // MARK: Watches
 
-    /// While inputs wait, a stream is opened only with its first message, so that empty streams cannot fill the inbox.
+    /// Opens a watch stream. If the serving half is busy, we put that off until the stream's first message, so that
+    /// idle streams can't fill the inbox.
     package mutating func openWatch(_ stream: WatchStreamID, over connection: ClientConnection = ClientConnection()) {
         if isBusy { inbox.unopenedStreams.insert(stream.rawValue) } else { open(stream, over: connection) }
     }
@@ -117,7 +135,7 @@ extension Member {
         postpone(message, into: &output) { $0.watchRequest(stream, $1, from: credentials, over: connection, into: &$2) }
     }
 
-    /// Reports that everything in the outputs for this stream was sent.
+    /// Reports that the shell has sent everything it was given for this stream, which lifts the backpressure on it.
     package mutating func watchDrained(_ stream: WatchStreamID) { pass { $0.watchers.drained(stream) } }
 
     package mutating func closeWatch(_ stream: WatchStreamID) {
@@ -126,7 +144,7 @@ extension Member {
 
     // MARK: The database file
 
-    /// Reports that the oldest batch in flight is durable. `bytes` and `nanoseconds` are for the trace.
+    /// Reports that the oldest page batch in flight is durable. `bytes` and `nanoseconds` are only for tracing.
     package mutating func pagesDurable(
         _ transaction: UInt64, bytes: Int = 0, nanoseconds: UInt64 = 0, into output: inout Output
     ) {
@@ -134,8 +152,8 @@ extension Member {
         pass(into: &output) { $0.pagesDurable(report, into: &$1) }
     }
 
-    /// Requests a version of the database that contains everything applied so far. The effect `.pinned` follows when it
-    /// is durable. Balance it with `unpin`.
+    /// Requests a read-only version of the database that includes everything applied so far. It arrives in a `.pinned`
+    /// effect once it's durable. Call `unpin` when you're done with it.
     package mutating func pin(as id: RequestID) {
         pass { $0.pages.wait(to: .copy(id), for: Call(id), &$0.shared) }
     }
@@ -145,13 +163,13 @@ extension Member {
         pass { $0.shared.pins.unpin(version, in: &$0.shared.state.backend) }
     }
 
-    /// Begins an orderly shutdown: a leader transfers the leadership, and then all applied changes are written to the
-    /// database file. Continue the turns until `isClosed`.
+    /// Starts a graceful shutdown. The member transfers leadership if it's the leader, then flushes all applied changes
+    /// to the database file. Keep running turns until `isClosed`.
     package mutating func stop() { pass { $0.leaderCalls.beginStopping() } }
 
     // MARK: Snapshots
 
-    /// Reports that this member's snapshot is durable, both its file and its record in the log.
+    /// Reports that this member's snapshot file and its WAL record are both durable.
     package mutating func snapshotStored(_ index: LogIndex, into output: inout Output) {
         let term = raft.log.term(at: index) ?? .zero
         pass(into: &output) { $0.snapshots.noteStored(index, term, &$0.shared, into: &$1) }
@@ -162,8 +180,9 @@ extension Member {
         operate(.snapshotReported(to: peer, delivered: delivered), into: &output)
     }
 
-    /// Replaces this member's data by those that came with a leader's snapshot, which it `needs`. The shell must have
-    /// finished all batches of the old database. `old` is kept for as long as the member reads that database.
+    /// Replaces this member's data with the state from the leader's snapshot. The shell must first check that the
+    /// member still `needs` it, and finish writing the old database's page batches. `old` is kept alive for as long as
+    /// the member may read that database.
     package mutating func adopt(_ restored: RestoredState, keeping old: Retained? = nil, into output: inout Output) {
         pass(into: &output) { serving, output in withExtendedLifetime(old) { serving.adopt(restored, into: &output) } }
         reactToRaft(into: &output)
@@ -171,13 +190,13 @@ extension Member {
 
     // MARK: Results of other effects
 
-    /// Reports the hash that the effect `password` has requested; nil if the password cannot be hashed.
+    /// Delivers the hash that a `password` effect asked for, or nil if the password couldn't be hashed.
     package mutating func passwordHashed(_ id: RequestID, _ hash: ByteSlice?, into output: inout Output) {
         pass(into: &output) { $0.passwords.hashed(id, hash, &$0.proposals, &$0.shared, into: &$1) }
     }
 
-    /// Reports whether the password was right. `token` contains random letters for a new token. It is empty if the
-    /// shell signs the tokens.
+    /// Reports whether the password matched. `token` supplies the random letters for a new auth token, or is empty if
+    /// the shell signs tokens itself.
     package mutating func passwordCompared(_ id: RequestID, isRight: Bool, token: String, into output: inout Output) {
         pass(into: &output) {
             $0.passwords.compared(id, isRight: isRight, token: token, &$0.proposals, &$0.shared, into: &$1)
@@ -192,14 +211,13 @@ extension Member {
         }
     }
 
-    /// Reports the server versions of the other members, as they have replied at /version. Members that did not reply
-    /// are missing.
+    /// Reports the server versions that the other members returned from /version, omitting any that didn't respond.
     package mutating func versionsReported(_ versions: [MemberID: String], into output: inout Output) {
         pass { $0.publishing.versionsReported(versions, &$0.proposals, &$0.shared) }
     }
 
-    /// Reports the hashes of the other members at the revision of `own`, which `compareHash` has requested. Members
-    /// that did not reply are missing.
+    /// Answers a `compareHash` effect with the other members' hashes at the same revision as `own`, omitting any that
+    /// didn't respond.
     package mutating func hashesReported(
         _ others: [MemberID: KeyspaceHash], comparedWith own: KeyspaceHash, into output: inout Output
     ) {

@@ -1,8 +1,10 @@
-// SharedState.swift: what all parts of the serving half may use.
+// SharedState.swift: the state that all of the serving half's components share.
 //
-// A part, such as the proposals or the watchers, keeps its own state private. Its functions name everything else that
-// they need as arguments: this struct, and sometimes another part. Here are the data, a few facts about the member, and
-// the table of requests that wait, with the ways to answer them.
+// Each component, such as the proposals or the watchers, keeps its own state private. But nearly all of them need the
+// state machine, a few facts about the member, and a way to park a request and answer it later. Those live here.
+//
+// A component's functions take this struct as an argument, along with any other component they need, so you can tell
+// from a signature what a function can touch.
 //
 // READ NEXT  Requests.swift
 
@@ -23,11 +25,10 @@ struct SharedState: ~Copyable {
     let options: Member.Options
 
     var state: StateMachine
-    /// The last entry that was applied since the start, or at first the index of the log's snapshot. The database may
-    /// already contain later entries. They are passed to the state machine again, but do not change the database again
-    /// (Member-M1).
+    /// The applied index. After a restart it begins at the Raft snapshot's index, so it can trail the database's
+    /// consistent index. The entries in between are replayed, but don't change the database a second time (Member-M1).
     var applied: LogIndex
-    /// A copy, which `reactToRaft` renews whenever Raft has run.
+    /// A copy of Raft's status, which `reactToRaft` refreshes after Raft has run.
     var raft: RaftStatus
     var versions: Versions
     /// Whether this member is a learner. Learners reject writes and linearizable reads.
@@ -35,9 +36,11 @@ struct SharedState: ~Copyable {
     var pins = PinnedVersions()
 
     var now: Int64 = 0
+    /// How much work the current turn (event loop iteration) has done, and how much more it may do.
     var turn: TurnWork
     var trace: Tracer
     var waiting = WaitingRequests()
+    /// Numbers our proposals, so that an applied entry can be matched to the request that's waiting for it.
     var numbers: RequestNumbers
     private(set) var hasFailed = false
 
@@ -61,32 +64,34 @@ struct SharedState: ~Copyable {
     // MARK: Facts
 
     var isLeader: Bool { raft.isLeader }
-    /// The fields about this member that every response contains.
+    /// The header fields that go into every response.
     var header: HeaderFields { HeaderFields(cluster: cluster, member: id, term: raft.term) }
-    /// The header of most responses also contains the store's revision.
+    /// The header for most responses, which adds the store's current revision.
     var responseHeader: ResponseHeader { header.response(at: state.store.revision) }
     /// Whether requests need credentials.
     var checksUsers: Bool { state.auth.isEnabled }
 
-    /// Whether all entries that the database already contained at the start have been applied again. Only then are the
-    /// members in memory the newest ones.
+    /// Whether startup replay has caught up with the database's consistent index. Until then, the in-memory membership
+    /// may be out of date.
     var hasReplayed: Bool { applied >= state.backend.applied.index }
 
-    /// Whether a leader's snapshot has replaced the log, and the shell has yet to open its database
-    /// (ReplacedDatabase.swift). Until then, the old one is neither changed nor written.
+    /// Whether the leader's snapshot has replaced the Raft log, but we're still waiting for its database to be opened
+    /// (ReplacedDatabase.swift). Meanwhile we don't apply entries to the old database or write its pages.
     var awaitsDatabase: Bool { applied < raft.compacted }
 
-    /// Whether this member has certainly applied every acknowledged write, without asking other members.
+    /// Whether a linearizable read can skip ReadIndex, because this member is sure to have applied every acknowledged
+    /// write. This is an optimization for clusters with a single voter.
     ///
-    /// A cluster with one voter needs no ReadIndex request. Once an entry of the leader's own term is committed, the
-    /// leader knows everything that was ever acknowledged. If all of it is applied, the read is served at once.
+    /// The only voter can't be deposed without knowing it. Once it has committed an entry in its own term, its commit
+    /// index covers every write that was ever acknowledged (thesis 6.4), so it only needs to have applied that far.
     var isCurrent: Bool { raft.isOnlyVoter && isLeader && raft.committed == applied && raft.isTermCommitted }
 
-    /// Whether some members may run etcd 3.4, which does not know all commands and fields of 3.5. (The version 3.0 only
-    /// means that some members have not replied yet.)
+    /// Whether some members may be running etcd 3.4, which doesn't understand all of 3.5's commands and fields. A
+    /// cluster version of 3.0 doesn't count, since it only means that some members haven't reported theirs yet.
     var hasOlderMembers: Bool { state.membership.version?.decided.map { !Release($0).has(.newAuthCommands) } ?? false }
 
-    /// Checks 1 and 2 of the table in Requests.swift.
+    /// Returns an error if the cluster version isn't known yet, or if this member is a learner and the request isn't
+    /// serializable. These are checks 1 and 2 in Requests.swift.
     func rejection(isSerializable: Bool = false) -> APIError? {
         if state.membership.version == nil { return .notCapable }
         if isLearner, !isSerializable { return .notSupportedForLearner }
@@ -95,8 +100,8 @@ struct SharedState: ~Copyable {
 
     // MARK: Calls
 
-    /// Reports a new request. Its event identifies the request in the trace, and is the cause of all events until
-    /// `ServingHalf.request` returns.
+    /// Traces a request's arrival. The event identifies the request in the trace, and is recorded as the cause of
+    /// further events until `ServingHalf.request` returns.
     @inline(__always)
     func recordArrival(of call: inout Call, _ event: @autoclosure () -> RequestReceivedOf<ByteView>) {
         guard trace.isOn else { return }
@@ -104,12 +109,13 @@ struct SharedState: ~Copyable {
         trace.cause = call.arrival
     }
 
-    /// The same for a request without a key.
+    /// Traces the arrival of a request that has no key.
     func recordArrival(of call: inout Call, _ method: TraceMethod, _ message: ByteView) {
         let number = call.id.rawValue
         recordArrival(of: &call, RequestReceivedOf(method: method, call: number, sizeBytes: message.count))
     }
 
+    /// Parks a call in the table of waiting requests, noting what it's waiting for.
     mutating func wait(_ call: Call, for work: WaitingRequests.Work) { waiting.add(call, at: now, work) }
 
     /// Completes a call. The response is everything in `output.bytes` from `start` on.
@@ -135,13 +141,13 @@ struct SharedState: ~Copyable {
 
     func reject(_ call: Call, _ error: APIError, into output: inout Output) { call.reject(error, trace, into: &output) }
 
-    /// Rejects an invalid read. If the file could not be read, stops the member.
+    /// Handles a failed read. An invalid request is simply rejected, but an unreadable database stops the member.
     mutating func readFailed(_ error: StoreError, for call: Call, into output: inout Output) {
         if case .rejected(let rejection) = error { return reject(call, rejection, into: &output) }
         fail("the database cannot be read: \(error)", into: &output)
     }
 
-    /// Stops this member because of an error that it cannot repair.
+    /// Stops this member after an unrecoverable error. Only the first one is reported.
     mutating func fail(_ why: String, into output: inout Output) {
         if !hasFailed { output.stop(why) }
         hasFailed = true

@@ -1,7 +1,11 @@
-// Summary.swift: what the shell may know about the serving half at any time.
+// Summary.swift: facts about a member's data that can be read at any time.
 //
-// Peers, `/metrics` and log lines need a few facts about the data, also while the serving half is away
-// (Job.swift). They read a summary, which is then as old as the job.
+// The shell (the I/O code that drives the member) needs things like the current revision and the membership to answer
+// peers, serve `/metrics` and write the server's logs. These belong to the serving half, which owns the data. But
+// during a background job that half is on another thread, where we can't touch it (Job.swift).
+//
+// So the shell reads a summary instead. Normally we build one on demand. During a job, we return the one that was saved
+// when the job started.
 //
 // READ NEXT  LinearizableReads.swift
 
@@ -17,29 +21,31 @@ import RaftMessages
 package import StateMachine
 
 extension Member {
+    /// A copy of the parts of the serving half's state that the shell needs.
     package struct Summary {
         package let applied: LogIndex
-        /// The last entry that the database file contains.
+        /// The applied index that has reached the database file on disk.
         package let durableApplied: LogIndex
         package let revision: Revision
+        /// The revision that the store's history has been compacted to.
         package let compacted: Revision
         package let membership: Membership
         /// The active alarms, ordered by type and then by member.
         package let alarms: [AlarmMember]
-        /// Whether requests need credentials.
+        /// Whether auth is enabled, so requests need credentials.
         package let checksUsers: Bool
         package let authRevision: UInt64
         package let isLearner: Bool
-        /// Whether clients may be served (Publishing.swift).
+        /// Whether the member is ready to serve clients (Publishing.swift).
         package let isReady: Bool
         package let isCompacting: Bool
         package let isDefragmenting: Bool
         package let versions: Versions
-        /// The size of the database file, and of its pages that contain data. The others are free for reuse.
+        /// The size of the database file, and how much of it holds data. The rest is free pages that can be reused.
         package let backendBytes: Int
         package let backendBytesInUse: Int
 
-        // Only for the metrics.
+        // The rest are only used for metrics.
 
         package let existingKeyCount: Int
         package let compactedChanges: Int
@@ -49,8 +55,10 @@ extension Member {
         package let pinnedVersionCount: Int
     }
 
+    /// The current summary, or during a job, the one from just before it started.
     package var summary: Summary { inbox.summary ?? serving.summary }
 
+    /// Lets callers write `member.revision` instead of `member.summary.revision`.
     package subscript<Value>(dynamicMember property: KeyPath<Summary, Value>) -> Value { summary[keyPath: property] }
 
     package var leaseCounts: LeaseCounts { lessor.expiry.counts }
@@ -58,24 +66,29 @@ extension Member {
     /// The version of etcd that this member announces.
     package var release: Release { summary.versions.announced }
 
-    /// Whether the shell must look for the credentials of a request. An entry that is being applied may enable auth,
-    /// and a learner has to recognize the health checks of its own server.
+    /// Whether the shell has to extract a request's credentials. That can be necessary even with auth disabled. If the
+    /// request has to wait, an entry may enable auth in the meantime, and a learner uses credentials to recognize its
+    /// own server's health checks.
     package var needsCredentials: Bool { isBusy || serving.shared.checksUsers || serving.shared.isLearner }
 
-    /// The memory that it holds for clients: reads in slices, and watchers. Nil while the serving half is away.
+    /// The memory held for long reads and watchers, or nil during a background job.
     package var bytesForClients: Int? { isBusyWithJob ? nil : serving.longReads.heldBytes + serving.watchers.heldBytes }
 
-    /// Whether watchers wait because other clients have not read their events (Watch/Limits/WatchMemory.swift).
+    /// Whether watchers are stalled by memory pressure from other clients' unread events
+    /// (Watch/Limits/WatchMemory.swift).
     package var watchersLackMemory: Bool { !isBusyWithJob && serving.watchers.lackMemory }
 
-    /// Whether the shutdown that `stop` began is complete, so that the process may exit.
+    /// Whether the shutdown started by `stop` has finished, so the process can exit.
     package var isClosed: Bool { !isBusyWithJob && serving.pages.isClosed }
 
-    /// The members, with all names and client URLs in the log (Publishing.swift).
+    /// The membership, including names and client URLs that are in the Raft log but haven't been applied, or even
+    /// committed, yet (Publishing.swift).
     package var announcedMembers: Membership {
         let summary = summary
         let first = max(summary.applied.next, raft.log.first)
-        // Thousands of large transactions can wait to be applied, and `Command` finds their kind without decoding them.
+
+        // Pick out the unapplied entries that could be announcements. There may be thousands of large transactions
+        // among them, so filter by kind first, which `Command` can tell without decoding the request.
         let announcements = raft.log.entries.dropFirst(first - raft.log.first).filter { entry in
             guard let kind = try? Command(entry).kind else { return false }
             return kind == .v2 || kind == .clusterMemberAttrSet || kind == .clusterVersionSet
@@ -85,19 +98,19 @@ extension Member {
         return members
     }
 
-    // MARK: Only while the serving half is here
+    // MARK: Unavailable during a job
 
-    /// The data, for checks in tests and simulations.
+    /// The state machine, for tests and simulations to inspect.
     package var state: StateMachine { _read { yield serving.shared.state } }
 
-    /// How many places of its queues this member has visited to remove requests. Tests use it to show that cancelling a
-    /// request does not cost more when others wait.
+    /// How many queue slots the member has visited while removing requests. Tests use this to show that canceling a
+    /// request doesn't get slower as the queues grow.
     package var queueSteps: Int {
         serving.shared.waiting.taken + serving.shared.numbers.steps + serving.proposals.steps
     }
 
-    /// Computes the hash of all keys up to a revision, or up to the newest one if it is 0, without a pause for other
-    /// work. The server does that before `start`.
+    /// Hashes the keyspace up to `revision`, or up to the current revision if that's 0. This blocks until it's done, so
+    /// the server calls it before `start`.
     package mutating func keyspaceHash(at revision: Revision = .zero) throws(StoreError) -> KeyspaceHash {
         try serving.keyspaceHash(at: revision)
     }

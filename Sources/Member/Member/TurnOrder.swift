@@ -1,14 +1,16 @@
-// TurnOrder.swift: what the serving half does at the end of each turn, and in which order.
+// TurnOrder.swift: what the serving half does at the end of each turn, and in what order.
 //
-// A turn is one pass of the shell's event loop. Cheap work is done as soon as its input arrives: a short
-// read is answered, a committed entry is applied. Everything else collects in queues and batches. At the end,
-// `finishTurn` goes through the steps below, and each step continues its part a little. Each step also says when it
-// next has something to do, and the earliest of these times is when the shell begins a turn without an input.
+// A member has many things to do and one thread to do them on, so it needs a small scheduler. It works in turns, one
+// per event loop iteration. Cheap work, like answering a short read or applying a committed entry, happens as soon as
+// its input arrives. Everything else collects in queues and batches until `finishTurn` runs the steps below, letting
+// each make a little progress. The steps also say when they next need to run, so the event loop knows how long it can
+// sleep.
 //
-// No heartbeat leaves during a turn, so each step that can take long has a budget. Work/WorkLimits.swift lists them.
-// After the last step, the lessor does its work (Lessor.swift).
+// No heartbeats go out during a turn, so a long one could trigger an election. Every step that might be slow therefore
+// has a budget, counted in work units (Work/WorkLimits.swift), and long tasks run in bounded pieces called slices. The
+// lessor does its own work after the last step (Lessor.swift).
 //
-// IN ETCD    most of these steps are goroutines, which `Start` and `run` in server/etcdserver/server.go begin.
+// IN ETCD    most of these steps are goroutines, launched by Start and run in server/etcdserver/server.go.
 // READ NEXT  Job.swift
 
 import Backend
@@ -16,32 +18,39 @@ import Identifiers
 import StateMachine
 import Work
 
+/// The end-of-turn steps, which run in the order they're declared.
 private enum TurnStep: CaseIterable {
-    // First the data, so that all other steps see the newest.
+    // Apply committed entries first, so the other steps see the latest data.
     case applyEntries, finishStart
-    // Then everything that may add an entry or a read to this turn's batches.
+
+    // Next comes everything that might add a proposal or a read to this turn's batches. (An early request is one that
+    // arrived before this member had applied its user's login.)
     case earlyRequests, publish, leaderCalls, checkData, compactAutomatically, clearAlarm
-    // Each batch costs a sync or a round of messages, so it is sent when it is complete.
+
+    // Each batch costs an fsync or a round of messages, so we send it only after those steps have added to it.
     case propose, requestReadIndex
-    // Short reads before long ones, and reads before cleanups, which no client waits for.
+
+    // Short reads go before long ones, and both go before cleanup, which clients usually aren't waiting for.
     case shortReads, longReads, compact, defragment
     case saveSnapshot, compactLog, stop
-    // After the last step that can apply an entry: a watcher receives its events in the same turn as the writer its
-    // response.
+
+    // Notify watchers after the last step that can apply an entry, so they normally hear about a write in the same turn
+    // as the client that made it.
     case watchers
-    // Last, because many of the steps above wait for a batch of pages.
+
+    // Write pages last, so that one batch serves all the steps above that are waiting for one.
     case writePages
 
     static let inOrder = allCases
 }
 
 extension Int64 {
-    /// As the time of the next turn: there is work that needs no further event.
+    /// A wake-up time that's always in the past, meaning that the next turn should start immediately.
     static var atOnce: Int64 { .min }
 }
 
 extension ServingHalf {
-    /// Returns the units of work in the turn.
+    /// Runs each step once and resets the budgets. Returns the number of work units the turn spent.
     mutating func finishTurn(_ consensus: inout ConsensusHalf, into output: inout Output) -> Int {
         for step in TurnStep.inOrder where !shared.hasFailed && !consensus.hasFailed {
             switch step {
@@ -67,6 +76,9 @@ extension ServingHalf {
             case .watchers: watchers.update(&shared, into: &output)
             case .writePages: writePages(consensus, into: &output)
             }
+
+            // If that step ran Raft, catch up now so the next one doesn't act on a stale status. For example, if Raft
+            // answers a ReadIndex request on the spot, its reads can still be served in this turn.
             if consensus.hasChanged { reactToRaft(&consensus, into: &output) }
         }
         let work = shared.turn.spent
@@ -81,7 +93,7 @@ extension ServingHalf {
         return wake < .max ? wake : nil
     }
 
-    /// Nil if the step waits for an input, or if the next tick is soon enough.
+    /// When a step next needs to run. Nil if it's waiting for an input, or if the next tick is soon enough.
     private func nextTime(of step: TurnStep) -> Int64? {
         switch step {
         case .applyEntries: mayApply ? .atOnce : nil
@@ -103,12 +115,14 @@ extension ServingHalf {
     }
 }
 
-/// The work of the current turn, and the budgets of its steps.
+/// Tracks how much work the current turn has done, and hands out budgets to its steps.
 struct TurnWork {
     private let limits: WorkLimits
-    /// The units of all steps together.
+    /// The total work units counted so far in this turn.
     private(set) var spent = 0
-    // Any input can commit entries or confirm reads, so these two budgets last for the whole turn.
+
+    // Any input can commit entries or unblock reads, so these two budgets span the whole turn. If each input got a
+    // fresh one, a burst of inputs could keep the turn going for far too long.
     private(set) var entries: Budget
     var dueReads: Budget
 
@@ -118,12 +132,13 @@ struct TurnWork {
         dueReads = limits.budget(limits.turn)
     }
 
-    /// Whether the turn has done so much that new requests should only join a queue.
+    /// Whether the turn has already done so much that new requests should be queued instead of served.
     var isOverworked: Bool { spent >= 2 * limits.turn }
 
-    /// What a new request may do at once. Even in a busy turn it may read a few keys, so that a short read does not
-    /// wait for the long reads of other clients.
+    /// The budget for serving a new request on arrival.
     var firstSlice: Budget {
+        // The budget shrinks as the turn fills up. But unless the turn is badly overloaded we always allow a few keys,
+        // so that a short read doesn't have to queue behind other clients' long ones.
         if isOverworked { return Budget(1) }
         let fewKeys = 50
         return limits.budget(min(limits.slice, max(limits.turn - spent, fewKeys)))
@@ -131,7 +146,8 @@ struct TurnWork {
 
     var slice: Budget { limits.budget(limits.slice) }
 
-    /// One slice in a busy turn, and up to five in a quiet one.
+    /// What's left of the turn's budget: up to five slices in a quiet turn, and one even in a busy turn so that the
+    /// step doesn't starve.
     var rest: Budget { limits.budget(max(limits.turn - spent, limits.slice)) }
 
     mutating func count(_ budget: Budget) { spent += budget.spent }

@@ -1,23 +1,20 @@
-// LogThread.swift: the thread that writes and syncs the log.
+// LogThread.swift: the thread that writes and fsyncs the write-ahead log (WAL).
 //
-// After a sync, the entries survive a crash of this machine, and the thread reports this to the member. A follower then
-// acknowledges the entries to the leader. The leader counts its own copy like those of the followers. An entry is safe
-// when a majority has synced it:
+// An entry is only sure to survive a crash once it's been fsynced, so this thread reports each fsync to the member.
+// That's when a follower acknowledges the entries to the leader, and when the leader counts its own copy toward the
+// quorum. An entry is safe once a majority has fsynced it:
 //
-//     cluster of one      after this sync
-//     cluster of three    after the sync of a second member, because the first machine may never start again
+//     one member       after this fsync
+//     three members    after a second member's fsync too, because the first machine may never come back
 //
-// The client gets its reply only after that. An earlier reply could acknowledge a write that a crash then loses.
+// Only then does the client get its response. Replying earlier could acknowledge a write that's then lost in a crash.
 //
-// GROUP COMMIT. While one sync is in progress, new writes are collected, and the next sync covers all of them. The
-// slower the disk or the more clients, the larger the groups, without any setting:
+// An fsync per write would be too slow, so we use group commit. Writes pile up while one fsync is in progress, and the
+// next one covers them all. There's nothing to tune: a slower disk or more clients simply make the groups larger.
 //
 //     submit   1 2 3 4 5 6 7 8 9
-//     sync     |--1--|-2.3.4-|--5.6.7--|-8.9-|
+//     fsync    |--1--|-2.3.4-|--5.6.7--|-8.9-|
 //     report         1       4         7     9
-//
-// TWO BUFFERS. The owner fills one while the thread writes the other. They are swapped under a lock, so no bytes are
-// copied. But if the thread has not taken the previous writes yet, the new ones are copied to the end of these.
 //
 // READ NEXT PageThread.swift
 
@@ -27,7 +24,7 @@ package import Identifiers
 package import MemberStorage
 internal import Synchronization
 
-/// Writes the log of one member on its own thread.
+/// Writes a member's WAL on a dedicated thread.
 package final class LogThread: Sendable {
     private let work: LogWork
     private let thread: WorkerThread
@@ -38,19 +35,21 @@ package final class LogThread: Sendable {
         thread = WorkerThread(named: "etcd-wal") { work.run() }
     }
 
-    /// Takes all of `writes` and leaves it empty.
+    /// Hands `writes` to the thread and leaves it empty. Returns without waiting for the disk.
     package func submit(_ writes: inout LogWrites) {
+        // The event loop fills one buffer while the thread writes another, so this is normally just a swap. We only
+        // copy bytes if the thread hasn't picked up the previous writes yet, in which case these are appended to them.
         work.waiting.withLock { $0.writes.take(&writes) }
         work.semaphore.signal()
     }
 
-    /// Deletes files that are no longer needed (`LogWriter.purge`).
+    /// Asks the thread to delete WAL segments and snapshot files that are no longer needed (`LogWriter.purge`).
     package func purge(keepingLogs logs: Int, snapshots: Int, applied: LogIndex) {
         work.waiting.withLock { $0.purge = (logs, snapshots, applied) }
         work.semaphore.signal()
     }
 
-    /// Completes the work already submitted and closes the log. Call it once.
+    /// Blocks until the submitted work is done and the WAL is closed. Call it only once.
     package func stop() {
         work.waiting.withLock { $0.isStopping = true }
         work.semaphore.signal()
@@ -58,7 +57,9 @@ package final class LogThread: Sendable {
     }
 }
 
+/// The thread's main loop, and the state it shares with the event loop.
 private final class LogWork: Sendable {
+    /// Work that has been submitted but not yet picked up by the thread.
     struct Waiting: ~Copyable, Sendable {
         var writes = LogWrites()
         var purge: (logs: Int, snapshots: Int, applied: LogIndex)?
@@ -67,7 +68,7 @@ private final class LogWork: Sendable {
 
     let waiting = Mutex(Waiting())
     let semaphore = BinarySemaphore()
-    /// Passes the log to the thread, which takes it when it starts.
+    /// Holds the writer until the thread starts and takes ownership of it.
     private let log: Mutex<LogWriter<FileSystem>?>
     private let faults: Faults?
     private let report: StorageReporter
@@ -81,18 +82,29 @@ private final class LogWork: Sendable {
     func run() {
         guard var log = log.withLock({ $0.take() }) else { preconditionFailure("a log has only one thread") }
         var writes = LogWrites()
+
+        // Any error ends the thread for good (StorageThreads-H3). Retrying isn't safe: after a failed fsync the kernel
+        // may have dropped the data, and a second fsync could succeed without having written it.
         do {
             while true {
+                // Take everything that was submitted while we were busy. This is the group that will share an fsync. We
+                // release the lock before touching the disk, so `submit` never waits for I/O (StorageThreads-H4).
                 let (purge, isStopping) = waiting.withLock { waiting in
                     writes.take(&waiting.writes)
                     defer { waiting.purge = nil }
                     return (waiting.purge, waiting.isStopping)
                 }
+
+                // Only stop once the queue is drained. Otherwise, use the idle time to preallocate the next WAL
+                // segment, then sleep. We can't miss a wakeup, because the semaphore remembers a signal sent before the
+                // wait.
                 if writes.isEmpty, purge == nil {
                     if isStopping { return }
                     log.prepareNextSegment()
                     semaphore.wait()
                 }
+
+                // Write before purging, since clients may be waiting for the writes.
                 if !writes.isEmpty { try write(&writes, to: &log) }
                 if let purge {
                     let removed = try log.purge(
@@ -103,25 +115,35 @@ private final class LogWork: Sendable {
         } catch { report(.failed("\(error)")) }
     }
 
+    /// Performs one group commit: appends `writes` to the WAL and, if they need it, fsyncs and reports them.
     private func write(_ writes: inout LogWrites, to log: inout LogWriter<FileSystem>) throws {
         var times = LogTimes()
         var start = SystemClock.monotonicNanoseconds
-        /// The time since the last call.
+        /// Returns the nanoseconds since the previous lap.
         func lap() -> UInt64 {
             let last = start
             start = SystemClock.monotonicNanoseconds
             return start - last
         }
+
+        // Snapshot files must be durable before we append the WAL records that refer to them. Otherwise a crash could
+        // leave a record without its file.
         if writes.hasSnapshots {
             try log.saveFiles(of: writes)
             times.snapshotFiles = lap()
         }
+
+        // Append the records. We can skip the fsync if only the commit index changed, because a restarted member can
+        // relearn that from the leader.
         try log.append(&writes)
         guard log.needsSync else { return }
         times.writing = lap()
         try faults?.waitBeforeSync()
-        // A small write already waits for the device (Files/DirectWrites.swift). If its time were left out, a slow disk
-        // would not show in the duration of syncs, which is where operators look.
+
+        // Fsync, and only then report the writes, since the report lets the member acknowledge them.
+        //
+        // The reported fsync latency includes the append, because a small write already waits for the device
+        // (Files/DirectWrites.swift). Otherwise a slow disk wouldn't show up in the metric that operators watch.
         let durable = try log.sync()
         times.syncing = times.writing + lap()
         report(.logDurable(durable, times))

@@ -1,8 +1,8 @@
-// StorageThreads.swift: the two threads that wait for the disk, so that the member never does. START HERE.
+// StorageThreads.swift: two threads that wait for disk writes so the member doesn't have to. START HERE.
 //
-// A sync usually takes between a tenth of a millisecond and ten milliseconds, and sometimes a second. The event loop
-// that owns the member must not wait that long, so it passes writes to two threads and continues with the next request.
-// The log and the database have a thread each, because neither has to wait for the other:
+// An fsync usually takes 0.1 to 10 ms, and occasionally a whole second. The event loop that runs the member can't block
+// for that long, so it hands its writes to background threads and moves on to the next request. The write-ahead log
+// (WAL) and the database each get their own thread, so neither has to queue behind the other:
 //
 //     event loop                                        threads                   disk
 //
@@ -13,17 +13,17 @@
 //     a leader's  <--- pagesDurable, databaseRestored -
 //     database
 //
-//     reads       ---- without any call -------------------------------- mapping of snap/db
+//     reads       ---- no system call ---------------------------------- memory-mapped snap/db
 //
-// What the threads do, and in which order, is defined in module MemberStorage. The simulator tests the same code.
+// The MemberStorage module defines what the threads write and in what order, so the simulator can test the same code.
 //
-// RULES    StorageThreads-H1  each thread does its work in the order in which it was submitted.
-//          StorageThreads-H2  data are reported as durable only when all earlier work of the thread is durable too.
-//          StorageThreads-H3  after an error, a thread writes and reports nothing more.
-//          StorageThreads-H4  `submit` never waits for the disk: no thread holds a lock while it uses the disk.
-// COST     a submit: a lock, a swap of two buffers, and about 5 us to wake a sleeping thread
+// RULES    StorageThreads-H1  each thread does its work in submission order.
+//          StorageThreads-H2  a thread only reports data as durable once all its earlier work is durable too.
+//          StorageThreads-H3  after an error, a thread doesn't write or report anything else.
+//          StorageThreads-H4  `submit` never waits for the disk, because no thread holds a lock during I/O.
+// COST     Submitting takes a lock, a buffer swap, and about 5 us to wake the thread if it's asleep.
 // READ NEXT LogThread.swift
-// SHOWN BY Tests/Modules/Server/StorageThreadsTests, which also kill processes while they write
+// SHOWN BY Tests/Modules/Server/StorageThreadsTests, which also kill processes in the middle of writing.
 
 package import Files
 package import MemberStorage
@@ -31,31 +31,33 @@ package import RaftMessages
 
 /// How long the steps of a group commit took, in nanoseconds.
 package struct LogTimes: Sendable {
-    /// Writing and syncing the files of snapshots. 0 if there were none.
+    /// Writing and fsyncing snapshot files, or 0 if there were none.
     package internal(set) var snapshotFiles: UInt64 = 0
+    /// Appending the records to the WAL.
     package internal(set) var writing: UInt64 = 0
+    /// Appending and fsyncing the records, so this includes `writing`.
     package internal(set) var syncing: UInt64 = 0
 
     package init() {}
 }
 
-/// What a thread reports to the owner of the member.
+/// What a storage thread reports back to the event loop.
 package enum StorageReport: Sendable {
-    /// One sync of the log is complete.
+    /// A WAL fsync has finished.
     case logDurable(DurableWrites, LogTimes)
     /// These files were deleted.
     case purged([String])
-    /// A commit of the database is complete.
+    /// A database commit is durable.
     case pagesDurable(transaction: UInt64, bytes: Int, nanoseconds: UInt64)
-    /// A database that a leader has sent is durable, so the member may receive the leader's message. If there is a
-    /// failure, the database cannot be used, and was not kept.
+    /// The database that the leader sent is durable, so it's now safe to give the snapshot message to the member. If
+    /// `failure` is set, the database was unusable and wasn't kept.
     case databaseReceived(nanoseconds: UInt64, failure: String?)
-    /// The database was replaced by the one that belongs to this snapshot.
+    /// The database has been replaced with the one from this snapshot.
     case databaseRestored(DatabaseFile<FileSystem>, Snapshot)
-    /// A file cannot be used. The thread reports only its first error and ends, and the member has to stop. Clients
-    /// have only received replies for data that were reported as durable, so a restart finds all of them.
+    /// A file operation failed. The thread exits after its first error, and the member has to stop. No acknowledged
+    /// write is lost on restart, because clients only get responses for data that was reported as durable.
     case failed(String)
 }
 
-/// Receives the reports, on the thread that makes them. The server's function passes them to the event loop.
+/// A callback for reports, which runs on the storage thread. The server's callback forwards them to the event loop.
 package typealias StorageReporter = @Sendable (StorageReport) -> Void

@@ -1,16 +1,18 @@
-// Downgrades.swift: returning a running cluster to the previous version.
+// Downgrades.swift: rolling a running cluster back to the previous minor version.
 //
-// A program does not start if the cluster version is above its own, so the cluster has to go down first:
+// A member refuses to start if the cluster version is higher than its own. So before the operator can restart members
+// on an older version, the cluster version has to be lowered:
 //
 //                                        cluster version    members announce    who acts
 //     etcdctl downgrade enable 3.6       3.7                3.7  3.7  3.7       any member proposes the target
 //                                        3.6                3.7  3.7  3.7       the leader (Publishing.swift)
 //     "ready to downgrade"               3.6                3.7  3.7  3.7       each member saves a snapshot
-//     restarts, one after the other      3.6                3.6  3.6  3.7       the operator
+//     rolling restart                    3.6                3.6  3.6  3.7       the operator
 //     "the cluster has been downgraded"  3.6                3.6  3.6  3.6       the leader removes the target
 //
-// The target is all that keeps the leader from raising the version again. `downgrade cancel` removes it early, and the
-// cluster returns to 3.7 once all members announce that. Each step is one entry, so a crash leaves no step half done.
+// This file only sets and removes the downgrade target, which is all that stops the leader from raising the version
+// again. `downgrade cancel` removes it early, and the cluster returns to 3.7 once every member announces 3.7. Each
+// change to the target or the cluster version is a single log entry, so a crash can't leave one half done.
 //
 // IN ETCD    server/etcdserver/version/monitor.go.
 // READ NEXT  MaintenanceCalls.swift
@@ -22,13 +24,14 @@ import StateMachine
 import Trace
 
 enum Downgrades {
-    /// The error for a request that is wrong in any cluster.
+    /// Returns an error if the request is malformed. These checks don't depend on the cluster's state.
     static func rejection(of request: DowngradeRequest) -> APIError? {
         if case .unrecognized = request.action { return .unknownMethod }
         return request.action != .cancel && ClusterVersion(request.version) == nil ? .wrongDowngradeFormat : nil
     }
 
-    /// Validates, begins or cancels a downgrade. The member must be up to date.
+    /// Validates, enables or cancels a downgrade. The answer depends on replicated state, so the caller must first wait
+    /// for this member to catch up, as it would for a linearizable read.
     static func serve(
         _ request: DowngradeRequest, _ call: Call, _ proposals: inout Proposals, _ shared: inout SharedState,
         into output: inout Output
@@ -36,6 +39,8 @@ enum Downgrades {
         guard let version = shared.state.membership.version else {
             return shared.reject(call, .notCapable, into: &output)
         }
+
+        // Only adjacent minor versions can safely share a cluster (Release.swift), so there's just one valid target.
         let target = version.previous
         let isDowngrading = shared.versions.downgrade != nil
         func propose(_ target: ClusterVersion?) {
@@ -43,6 +48,9 @@ enum Downgrades {
             proposals.queueEntry(
                 Membership.downgradeCommand(target, requestID: number), number, of: call, &shared, into: &output)
         }
+
+        // The first matching case wins. Enabling and canceling go through the Raft log, so that future leaders know the
+        // target too. The client gets its response when the entry is applied.
         switch request.action {
         case .cancel where isDowngrading: propose(nil)
         case .cancel where !shared.versions.announced.has(.newReplies):
@@ -52,10 +60,13 @@ enum Downgrades {
             shared.reject(call, .invalidDowngradeTarget, into: &output)
         case .validate where isDowngrading, .enable where isDowngrading:
             shared.reject(call, .downgradeInProgress, into: &output)
-        // As in etcd 3.5, there is no way back to 3.4.
+
+        // Like etcd 3.5, we don't support downgrading to 3.4.
         case .enable where !ClusterVersion.supported.contains(target): output.effects.append(.unimplemented(call.id))
         case .enable: propose(target)
         default:
+            // There's nothing to propose. Either a validation passed, or there was no downgrade to cancel, which counts
+            // as success from 3.6 on.
             let response = shared.state.membership.downgradeResponse(shared.responseHeader)
             shared.reply(to: call, with: response, because: shared.trace.cause, into: &output)
         }

@@ -1,20 +1,15 @@
-// ForcedCluster.swift: one member continues alone after its cluster has lost the quorum forever.
+// ForcedCluster.swift: restarting as a single-member cluster after quorum is permanently lost.
 //
-// With `--force-new-cluster`, a member removes all others without asking them. It writes to its log what a leader would
-// have written, and treats everything in its log as committed:
+// Removing a member takes a committed log entry, and committing takes a quorum. So a cluster that has lost most of its
+// members for good can't repair itself.
 //
-//     log before    1 ... 40 | 41 42                      members 1 2 3; after the bar: not known to be committed
-//     log after     1 ... 40   41 42   43: remove 2   44: remove 3 |                      member 1
+// `--force-new-cluster` is the way out. At startup, a surviving member appends the removals that a leader would have
+// written, without asking anyone, and declares its whole Raft log committed. The bar marks the commit index:
 //
-// ENTRIES 41 AND 42 STAY, because a member learns a little later than the leader that an entry is committed: the last
-// writes that clients know to be done may be among them. (etcd drops these entries.)
+//     log before    1 ... 40 | 41 42                                       members 1 2 3
+//     log after     1 ... 40   41 42   43: remove 2   44: remove 3 |       member 1
 //
-// A DATABASE AHEAD OF ITS LOG, such as one that was copied from another machine, already contains entries that the log
-// lacks. New entries at the end of this log would have indexes that the database has already applied, so they could not
-// change it. Instead, a snapshot at the database's index replaces the log:
-//
-//     log before    1 ... 42                              the database contains entry 900
-//     log after     snapshot at 900: member 1 |
+// This bypasses Raft's safety guarantees: any committed write that never reached this member is lost.
 //
 // READ NEXT  MemberStartup.swift
 // SHOWN BY   ForcedClusterTests
@@ -26,30 +21,42 @@ import Protobuf
 package import Raft
 package import RaftMessages
 
-/// How a member becomes the only one of its cluster.
+/// The changes to a member's Raft log that make it the only member of its cluster. The caller writes them to disk.
 package struct ForcedCluster: Sendable {
-    /// Set if the database is ahead of the log. It replaces the log.
+    /// A snapshot that replaces the whole log. Only set if the database is ahead of the log.
     package private(set) var snapshot: Snapshot?
-    /// These follow the last entry of the log.
+    /// The membership changes to append to the log. Empty if `snapshot` is set.
     package private(set) var entries: [Entry] = []
-    /// The content of the log afterwards.
+    /// The resulting log and hard state, which Raft starts from.
     package private(set) var memory: Raft.PersistentState
 
-    /// `peerURLs` are used only if the log does not contain this member. Returns nil if it was removed from the
-    /// cluster.
+    /// Works out the changes, or returns nil if this member has been removed from the cluster. `peerURLs` is only used
+    /// if the log doesn't list this member.
     package init?(_ memory: Raft.PersistentState, _ membership: Membership, peerURLs: [String], database: AppliedState)
     {
         self.memory = memory
+
+        // The whole log is about to be committed, so count every membership change in it. Otherwise we'd forget to
+        // remove a member that an uncommitted entry adds.
         var members = membership.after(memory.entries)
         guard !members.wasRemoved(members.ownID) else { return nil }
         let changes = Self.changes(of: members, peerURLs)
         for change in changes { _ = members.apply(change) }
+
+        // Normally we append the changes. But a database can be ahead of its log, for example if it was copied from
+        // another machine. New entries would then get indexes that the database has already applied, so they couldn't
+        // change it. In that case we replace the log with a snapshot at the database's applied index:
+        //
+        //     log before    1 ... 42                          the database has applied entry 900
+        //     log after     snapshot at 900: member 1
         let last = memory.entries.last?.index ?? memory.snapshot.index
         if database.index > last { start(after: database, members) } else { append(changes, after: last) }
     }
 
-    /// Each change affects one voter, and this member is a voter before the others are removed.
+    /// Returns the membership changes that leave only this member, in the order they must be applied.
     private static func changes(of members: Membership, _ peerURLs: [String]) -> [ConfChange] {
+        // First make sure this member is a voter. The last voter can never be removed, so one of the removals below
+        // would otherwise be rejected.
         var changes: [ConfChange] = []
         if let own = members.own {
             if own.isLearner { changes.append(ConfChange(promoting: own.id)) }
@@ -57,12 +64,15 @@ package struct ForcedCluster: Sendable {
             let own = ClusterPeer(id: members.ownID, peerURLs: peerURLs)
             changes.append(ConfChange(type: .addNode, nodeID: own.id, context: own.json))
         }
+
+        // Then remove everyone else. An ordinary membership change affects one member, so each gets its own.
         for peer in members.peers where peer.id != members.ownID {
             changes.append(ConfChange(type: .removeNode, nodeID: peer.id))
         }
         return changes
     }
 
+    /// Appends the changes after index `last` and marks the whole log as committed.
     private mutating func append(_ changes: [ConfChange], after last: LogIndex) {
         let term = max(memory.hardState.term, 1)
         entries = changes.enumerated().map { number, change in
@@ -70,13 +80,22 @@ package struct ForcedCluster: Sendable {
         }
         memory.entries += entries
         memory.hardState.term = term
+
+        // This also commits the entries past the old commit index (41 and 42 in the diagram), which etcd drops. We keep
+        // them because a follower hears of a commit slightly later than the leader, so they may include writes that
+        // were already acknowledged to clients.
         memory.hardState.commit = last + changes.count
     }
 
+    /// Replaces the log with a snapshot of `members` at the database's applied index.
     private mutating func start(after database: AppliedState, _ members: Membership) {
+        // The term must never go backward. If it stays the same we also keep the vote, because a member may only vote
+        // once per term (Raft paper, section 5.2).
         let term = max(memory.hardState.term, database.term)
-        // A member votes once per term, and this one may have voted in the term that continues.
         let vote = term == memory.hardState.term ? memory.hardState.vote : .none
+
+        // The snapshot only carries the new membership, since the keys are already in the database. Raft starts with an
+        // empty log right after it, and nothing left to apply.
         var snapshot = Snapshot()
         snapshot.data = members.snapshotData
         snapshot.metadata = SnapshotMetadata(confState: members.confState, index: database.index, term: term)

@@ -1,7 +1,8 @@
-// MemberChanges.swift: requests that change who is in the cluster.
+// MemberChanges.swift: requests that add, remove, update or promote a member.
 //
-// A membership change is a log entry, like a put, and takes effect when it is applied. Before it is proposed, this
-// member checks whether the cluster would keep its quorum (`--strict-reconfig-check`):
+// A membership change is a log entry, just like a put, and takes effect when it's applied. But a careless one can cost
+// the cluster its quorum, and then it can't commit the entry that would undo the change. So the member checks each
+// request before proposing it. The quorum checks can be turned off with `--strict-reconfig-check=false`.
 //
 //     request          checks before it is proposed                                         entry
 //     MemberAdd        the URLs are valid; enough voters have been started (unless it adds  AddNode or
@@ -11,15 +12,15 @@
 //     MemberPromote    the learner has 90 % of the leader's log (LeaderCalls.swift);        AddNode, with isPromote
 //                      enough voters have been started
 //
-// All members check the change again when they apply it (Membership/MembershipChanges.swift), because another change
-// may have been committed first. The response contains the new list of members.
+// Another change may commit first, so every member also validates the entry when applying it
+// (Membership/MembershipChanges.swift). The client then gets the new member list.
 //
-// ONE AT A TIME. A leader accepts no change while an earlier one is not applied (Raft/ConfigurationEntries.swift). It
-// then appends an empty entry instead, and the request times out, as in etcd.
+// Raft allows only one change at a time (Raft/ConfigurationEntries.swift). If the leader hasn't applied the previous
+// one yet, it appends an empty entry instead and the request times out, as in etcd.
 //
 // IN ETCD    server/etcdserver/server.go: AddMember, mayAddMember, configure.
 // READ NEXT  LeaderCalls.swift
-// SHOWN BY   MemberChangeTests, with the errors of an etcd cluster
+// SHOWN BY   MemberChangeTests, which expects the errors that an etcd cluster returns
 
 import Backend
 import EtcdAPI
@@ -31,12 +32,13 @@ import RaftMessages
 import StateMachine
 import Trace
 
-/// Checks a request against the cluster as it is now, and turns it into a change.
+/// Checks a request against what this member currently knows about the cluster, and turns it into a `ConfChange`.
 struct MemberChanges {
     private let id: MemberID
     private let members: Membership
     private let raft: RaftStatus
     private let now: Int64
+    /// Whether `--strict-reconfig-check` is on.
     private let checksReconfiguration: Bool
 
     init(_ shared: borrowing SharedState) {
@@ -47,9 +49,13 @@ struct MemberChanges {
         checksReconfiguration = shared.options.checksReconfiguration
     }
 
-    /// The new member's ID is derived from the next of `numbers`.
+    /// Returns the change that adds a voter or learner. Its member ID is derived from the next value of `numbers`.
     func addition(_ request: MemberAddRequest, _ numbers: inout RequestNumbers) -> Result<ConfChange, APIError> {
         guard let urls = validURLs(request.peerURLs) else { return .failure(.badMemberURLs) }
+
+        // A new voter raises the cluster's size right away, but can't acknowledge anything until it's started. The
+        // existing voters must be able to form the new quorum without it. With three voters and one down, adding a
+        // fourth would stop all writes: the quorum becomes three and only two are running.
         if checksReconfiguration {
             if !request.isLearner, !members.hasStartedQuorum(after: .adding) {
                 return .failure(.notEnoughStartedMembers)
@@ -59,21 +65,24 @@ struct MemberChanges {
         let peer = ClusterPeer(
             id: Bootstrap.memberID(unique: numbers.next()), peerURLs: urls.map(\.description),
             isLearner: request.isLearner)
-        // Members with different limits would not agree on this entry. An address in use is reported first, as in etcd.
+
+        // Try the change on a copy of the membership to enforce `--max-learners` before proposing. Members with
+        // different limits would disagree on whether to accept the entry. We run the full validation so that a peer URL
+        // that's already in use takes precedence, as in etcd. That error is reported when the entry is applied.
         var members = members
         let change = ConfChange(type: peer.isLearner ? .addLearnerNode : .addNode, nodeID: peer.id, context: peer.json)
         if case .failure(.tooManyLearners) = members.apply(change) { return .failure(.tooManyLearners) }
         return .success(change)
     }
 
-    /// Returns nil if there is no URL, or one that another member might not be able to parse.
+    /// Parses peer URLs. Returns nil if there are none, or if another member might fail to parse one of them.
     private func validURLs(_ texts: [String]) -> [MemberURL]? {
         guard let urls = try? MemberURL.list(texts), !urls.isEmpty, urls.allSatisfy(\.hasPort) else { return nil }
         return urls
     }
 
-    /// Whether this member has been connected to a quorum of the voters for five seconds. The quorum is that of a
-    /// cluster with one more voter.
+    /// Whether this member and the voters it has been connected to for the last five seconds would still be a quorum
+    /// with one more voter in the cluster. A single voter always passes, or its cluster could never grow.
     private var isHealthy: Bool {
         let voters = members.voters
         let connected = voters.count {
@@ -82,35 +91,49 @@ struct MemberChanges {
         return voters.count == 1 || connected > (voters.count + 1) / 2
     }
 
+    /// Returns the change that removes a member, unless that would put the quorum at risk.
     func removal(of member: MemberID) -> Result<ConfChange, APIError> {
         let change = ConfChange(type: .removeNode, nodeID: member)
-        // Raft cannot apply this, whatever the options are.
+
+        // Raft needs at least one voter, so this check can't be turned off.
         if members.voters == [member] { return .failure(.notEnoughStartedMembers) }
+
+        // Learners don't count toward the quorum, so removing one is always safe. For a voter, a majority of the
+        // remaining voters must have been started.
         guard checksReconfiguration, members[member]?.isLearner != true else {
             return .success(change)
         }
         guard members.hasStartedQuorum(after: .removing(member)) else {
             return .failure(.notEnoughStartedMembers)
         }
-        // Removing a member that is down does not change how many are running.
+
+        // Removing a voter that's down can't hurt, since just as many are running afterward. Removing a live one must
+        // leave a connected majority. With three voters and one down, it would leave one running out of two.
         guard member == id || raft.connectedSince[member] != nil else { return .success(change) }
         let voters = members.voters
         let connected = voters.count { $0 == id || raft.connectedSince[$0] != nil }
         return connected - 1 > (voters.count - 1) / 2 ? .success(change) : .failure(.unhealthy)
     }
 
-    /// Changes the peer URLs of a member. etcd does not check them, and a wrong one makes all other members panic.
+    /// Returns the change that replaces a member's peer URLs. We validate them first. etcd doesn't, and there a
+    /// malformed URL makes all the other members panic.
     func update(_ request: MemberUpdateRequest) -> Result<ConfChange, APIError> {
         guard validURLs(request.peerURLs) != nil else { return .failure(.badMemberURLs) }
-        // Before 3.5.31, etcd turns a learner into a voter in its list of members if the entry does not say what it is.
+
+        // Include the learner flag even though it isn't changing. Without it, etcd before 3.5.31 would turn a learner
+        // into a voter in its member list.
         let isLearner = members[request.id]?.isLearner ?? false
         let peer = ClusterPeer(id: request.id, peerURLs: request.peerURLs, isLearner: isLearner)
         return .success(ConfChange(type: .updateNode, nodeID: peer.id, context: peer.json))
     }
 
-    /// Only the leader can call this, because only it knows how much of the log the learner has.
+    /// Returns the change that makes a learner a voter. `match` is the last log index the learner has acknowledged.
+    /// Only the leader tracks that, so only the leader can call this.
     func promotion(of learner: MemberID, whichHas match: LogIndex) -> Result<ConfChange, APIError> {
         guard members[learner] != nil else { return .failure(.memberNotFound) }
+
+        // A voter that's far behind can't acknowledge new entries, so commits that need it would stall until it caught
+        // up (Raft thesis, section 4.2.1). Like etcd, we require it to have reached 90% of the leader's last index.
         guard 10 * match.rawValue >= 9 * raft.last.rawValue else {
             return .failure(.learnerNotReady)
         }
@@ -122,7 +145,7 @@ struct MemberChanges {
 
     // MARK: Applied entries
 
-    /// Raft changes its configuration, or learns that a rejected change has no effect.
+    /// Tells Raft that the state machine has applied a membership change, so that it can update its configuration.
     static func report(
         _ entry: borrowing Entry, _ outcome: StateMachine.Outcome, to consensus: inout ConsensusHalf,
         into output: inout Output
@@ -130,13 +153,18 @@ struct MemberChanges {
         guard case .single(var change) = Raft.Change(copy entry) else {
             preconditionFailure("the state machine applied entry \(entry.index), but it is not a membership change")
         }
+
+        // Raft's configuration has to match the member list. If the state machine rejected the change, clear its member
+        // ID, which makes it a no-op for Raft too.
         if case .rejected = outcome { change.nodeID = .none }
         consensus.step(.appliedChange(Raft.Change.single(change).meaning, at: entry.index), into: &output)
     }
 
-    /// A joint change replaces several voters in one step (Raft thesis, 4.3). etcd never proposes one, so no format
-    /// exists for the names and addresses of its members. It reaches Raft's configuration and the database, but not the
-    /// list of members. Returns false if it has stopped this member.
+    /// Applies a joint consensus change, which can replace several voters at once (Raft thesis, section 4.3). Returns
+    /// false if the entry can't be decoded, which stops this member.
+    ///
+    /// etcd never proposes such a change, so you can skip this on a first read. There's no format for its members'
+    /// names and URLs either, so it updates Raft's configuration and the database but not the member list.
     static func applyJoint(
         _ entry: Entry, _ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output
     ) -> Bool {
@@ -146,6 +174,9 @@ struct MemberChanges {
         }
         consensus.step(.appliedChange(change.meaning, at: entry.index), into: &output)
         shared.applied = entry.index
+
+        // When we replay the log after a restart, the database may already include this entry. An entry must change the
+        // database only once (Member-M1).
         if entry.index > shared.state.backend.applied.index {
             shared.state.backend.setConfState(consensus.metadata(at: entry.index).confState)
             shared.state.backend.setApplied(entry.index, term: entry.term)

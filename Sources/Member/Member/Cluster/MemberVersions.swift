@@ -1,24 +1,23 @@
-// MemberVersions.swift: which version of etcd this member is.
+// MemberVersions.swift: which etcd version this member acts as.
 //
-// An operator upgrades etcd by replacing its program. This server is one program for three versions, so it has to
-// choose what to announce. The choice matters: once all members announce a higher version, the leader raises the
-// cluster version, and older programs can no longer run.
+// An operator upgrades etcd by replacing its binary. This server covers three versions in one binary, so it has to
+// choose which to announce. The choice matters: once every member announces a higher version, the leader raises the
+// cluster version and older binaries can no longer run.
 //
-//     --cluster-version    the member finds              it announces
-//     not set              a new cluster                 3.7, until the cluster has a version; then that one
-//     not set              a cluster of 3.5              3.5, so that etcd 3.5 can take its place again
-//     3.7                  a cluster of 3.5              3.6, and 3.7 once the cluster has reached 3.6
-//     3.5                  a cluster of 3.6              nothing: it does not start
+//     --cluster-version    the member finds    it announces
+//     not set              a new cluster       3.7 until the cluster has a version, then that version
+//     not set              a 3.5 cluster       3.5, so that you can still roll back to etcd 3.5
+//     3.7                  a 3.5 cluster       3.6, then 3.7 once the cluster has reached 3.6
+//     3.5                  a 3.6 cluster       nothing: it refuses to start
 //
-// Like a program, a running member never goes back to a lower version. A downgrade therefore lowers only the cluster
-// version, and can be cancelled until the first member has been restarted (Downgrades.swift).
+// Log entries outlive a version change, and that's a problem for announcements, the entries that publish a member's
+// attributes or the cluster version. They come in an old (v2) and a new (v3) form (Release.swift). etcd 3.7 panics on
+// the old form that 3.5 writes, and etcd 3.6 panics on an entry that once raised the cluster to 3.7, even during
+// replay. So after a version change, the member saves a snapshot and drops those entries. That keeps them from new
+// followers, and from an etcd binary that takes over the data directory.
 //
-// OLD ENTRIES outlive a change of the version. etcd 3.7 panics at an announcement of 3.5, and etcd 3.6 at the entry
-// that once raised the cluster to 3.7, even if it only replays them. After a change, the member saves a snapshot and
-// drops such entries, so that neither a program that takes over its directory nor a new follower reads them.
-//
-// RULES    Member-V1  without the setting, a member announces no version that its cluster has not had.
-//          Member-V2  when it reports a storage version, etcd of that version can start from its directory.
+// RULES    Member-V1  without `--cluster-version`, a member never announces a version its cluster hasn't had.
+//          Member-V2  once a member reports a storage version, that version of etcd can start from its data directory.
 // READ NEXT  Downgrades.swift
 // SHOWN BY   VersionTests, RandomFaultTests
 
@@ -29,75 +28,93 @@ package import Membership
 import RaftMessages
 import StateMachine
 
-/// The version of one member, and what it knows about that of its cluster.
+/// A member's own version, and what it knows about the cluster version.
 package struct Versions: Sendable {
+    /// The value of `--cluster-version`, if it's set.
     private let setting: ClusterVersion?
-    /// The highest cluster version since the start. At first, the one in the database.
+    /// The highest cluster version seen since startup. Initially it comes from the database or, failing that, the log.
     private var found: ClusterVersion?
-    /// Whether it is one of the cluster's first members, or has applied the entry that adds it.
+    /// Whether this member is one of the cluster's initial members or has applied the entry that adds it.
     private var isMember: Bool
-    /// Nil until the member has caught up with its own database, because the entries that it replays are history.
+    /// The current cluster version. Nil until it has been decided and log replay has caught up with the database.
     package private(set) var cluster: ClusterVersion?
-    /// The cluster version, as soon as the snapshot that it needs is on disk (Member-V2).
+    /// The etcd version that can start from this data directory (Member-V2). It follows `cluster` as soon as
+    /// `neededSnapshot` is on disk.
     package private(set) var storage: ClusterVersion?
-    /// The target of the downgrade in progress.
+    /// The target version, if a downgrade is in progress.
     package private(set) var downgrade: ClusterVersion?
 
-    /// The entries up to this one must leave the log, for etcd of the cluster's version or of the next one.
+    /// The log must be compacted through this index before etcd can read it, at the cluster version or the next one up.
     private(set) var lastOutdated = LogIndex.zero
-    /// The log has to begin with a snapshot at this entry or later. An earlier one could contain a higher version.
+    /// The member needs a snapshot at or after this index before it can report the new storage version.
     private(set) var neededSnapshot = LogIndex.zero
 
-    /// For each row of `Release.all`, the last applied entry at which that etcd would panic.
+    /// For each release in `Release.all`, the index of the last applied entry that would make it panic.
     private var lastUnreadable = Release.all.map { _ in LogIndex.zero }
-    /// The cluster version after the last applied entry, and the last entry that has lowered it.
+    /// The cluster version as of the last applied entry. Unlike `cluster`, it passes through old values during replay.
     private var replayed: ClusterVersion?
+    /// The index of the last entry that lowered the cluster version.
     private var lastLowering = LogIndex.zero
+    /// Whether we've seen an entry in the v2 form, a sign that the cluster has had members older than 3.6.
     private var hasV2Entries = false
 
     init(setting: ClusterVersion?, _ members: Membership, _ backend: borrowing Backend, log: [Entry]) throws(BoltError)
     {
         self.setting = setting
-        // A member that is joining may have a part of the history only.
+
+        // Peers can ask for our version before we've replayed the log, so start from what's on disk. Only trust the
+        // database if it lists this member. One that's still joining may have just the early part of the cluster's
+        // history, with a version that's long out of date.
         if try members.isStored(in: backend) { found = try Membership.storedVersion(in: backend)?.decided }
+
+        // A cluster's initial members are added by the bootstrap entries, which have term 1.
         isMember = members.after(Array(log.prefix { $0.term.rawValue == 1 })).own != nil
         downgrade = try Membership.storedDowngrade(in: backend)
         replayed = members.version
         guard found == nil else { return }
-        // After a crash, the first announcements may be in the log only.
+
+        // After a crash, the first announcements may have reached the WAL but not the database. Look for them there, or
+        // we could mistake an existing cluster for a new one and announce too high a version.
         var logged = members.after(log)
         for entry in log where logged.readAnnouncement(entry) == .v2 { hasV2Entries = true }
         if logged.own != nil { found = logged.version?.decided }
     }
 
-    /// The version that clients and peers see.
+    /// The version this member reports to clients and peers.
     package var announced: Release {
         let lowest = ClusterVersion.supported.lowerBound
         let highest = ClusterVersion.supported.upperBound
         guard let found else {
-            // The lowest version is always safe to announce, because it raises nothing.
+            // We don't know the cluster version yet. Unless the operator chose one, an initial member that has seen no
+            // sign of older peers announces the highest version. Any other member announces the lowest, which is safe
+            // because it can't trigger an upgrade.
             return Release(setting ?? (isMember && !hasV2Entries ? highest : lowest))
         }
+
+        // Without `--cluster-version`, stick to a version the cluster has had (Member-V1). With it, go at most one
+        // minor version higher, since an upgrade must not skip one. Never announce less than the cluster version.
         let wanted = setting.map { min($0, found.next) } ?? found
         return Release(max(wanted, cluster ?? lowest, lowest))
     }
 
-    /// The form in which to announce this member. While members of 3.4 may be present, it is the only one they read.
+    /// The form in which this member publishes its attributes. While the cluster may have 3.4 members, that's the v2
+    /// form, since they can't read any other.
     var form: Release.Form {
         let mayHaveOldMembers = (cluster ?? found).map { !Release($0).reads.contains(.v3) } ?? hasV2Entries
         return mayHaveOldMembers ? .v2 : announced.writes
     }
 
-    /// Whether the setting makes this member write old announcements that etcd of this version cannot read. It must not
-    /// even follow such a leader, which would commit them.
+    /// Whether `--cluster-version` makes this member write v2 announcements that the given etcd version can't read. If
+    /// so, it must not even follow a leader of that version, because the leader would commit them.
     package func excludes(_ version: ClusterVersion) -> Bool {
         setting != nil && announced.writes == .v2 && !Release(version).reads.contains(.v2)
     }
 
-    /// Whether etcd of this version would panic at an entry after `index`, or at this member's next announcement.
+    /// Whether the given etcd version would panic on an applied entry after `index`, or on our next announcement.
     package func hasUnreadableEntries(for version: ClusterVersion, after index: LogIndex) -> Bool {
         let release = Release(version)
-        // Before the cluster has a version, the form is not final.
+
+        // `form` isn't final until the cluster has a version, so until then only existing entries count.
         return cluster != nil && !release.reads.contains(form) || lastUnreadable(by: [release.version]) > index
     }
 
@@ -105,10 +122,13 @@ package struct Versions: Sendable {
         zip(Release.all, lastUnreadable).filter { versions.contains($0.0.version) }.map { $0.1 }.max() ?? .zero
     }
 
-    /// Notes an applied entry, after which the cluster has `version`.
+    /// Records which etcd releases couldn't read the entry just applied. `version` is the cluster version after it.
     mutating func note(_ kind: Command.Kind, at index: LogIndex, leadingTo version: ClusterVersion?) {
         guard let form = kind.form else { return }
         if form == .v2 { hasV2Entries = true }
+
+        // A release panics if it can't read the entry's form, or if the entry sets a cluster version above its own. A
+        // v2 entry's kind doesn't tell us whether it sets the version, so we also check whether the version changed.
         let newVersion = kind == .clusterVersionSet || version != replayed ? version : nil
         for (row, release) in Release.all.enumerated() {
             if !release.reads.contains(form) || newVersion ?? .oldest > release.version { lastUnreadable[row] = index }
@@ -116,20 +136,32 @@ package struct Versions: Sendable {
         if let version, let replayed, version < replayed { lastLowering = index }
     }
 
-    /// `isCurrent` says whether the members in memory are as new as those in the database.
+    /// Picks up the cluster version from `members`, and works out which snapshot it requires. `isCurrent` says whether
+    /// the in-memory membership has caught up with the database.
     private mutating func follow(_ members: Membership, isCurrent: Bool) {
         replayed = members.version
+
+        // A member that's replaying its log or still joining passes through versions the cluster had in the past. It
+        // must not act on those.
         guard isCurrent, members.own != nil else { return }
         isMember = true
         guard let version = members.version?.decided else { return }
-        // A restored database contains the version of another cluster.
+
+        // The first current version overrides what we read at startup, because a database restored from a backup holds
+        // another cluster's version. After that, `found` only goes up: like an etcd binary, a running member keeps its
+        // version. A downgrade therefore lowers only the cluster version, and canceling it undoes that as long as no
+        // member has been restarted (Downgrades.swift).
         found = cluster == nil ? version : max(version, found ?? version)
         cluster = version
+
+        // The log has to be readable by etcd at the cluster version, and at the next one so that an upgrade can start.
+        // That takes a snapshot covering every entry either would panic on. It must cover the last downgrade too, since
+        // an earlier snapshot could itself contain the higher version. MemberSnapshots.swift saves it.
         lastOutdated = lastUnreadable(by: [version, version.next])
         neededSnapshot = max(lastOutdated, lastLowering)
     }
 
-    /// Returns whether the storage version has changed.
+    /// Advances the storage version if the snapshot on disk at `index` is recent enough. Returns whether it changed.
     mutating func noteSnapshot(at index: LogIndex) -> Bool {
         guard storage != cluster, index >= neededSnapshot else { return false }
         storage = cluster
@@ -138,7 +170,7 @@ package struct Versions: Sendable {
 }
 
 extension Command.Kind {
-    /// Nil if every version can read such a command.
+    /// The announcement form this command uses, or nil if it isn't an announcement.
     fileprivate var form: Release.Form? {
         switch self {
         case .v2: .v2
@@ -149,8 +181,8 @@ extension Command.Kind {
 }
 
 extension Versions {
-    /// Call this when the membership may have changed, and when the replay ends. Returns whether the cluster version
-    /// has changed.
+    /// Brings `shared.versions` up to date and returns whether the cluster version changed. Call it whenever the
+    /// membership may have changed, and when log replay ends.
     @discardableResult
     static func update(_ shared: inout SharedState, lastSnapshot: LogIndex) -> Bool {
         var versions = shared.versions

@@ -1,23 +1,20 @@
-// Publishing.swift: the entries that a member itself proposes.
+// Publishing.swift: publishing a member's attributes and the cluster version.
 //
-// Two things must be in the log although no client sends them:
+// Two things have to get into the Raft log even though no client sends them:
 //
-//     attributes         this member's name and client addresses, so that clients of other members can find it
-//     cluster version    the lowest version of any member; until it is known, client requests are rejected
+//     attributes         this member's name and client URLs, so that other members' clients can discover it
+//     cluster version    the lowest version of any member; client requests are rejected until it's known
 //
-// Each is proposed when there is a leader and the cluster does not know it yet, and again if the proposal is lost.
+// Each member proposes its own attributes. Raft can silently lose a proposal, so the member keeps comparing the
+// replicated state with what it should be, and proposes again if necessary.
 //
-// THE CLUSTER VERSION is the leader's task. At the start of its term, and then every 4 s, it has the shell
-// request the versions of all members (`requestVersions`), as long as it announces more than the cluster version,
-// or a downgrade is in progress. A member that is alone need not do that. Membership/ClusterVersion.swift shows how the
-// replies lead to the next step.
+// The cluster version is up to the leader. It has the shell (the I/O code that drives the member) poll all members for
+// their versions (`requestVersions`) at the start of its term and then every 4 s, for as long as the answers could
+// change anything. Membership/ClusterVersion.swift turns those answers into the next step.
 //
-// READY. Clients are served once both are known and an entry of the current term is committed. Before that, the cluster
-// may not even have agreed that this member belongs to it.
+// The member is ready to serve clients once both are known and an entry from the current term has been committed.
 //
-// A MEMBER HAS RUN BEFORE, and had a log, if the list of members contains its client URLs: a member publishes them only
-// after an entry of a leader is on its disk. The list also contains URLs from entries that are not applied yet: a
-// member that has restarted may not know that these entries are committed.
+// Published client URLs also serve as evidence that a member has run before and had a WAL. `publishName` explains why.
 //
 // READ NEXT  MemberVersions.swift
 
@@ -26,32 +23,32 @@ import Identifiers
 import Membership
 import StateMachine
 
-/// What the cluster knows about this member, and which proposals are in progress.
+/// Tracks the entries a member proposes on its own behalf, and decides when it's ready for clients.
 struct Publishing {
-    /// An entry that this member has proposed.
+    /// A proposal in flight: its request number and the time it was queued.
     private struct OwnEntry {
         let number: UInt64
         let since: Int64
     }
 
-    /// The interval between two requests for the members' versions, as in etcd.
+    /// How often the leader polls the members' versions. etcd uses the same interval.
     private static let versionMilliseconds: Int64 = 4000
 
-    /// Something has changed, so `publish` must check again.
+    /// Whether something has changed since `publish` last checked.
     private var isStale = true
-    /// The entry with the attributes, until it is applied or lost.
+    /// The proposal with this member's attributes, until it's applied or times out.
     private var nameEntry: OwnEntry?
-    /// The same for the cluster version, or for the end of a downgrade.
+    /// Likewise, the proposal that sets the cluster version or ends a downgrade.
     private var versionEntry: OwnEntry?
-    /// When to ask the members for their versions. Nil if that is not necessary.
+    /// When to poll the members' versions next, or nil if no poll is scheduled.
     private var nextVersionRequest: Int64?
     private(set) var isReady = false
-    /// The last warning about voters that have to be started.
+    /// The last warning that too few voters have been started, kept so that we don't log it repeatedly.
     private var warning: String?
 
     mutating func checkAgain() { isStale = true }
 
-    /// Notes that the entry with this number was applied.
+    /// Records that the entry with this request number has been applied.
     mutating func noteApplied(_ number: UInt64) { forgetEntries { $0.number == number } }
 
     private mutating func forgetEntries(where isOver: (OwnEntry) -> Bool) {
@@ -65,37 +62,49 @@ struct Publishing {
         }
     }
 
+    /// Resets version polling after a leadership change, so that a new leader polls as soon as it can.
     mutating func noteNewTerm(_ proposals: inout Proposals) {
         isStale = true
         nextVersionRequest = nil
-        // By the time that another leader received this decision, it could be wrong.
+
+        // Withdraw a version decision that's still queued. Otherwise the old leader would forward it to the new one,
+        // and it could be out of date by the time it arrived.
         if let entry = versionEntry { proposals.withdraw(entry.number) }
     }
 
-    /// When one of the entries counts as lost, or the versions have to be requested.
+    /// The next time a proposal times out or a version poll is due.
     func nextWake(_ shared: borrowing SharedState) -> Int64? {
         let since = min(nameEntry?.since ?? .max, versionEntry?.since ?? .max)
         guard since < .max else { return nextVersionRequest }
         return min(since + shared.options.requestMilliseconds, nextVersionRequest ?? .max)
     }
 
-    /// Proposes what the cluster does not know yet, if that is possible now.
+    /// Proposes whatever the cluster doesn't know yet, if it can, and tells the shell when the member becomes ready.
     mutating func publish(
         _ proposals: inout Proposals, _ shared: inout SharedState, _ consensus: ConsensusHalf, into output: inout Output
     ) {
-        // Older entries were probably lost with their leader.
+        // A proposal that hasn't been applied within the request timeout was probably lost with its leader. Forget it,
+        // so that we propose it again if it's still needed.
         let limit = shared.now - shared.options.requestMilliseconds
         forgetEntries { $0.since <= limit }
         if let time = nextVersionRequest, time <= shared.now { isStale = true }
         guard isStale else { return }
+
+        // Warn the operator if too few voters have been started to form a quorum. This has to come before we wait for a
+        // leader, since such a cluster may never get one.
         let quorumWarning = shared.state.membership.quorumWarning
         if let quorumWarning, quorumWarning != warning { output.warn(quorumWarning) }
         warning = quorumWarning
-        // A member that joins must first apply the entry that adds it.
+
+        // Wait for a leader that has committed an entry in its term. Before that, the cluster may not even have agreed
+        // that this member belongs to it. A joining member must also apply the entry that adds it. `isStale` stays set
+        // meanwhile, so we keep checking.
         guard shared.raft.leader != .none, shared.state.membership[shared.id] != nil, shared.raft.isTermCommitted else {
             return
         }
         isStale = false
+
+        // Propose what's missing. Applying those entries brings us back here, and once nothing is missing we're ready.
         let isNamed = publishName(hasLog: consensus.isOfCurrentTerm(shared.raft.durable), &proposals, &shared)
         checkVersion(&proposals, &shared, into: &output)
         if isNamed, shared.state.membership.version != nil, !isReady {
@@ -104,17 +113,24 @@ struct Publishing {
         }
     }
 
-    /// Proposes this member's name and client URLs. Returns true if the cluster knows them already.
+    /// Proposes this member's name and client URLs, or returns true if the cluster already has them. `hasLog` says
+    /// whether this member has fsynced an entry from the current term.
     private mutating func publishName(hasLog: Bool, _ proposals: inout Proposals, _ shared: inout SharedState) -> Bool {
         if nameEntry != nil { return false }
         let members = shared.state.membership
         let form = shared.versions.form
+
+        // Don't publish for the first time until one of the leader's entries is on disk here. Client URLs in the member
+        // list then prove that this member once had such an entry in its WAL. If it comes back without one, it has lost
+        // data and must not rejoin (FirstContact.swift). The list used for that check includes URLs from unapplied
+        // entries, because a peer that has just restarted may not know that they're committed.
         if members.own?.clientURLs.isEmpty ?? true, !hasLog {
-            // No entry of this leader is on the disk yet. The next turn tries again.
             isStale = true
             return false
         }
-        // Until the leader has asked the other members, some of them might run 3.4, which cannot read the new form.
+
+        // Until the leader has polled the other members, any of them might be running 3.4, which can't read the v3 form
+        // of this entry.
         if form == .v3, members.version == nil, members.peers.count > 1 { return false }
         let number = shared.numbers.next()
         guard
@@ -126,20 +142,28 @@ struct Publishing {
         return false
     }
 
-    /// The time between two requests for the members' versions. Nil if no reply could change anything, and unless this
-    /// member leads and has applied all decisions of earlier leaders.
+    /// How often this member should poll the members' versions, or nil if it shouldn't poll now.
     private func versionInterval(_ shared: borrowing SharedState) -> Int64? {
+        // Only the leader decides, and only after applying an entry from its own term. Entries are applied in order, so
+        // by then it has seen every decision that earlier leaders committed and won't act on stale state.
         guard shared.isLeader, shared.hasReplayed, shared.state.backend.applied.term == shared.raft.term else {
             return nil
         }
+
+        // Keep polling until the cluster has a version. After that, unless it's being downgraded, the version can only
+        // rise to the lowest of any member. So there's no point in asking unless the leader's own version is higher.
         guard let version = shared.state.membership.version?.decided else { return Self.versionMilliseconds }
         guard let target = shared.versions.downgrade else {
             return shared.versions.announced.version > version ? Self.versionMilliseconds : nil
         }
+
+        // A downgrade has two phases. The leader first lowers the cluster version to the target, then watches for all
+        // members to be restarted on that version. The second check has its own interval, and 0 disables it.
         if version != target { return Self.versionMilliseconds }
         return shared.options.downgradeCheckMilliseconds > 0 ? shared.options.downgradeCheckMilliseconds : nil
     }
 
+    /// Starts a version poll if one is due. In a single-member cluster there's nobody to ask, so we decide right away.
     private mutating func checkVersion(
         _ proposals: inout Proposals, _ shared: inout SharedState, into output: inout Output
     ) {
@@ -153,13 +177,20 @@ struct Publishing {
         }
     }
 
+    /// Handles the results of a version poll, and proposes a new cluster version or the end of a downgrade if they call
+    /// for one. `replies` omits members that didn't answer.
     mutating func versionsReported(
         _ replies: [MemberID: String], _ proposals: inout Proposals, _ shared: inout SharedState
     ) {
+        // This member may have lost leadership during the poll, so check again. Allow only one decision in flight,
+        // since the next one depends on its outcome.
         guard versionInterval(shared) != nil, versionEntry == nil else { return }
         let members = shared.state.membership
         let id = shared.id
         let own = shared.versions.announced.version
+
+        // Go by the current member list. A member that didn't answer, or was added during the poll, counts as unknown.
+        // That blocks an upgrade, because it might be running an older version.
         let servers = members.peers.map { $0.id == id ? own : replies[$0.id].flatMap { ClusterVersion($0) } }
         guard
             let step = ClusterVersion.decide(
@@ -169,6 +200,7 @@ struct Publishing {
         versionEntry = OwnEntry(number: number, since: shared.now)
         switch step {
         case .set(let version):
+            // Every member has to apply this entry, so write it in the form that the oldest known member uses.
             let oldest = Release(servers.compactMap(\.self).min() ?? own)
             proposals.queueOwnCommand(Membership.versionCommand(version, requestID: number, as: oldest.writes), number)
         case .endDowngrade: proposals.queueOwnCommand(Membership.downgradeCommand(nil, requestID: number), number)

@@ -1,22 +1,23 @@
-// LeaseCalls.swift: how a renewal or a question about leases is served.
+// LeaseCalls.swift: serving keepalive, TimeToLive and lease list requests.
 //
-// Only the leader knows the time of a lease, but a client can connect to any member. A follower checks the user, and
-// then forwards the call to the peer port of the leader, in etcd's format:
+// Only the leader knows how much time a lease has left, but a client can connect to any member. A follower therefore
+// checks the user and then forwards the call to the leader's peer URL, using etcd's HTTP protocol:
 //
 //     client --LeaseKeepAlive 7--> follower --POST /leases--> leader
-//            <-- TTL 10 ----------          <-- 200, TTL 10 --            404: there is no such lease
+//            <-- TTL 10 ----------          <-- 200, TTL 10 --            or 404 if there's no such lease
 //
-// A CALL WAITS while no leader is known, or the new leader has not applied all entries of earlier terms yet. A renewal
-// also waits while its lease is being revoked, so that the keys are gone when the client learns that the lease has
-// ended. `serve` says what a call waits for, and is called again from its beginning afterwards.
+// These calls don't go through the Raft log, so they need their own protection against a stale leader, one that has
+// been replaced without knowing it. How much depends on the response:
 //
-// A LEADER MAY HAVE BEEN REPLACED without knowing it, and the new leader may have revoked the lease. A leader therefore
-// renews a lease only if a majority has followed it during the last election timeout. Otherwise it first asks a
-// majority, as for a linearizable read (Raft/Reads.swift). It always asks before it reports the time of a lease, or that
-// there is no such lease: the next leader may already have granted it. The list of all leases is an exception. As in
-// etcd, each member answers that from its own data.
+//     a successful keepalive          a quorum must have confirmed the leader within the last election timeout
+//     TimeToLive, "no such lease"     a quorum must confirm it after the call arrives (ReadIndex, Raft/Reads.swift)
+//     the list of all leases          none: as in etcd, each member answers from its own data
 //
-// COST     a renewal at the leader: a few lookups.
+// A call often can't finish right away. It may need an election, a quorum's confirmation or an entry that hasn't been
+// applied yet. `serve` then returns the reason as a `LeaseQueue.Wait`, and the call is queued. Each retry runs `serve`
+// from the top, so the call picks up anything that changed while it waited, such as the leader.
+//
+// COST     a few lookups per keepalive on the leader.
 // IN ETCD    server/etcdserver/v3_server.go: LeaseRenew, LeaseTimeToLive.
 // READ NEXT  LeaseQueue.swift
 // SHOWN BY   LeaseTests, Tests/Processes/Cluster/test_leases_and_locks.py
@@ -31,9 +32,10 @@ import Protobuf
 import Trace
 import Work
 
-/// A renewal or a question, and how far it has come.
+/// A keepalive, TimeToLive or list request, along with the progress it keeps between attempts.
 struct LeaseCall {
     enum Kind: Equatable {
+        /// A keepalive.
         case renewal
         case timeToLive(listsKeys: Bool)
         /// A list of all leases.
@@ -45,28 +47,30 @@ struct LeaseCall {
         case waits(for: LeaseQueue.Wait)
     }
 
+    /// The leader's response to a forwarded TimeToLive request.
     enum LeaderResponse {
         case notFound
-        /// A valid `LeaseInternalResponse`, and the leader's revision if it lists keys. etcd sends no revision.
+        /// A valid encoded `LeaseInternalResponse` and the revision at which the leader listed the keys. The revision
+        /// is zero if no keys were requested or the leader runs etcd, which doesn't send one.
         case found(ByteSlice, at: Revision)
     }
 
     let kind: Kind
     let lease: LeaseID
     var client: Call
-    /// Whether a follower has sent it, after checking its user.
+    /// Whether the call came from a follower, which has already checked the user.
     fileprivate let isForwarded: Bool
     /// Nil once the user has been checked.
     var credentials: Credentials?
-    /// The user may write all keys of the lease before this one.
+    /// Where a keepalive's permission check resumes. The user may write all of the lease's keys before this one.
     var nextKey = ByteSlice()
     /// When the call times out.
     fileprivate var deadline: Int64
-    /// Whether it is a renewal that has arrived in time (Member-L3).
+    /// Whether this is a keepalive that arrived in time, so its lease mustn't expire while it waits (Member-L3).
     var keepsLeaseAlive = false
-    /// The leader's commit index and its next confirmation when it first examined the call (`readBarrier`).
+    /// The index to apply and the leadership confirmation to wait for. Set when the call first reaches `readBarrier`.
     fileprivate var needed: (index: LogIndex, confirmation: Int)?
-    /// The response to a forwarded question.
+    /// Set on a follower once the leader has answered this TimeToLive request.
     fileprivate(set) var response: LeaderResponse?
 
     init(
@@ -94,16 +98,17 @@ struct LeaseCall {
         deadline = time
     }
 
-    /// Whether its token names a login after this entry. Any client can invent such a token.
+    /// Whether the call's token claims to come from a login entry after `index`. Any client can forge such a token.
     func awaitsLogin(after index: LogIndex) -> Bool { credentials?.login ?? .zero > index }
 }
 
 extension Member {
-    /// Responds to the call, or returns what it has to wait for.
+    /// Responds to the call, or returns what it has to wait for before the next attempt.
     mutating func serve(_ call: inout LeaseCall, _ state: AppliedLeases, into output: inout Output) throws(APIError)
         -> LeaseCall.Outcome
     {
-        // The time of a job does not count for a renewal, because a timeout would let its lease expire.
+        // Keep pushing back a keepalive's timeout during a background job (Job.swift), because dropping the call would
+        // let its lease expire. A token whose login isn't committed may be forged, so it gets no extension.
         if call.kind == .renewal, isBusyWithJob, !call.awaitsLogin(after: committed) {
             call.deadline = now + options.requestMilliseconds
         }
@@ -111,38 +116,58 @@ extension Member {
             if call.awaitsLogin(after: state.applied) { throw .invalidAuthToken }
             throw leader == .none ? .noLeader : .timeout
         }
+
+        // Check the user on the member the client connected to, since a forwarded call doesn't carry its credentials.
         if let wait = try checkUser(of: &call, state) { return .waits(for: wait) }
+
+        // Any member can list the leases or relay a response it got from the leader. Everything else needs the timers,
+        // so a follower queues the call for forwarding.
         if call.kind == .list || call.response != nil { return answer(call, state, into: &output) }
         guard isLeader else {
             if leader == .none { return .waits(for: .election) }
             return .waits(for: .connection(forRenewals: call.kind == .renewal))
         }
+
+        // This member is the leader. If it's new, it first has to apply all entries from earlier terms and start a
+        // timer for every lease (LeaseExpiry.swift).
         guard lessor.expiry.isRunning(for: consensus.status) else { return .waits(for: .leaseTakeover) }
         if call.kind == .renewal { return try renew(&call, state, into: &output) }
+
+        // That leaves TimeToLive, which is served as a linearizable read. A stale leader could otherwise report a lease
+        // that its successor has revoked, or miss one that it has granted.
         if let wait = readBarrier(for: &call, state, into: &output) { return .waits(for: wait) }
         return answer(call, state, into: &output)
     }
 
+    /// Authenticates a call and checks a keepalive's permissions. Returns what to wait for, or nil if it may proceed.
     private mutating func checkUser(of call: inout LeaseCall, _ state: AppliedLeases) throws(APIError)
         -> LeaseQueue.Wait?
     {
         guard let credentials = call.credentials else { return nil }
+
+        // Users and keys belong to the serving half, so they're unavailable during a job. A forwarded keepalive doesn't
+        // need them, because the follower has done the check.
         let wasChecked = call.isForwarded && call.kind == .renewal
         if state.authRevision != nil, !wasChecked {
             guard !isBusyWithJob else { return .job }
             if let wait = try servingIfAvailable?.check(credentials, of: &call, &lessor.budget) { return wait }
         }
-        // If the grant is not applied yet, the keys of the lease have to be checked in the next attempt.
+
+        // Drop the credentials so later attempts skip the check, unless this is a keepalive for an unknown lease. Its
+        // grant may not have been applied here yet, so the next attempt may find keys to check.
         if call.kind != .renewal || state.leases.contains(call.lease) { call.credentials = nil }
         return nil
     }
 
-    /// Lets the serving half answer a question. It checks the user's permissions for the keys, and these must not be
-    /// older than the leader's list of keys (Member-C3).
+    /// Hands a TimeToLive or list request to the serving half, which checks read permissions and responds.
     private mutating func answer(_ question: LeaseCall, _ state: AppliedLeases, into output: inout Output)
         -> LeaseCall.Outcome
     {
         guard !isBusy else { return .waits(for: .job) }
+
+        // The leader may have listed the keys at a revision this follower hasn't reached. Catch up first, because a
+        // read must never see data newer than the permissions it's checked against (Member-C3). Otherwise a user who
+        // just lost access could see keys that were added afterward.
         if state.authRevision != nil, case .found(_, let revision)? = question.response, revision > state.revision {
             return .waits(for: .apply)
         }
@@ -152,19 +177,33 @@ extension Member {
 
     // MARK: The leader
 
+    /// Serves a keepalive on the leader.
     private mutating func renew(_ call: inout LeaseCall, _ state: AppliedLeases, into output: inout Output)
         throws(APIError) -> LeaseCall.Outcome
     {
         let lease = state.leases[call.lease]
-        // The TTL starts again even if the reply has to wait.
+
+        // Restart the TTL now, even if the response has to wait, since extending a lease is always safe. If it's too
+        // late and the lease is being revoked, wait for that entry, so the keys are gone by the time the client hears
+        // that the lease has ended. A pending checkpoint makes us wait in the same way.
         var wait: LeaseQueue.Wait?
         if let lease, !lessor.expiry.renew(call.lease, lease, at: now, applied: state.applied) { wait = .revocation }
+
+        // Most keepalives skip the read barrier, unless that optimization is turned off. But an unknown lease may have
+        // been granted by an unapplied entry or a newer leader, and "no such lease" would make the client give it up.
+        // And if a revocation is committed, a follower may already have told a client that the lease is gone.
         if lease == nil || lessor.expiry.mayBeRevoked(call.lease, consensus.status) || !options.renewsBeforeApplying {
             wait = readBarrier(for: &call, state, into: &output) ?? wait
         }
-        // A follower needs its connections for other renewals. It will try this one again.
+
+        // A job can take a long time, and a forwarded keepalive would tie up a connection that the follower needs for
+        // other leases. Reject it instead, and the follower will retry.
         if wait != nil, isBusyWithJob, call.isForwarded { throw .tooManyRequests }
         if let wait { return .waits(for: wait) }
+
+        // A partitioned leader mustn't keep renewing a lease that its successor is about to revoke. It doesn't need a
+        // round trip per keepalive, though. A confirmation within the last election timeout is enough, because a new
+        // leader adds that much to every lease (LeaseClock.swift).
         guard consensus.hasRecentMajority(into: &output) else { return .waits(for: .quorum) }
         if lease != nil {
             lessor.expiry.countRenewal()
@@ -174,21 +213,28 @@ extension Member {
         return .answered
     }
 
-    /// Returns what the call must wait for until this leader has applied every entry that was acknowledged before the
-    /// call. Until then, it must neither reply that the lease does not exist, nor list its keys.
+    /// Returns nil once this leader has applied every write that was acknowledged before the call arrived, and
+    /// otherwise what to wait for. Until then, it must neither report that a lease doesn't exist nor list its keys.
     private mutating func readBarrier(for call: inout LeaseCall, _ state: AppliedLeases, into output: inout Output)
         -> LeaseQueue.Wait?
     {
+        // This is ReadIndex (Raft thesis, section 6.4). First, record the commit index. We only do that once, or on a
+        // busy cluster each retry would move the target.
         let needed = call.needed ?? (committed, consensus.nextConfirmation)
         call.needed = needed
+
+        // Next, have a quorum confirm that this member is still the leader, so no one else can have committed more. A
+        // round that was already in flight doesn't count, because its responses may predate the call.
         guard consensus.status.isOnlyVoter || consensus.status.lastConfirmation >= needed.confirmation else {
             consensus.confirmLeadership(into: &output)
             return .quorum
         }
+
+        // Finally, wait for the state machine to reach the recorded index.
         return state.applied >= needed.index ? nil : .apply
     }
 
-    /// A TTL of 0 means that the lease does not exist, which is not an error.
+    /// Responds to a keepalive. A missing lease is reported as a TTL of 0 rather than an error.
     private func reply(to renewal: LeaseCall, ttl: Int64, _ state: AppliedLeases, into output: inout Output) {
         let start = output.bytes.count
         let header = HeaderFields(cluster: cluster, member: id, term: term).response(at: state.revision)
@@ -200,13 +246,16 @@ extension Member {
         output.reply(renewal.client.id, since: start)
     }
 
-    // MARK: A follower
+    // MARK: Forwarding from a follower
 
-    /// Sends calls to the leader while connections are free.
+    /// Forwards queued calls to the leader for as long as there are free connections.
     mutating func forwardLeaseCalls(into output: inout Output) {
         lessor.queue.follow(leader)
         for _ in 0..<options.work.turn {
             guard let call = lessor.queue.takeForLeader(at: now) else { return }
+
+            // While the call waited for a connection, it may have timed out, or this member may have lost its leader or
+            // been elected itself. Send it back through `serve`, which handles all three.
             guard leader != .none, !isLeader, now < call.deadline else {
                 lessor.queue.freeConnection(of: call.client.id)
                 lessor.queue.add(call, waitingFor: .turn)
@@ -217,15 +266,20 @@ extension Member {
         }
     }
 
-    /// Reports the leader's HTTP response to a forwarded call. `status` is 0 if no response came.
+    /// Handles the leader's HTTP response to a forwarded call. `status` is 0 if there was no response.
     package mutating func leaseForwarded(_ id: RequestID, status: Int, body: ByteSlice, into output: inout Output) {
         guard !hasFailed else { return }
         if status != 0 { lessor.queue.noteResponse(to: id, at: now) }
         lessor.queue.freeConnection(of: id)
         guard var call = lessor.queue.take(id) else { return }
+
+        // A keepalive's result can go straight to the client.
         if let ttl = call.ttl(in: body, status: status) {
             return reply(to: call, ttl: ttl, appliedLeases, into: &output)
         }
+
+        // A TimeToLive result goes back through `serve`, since the user may not be allowed to read its keys. Anything
+        // else means forwarding failed. Both kinds of call are safe to repeat, so we retry until the call times out.
         call.response = call.answer(in: body, status: status)
         lessor.queue.add(call, waitingFor: call.response == nil ? .retry : .turn)
     }
@@ -239,14 +293,14 @@ extension LeaseCall {
             .encoded()
     }
 
-    /// Nil unless the leader has answered a renewal.
+    /// Decodes the leader's response to a keepalive. Returns nil if forwarding failed or this is another kind of call.
     fileprivate func ttl(in body: ByteSlice, status: Int) -> Int64? {
         guard kind == .renewal else { return nil }
         if status == 404 { return 0 }
         return status == 200 ? try? LeaseKeepAliveResponse(decoding: body).ttl : nil
     }
 
-    /// Nil unless the leader has answered a question.
+    /// Decodes the leader's TimeToLive response. Returns nil if forwarding failed or this is another kind of call.
     fileprivate func answer(in body: ByteSlice, status: Int) -> LeaderResponse? {
         guard case .timeToLive(let listsKeys) = kind else { return nil }
         if status == 404 { return .notFound }

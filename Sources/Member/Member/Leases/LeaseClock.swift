@@ -1,25 +1,25 @@
-// LeaseClock.swift: the leader measures the time of all leases.
+// LeaseClock.swift: the leader's lease timers.
 //
-// A lease expires if its client does not renew it (Leases/Leases.swift). Only the leader decides that. When the time of
-// a lease is over, it proposes a revocation, and all members delete the lease and its keys when they apply that entry.
+// A lease expires when its client stops sending keepalives (Leases/Leases.swift), and only the leader decides when that
+// has happened. It proposes a revocation, and every member deletes the lease and its keys on applying that entry.
 //
-// A NEW LEADER does not know how much time has passed, because renewals are not in the log. It starts each lease again
-// with its full TTL, or with that of its last checkpoint (LeaseExpiry.swift), plus an election timeout. A lease may
-// live longer than its TTL, but never shorter.
+// Keepalives don't go through the Raft log, so a new leader can't know how much time a lease has left. It gives each
+// lease its full TTL again, or the time left at its last checkpoint (LeaseExpiry.swift), plus one election timeout. A
+// lease may outlive its TTL, but it must never expire early.
 //
-// The election timeout is for the old leader, which may still run and renew leases. It does so only while it knows that
-// a majority has followed it during the last election timeout (LeaseCalls.swift). With a TTL of 10 s and an election
-// timeout of 1 s:
+// The extra election timeout is there because the old leader may still be running. It can keep acknowledging keepalives
+// for up to one election timeout after a quorum last confirmed its leadership (LeaseCalls.swift). For example, with a
+// 10 s TTL and a 1 s election timeout:
 //
-//     old leader   0 s  last contact with a majority     0.9 s  last renewal: the client relies on it until 10.9 s
-//     new leader   0.1 s  elected                        11.1 s  the lease expires at the earliest
+//     old leader   0 s    last contact with a quorum     0.9 s   last keepalive: the client relies on it until 10.9 s
+//     new leader   0.1 s  elected                        11.1 s  earliest expiry (10.1 s would be too soon)
 //
-// A new leader can be elected that soon after a leadership transfer, which does not wait for an election timeout.
+// An election can happen that quickly in a leadership transfer, which doesn't wait for an election timeout.
 //
-// A DEPOSED LEADER MUST NOT REVOKE, because clients may have renewed their leases at the new one (LeaseExpiry.swift).
+// A deposed leader must never revoke a lease, since its client may have renewed it at the new one (LeaseExpiry.swift).
 //
-// COST     a renewal: one lookup. About 50 bytes for each lease.
-// IN ETCD    server/lease/lessor.go: the lessor of the leader, which is `primary`.
+// COST     one lookup per keepalive, and about 50 bytes per lease.
+// IN ETCD    server/lease/lessor.go, where the leader's lessor is called the primary.
 // READ NEXT  LeaseExpiry.swift
 // SHOWN BY   LeaseTests; random runs of the simulator
 
@@ -28,15 +28,15 @@ import Identifiers
 import Leases
 import Work
 
-/// When each lease expires. All times are in milliseconds.
+/// Tracks when each lease expires. All times are in milliseconds.
 ///
-/// Time is divided into steps of 100 ms. Each lease is in the list of the step in which it may expire:
+/// To find expired leases without scanning them all, we divide time into 100 ms steps, much like a timer wheel. Each
+/// step has a list of the leases to examine when it ends:
 ///
-///     step 400   7, 9             at the end of step 400: lease 7 has expired; 9 was renewed and moves to step 455
+///     step 400   7, 9             when step 400 ends, lease 7 has expired, but 9 was renewed and moves to step 455
 ///     step 455   12, 4, 9
 ///
-/// A renewal changes only the deadline of the lease, not the lists. Each lease is examined at least once a minute,
-/// however long its TTL is. Otherwise a revoked lease with a TTL of years would stay in its list for years.
+/// Renewing a lease is cheap because it only changes the deadline and leaves the lists alone.
 struct LeaseClock {
     private struct Time {
         var deadline: Int64
@@ -44,26 +44,30 @@ struct LeaseClock {
         var step: Int64
     }
 
-    /// The term in which this member measures the time as leader. Zero while it does not.
+    /// The leader term these timers belong to, or zero if this member isn't timing leases.
     private(set) var term = Term.zero
     private var times = GradualDictionary<LeaseID, Time>()
+    /// The leases to examine at the end of each step.
     private var steps: [Int64: Queue<LeaseID>] = [:]
-    /// All steps before this one were examined.
+    /// The next step to examine. All earlier ones are done.
     private var step: Int64 = 0
-    /// These have expired, unless they were renewed in the meantime.
+    /// Leases that were found to be past their deadline and are waiting to be revoked. Some may have been renewed
+    /// since.
     private var expired: [LeaseID] = []
+    /// The earliest time at which `takeExpired` will return another batch.
     private var nextRevocation: Int64 = 0
 
     private static let stepMilliseconds: Int64 = 100
     private static let revocationsPerStep = threshold(100, atLeast: 1)
-    /// The number of steps after which a lease is examined even if it has not expired.
+    /// The most steps a lease can go without being examined, however far off its deadline is.
     private static let longestWait = Int64(threshold(600, atLeast: 2))
-    /// The deadline of a lease whose revocation was proposed. Subtracting the time from it must not overflow.
+    /// A sentinel deadline for a lease whose revocation has been proposed. It's only half of `Int64.min` so that
+    /// subtracting the current time can't overflow.
     private static let isEnding = Int64.min / 2
 
     init() {}
 
-    /// Starts the clock of a new leader.
+    /// Creates an empty clock for a new leader.
     init(term: Term, at now: Int64, seed: UInt64) {
         self.term = term
         times = GradualDictionary(seed: seed)
@@ -74,57 +78,76 @@ struct LeaseClock {
 
     // MARK: Leases
 
-    /// Starts the time of a new lease, or of one that a new leader has taken over.
+    /// Starts the timer for a lease that was just granted, or that a new leader is taking over.
     mutating func add(_ lease: LeaseID, until deadline: Int64) {
         times[lease] = Time(deadline: deadline, step: 0)
         list(lease, until: deadline)
     }
 
+    /// Stops timing a lease. Its ID stays in its step's list, and is dropped when that step is examined.
     mutating func remove(_ lease: LeaseID) { times[lease] = nil }
 
-    /// Returns false if it is too late, because the revocation is in progress.
+    /// Extends a lease until at least `deadline`. Returns false if the lease is unknown or is already being revoked.
     mutating func renew(_ lease: LeaseID, until deadline: Int64) -> Bool {
         times.update(lease) { time in
+            // The leader can't take back a revocation that's in its log. Acknowledging the keepalive now would promise
+            // the client a full TTL just before its keys are deleted.
             if time.deadline == Self.isEnding { return false }
+
+            // Never shorten a lease. Just after an election, its deadline includes an extra election timeout, so it may
+            // be later than the one requested.
             time.deadline = max(deadline, time.deadline)
             return true
         } ?? false
     }
 
-    /// When the lease expires. It may be in the past.
+    /// Returns when a lease expires, which may be in the past, or nil if it isn't being timed.
     func deadline(of lease: LeaseID) -> Int64? { times[lease]?.deadline }
 
     // MARK: Expiry
 
-    /// Whether any lease has expired. Examines each step once, when it is over.
+    /// Advances the clock toward `now`, as far as the budget allows, and returns whether there are candidates for
+    /// `takeExpired`.
     mutating func hasExpired(at now: Int64, _ budget: inout Budget) -> Bool {
+        // Only examine steps that have completely elapsed. That way a lease with time left always moves to a later
+        // step, never back into the list we're draining.
         while step < now / Self.stepMilliseconds, !budget.isSpent {
             var leases = steps.removeValue(forKey: step) ?? Queue()
             while !budget.isSpent, let lease = leases.popFirst() {
                 budget.spend()
-                // A lease that was revoked and granted again may be in two lists. Only one of them counts.
+
+                // Skip stale IDs. A revoked lease stays in its list, so if its ID is granted again it can be in two
+                // lists, and only the one recorded in `times` counts.
                 if times[lease]?.step == step { examine(lease, at: now) }
             }
+
+            // If the budget ran out partway through the list, save the rest for the next call.
             if leases.isEmpty { step += 1 } else { steps[step] = leases }
         }
         return !expired.isEmpty
     }
 
+    /// Schedules a lease to be examined at the end of the step containing `deadline`, or sooner if that's far off.
     private mutating func list(_ lease: LeaseID, until deadline: Int64) {
+        // Don't pick a step we've already passed, or the lease would never expire. Don't go more than a minute ahead
+        // either, or a revoked lease with a TTL of years would stay in its list for years.
         let next = min(max(deadline / Self.stepMilliseconds, step), step + Self.longestWait)
         times[lease]?.step = next
         steps[next, default: Queue()].append(lease)
     }
 
-    /// Returns the leases to revoke now, at most 100 in each step. They can no longer be renewed.
+    /// Returns the leases to revoke now. An expired lease can still be renewed up to this point, but not afterward.
     ///
-    /// The leader thus revokes at most 1,000 leases per second. Until its revocation is proposed, an expired lease can
-    /// still be renewed. A lease that `isSpared` is examined again in the next step.
+    /// A lease for which `isSpared` returns true is left out, and is examined again when the current step ends.
     mutating func takeExpired(at now: Int64, unless isSpared: (LeaseID) -> Bool) -> [LeaseID] {
+        // Take at most 100 leases per step, or 1,000 per second, so a mass expiry doesn't swamp the Raft log.
         guard now >= nextRevocation else { return [] }
         nextRevocation = now + Self.stepMilliseconds
         let candidates = expired.prefix(Self.revocationsPerStep)
         expired.removeFirst(candidates.count)
+
+        // A candidate may have been revoked or renewed while it waited, so check each one again. Mark those that are
+        // still expired, which makes `renew` refuse them from now on.
         var ending: [LeaseID] = []
         for lease in candidates {
             guard let deadline = times[lease]?.deadline, deadline != Self.isEnding else { continue }
@@ -138,20 +161,24 @@ struct LeaseClock {
         return ending
     }
 
+    /// Handles a lease whose step has ended. Afterward it's either in `expired` or scheduled to be examined again.
     private mutating func examine(_ lease: LeaseID, at now: Int64) {
         guard let deadline = times[lease]?.deadline else { return }
+
+        // Being in this step's list doesn't mean the lease has expired. It may have been renewed, or have a TTL longer
+        // than we schedule ahead. In that case it needs a new step, or we'd never look at it again.
         if deadline > now { list(lease, until: deadline) } else { expired.append(lease) }
     }
 
-    /// Tries again to revoke a lease whose revocation was rejected, at once or after a delay. Until then, the lease can
-    /// be renewed.
+    /// Schedules another attempt to revoke a lease whose revocation was rejected when it was applied. The lease can be
+    /// renewed in the meantime.
     mutating func retry(_ lease: LeaseID, at now: Int64, after delay: Int64) {
         guard times[lease]?.deadline == Self.isEnding else { return }
         times[lease]?.deadline = now + delay
         if delay > 0 { list(lease, until: now + delay) } else { expired.append(lease) }
     }
 
-    /// Takes back leases whose revocation could not be proposed. The next step tries again.
+    /// Undoes `takeExpired` for leases whose revocations couldn't be proposed. They go first in the next batch.
     mutating func putBack(_ leases: [LeaseID], at now: Int64) {
         for lease in leases { times[lease]?.deadline = now }
         expired = leases + expired

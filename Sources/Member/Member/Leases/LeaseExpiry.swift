@@ -1,10 +1,14 @@
-// LeaseExpiry.swift: what a leader does with its clock of leases.
+// LeaseExpiry.swift: how the leader takes over, expires and checkpoints leases.
 //
-//     elected, and an entry of its term is applied    starts a new clock, and adds all leases to it in slices
-//     a lease is granted or revoked                   adds or removes it
-//     a lease has expired                             appends its revocation to its own log
-//     every five minutes, if the operator wants it    appends the remaining times of long leases
-//     deposed                                         discards the clock
+// Leases are replicated, but their timers (LeaseClock.swift) exist only in the leader's memory and are only valid for
+// its term. This file keeps that clock consistent with the Raft log and with leader changes:
+//
+//     when                                            the leader
+//     it first applies an entry from its own term     starts a new clock and adds every lease, a batch at a time
+//     it applies a grant or a revocation              adds or removes that lease
+//     a lease expires                                 appends a revocation to its own Raft log
+//     five minutes pass, if checkpoints are enabled   appends the remaining TTLs of long-lived leases
+//     it's deposed                                    discards the clock
 //
 // READ NEXT  LeaseCalls.swift
 // SHOWN BY   LeaseTests; random runs of the simulator
@@ -20,14 +24,14 @@ import StateMachine
 import Trace
 import Work
 
-/// What has happened to leases since this member was started, for the metrics.
+/// Lease metrics, counted since this member started.
 package struct LeaseCounts: Sendable {
     package fileprivate(set) var revoked = 0
-    /// The renewals by this member as leader.
+    /// Keepalives that this member has acknowledged as leader.
     package fileprivate(set) var renewed = 0
-    /// The leases that this member has revoked as leader, because they had expired.
+    /// Revocations of expired leases that this member has proposed as leader.
     package fileprivate(set) var expired = 0
-    /// The number of granted leases, by TTL: up to 1 s, 2 s, 4 s, ... 2^23 s, and longer.
+    /// A histogram of granted leases by TTL: up to 1 s, 2 s, 4 s, ... 2^23 s, and longer.
     package private(set) var granted = [Int](repeating: 0, count: 25)
     /// The sum of their TTLs, in seconds.
     package private(set) var grantedSeconds: Int64 = 0
@@ -38,33 +42,39 @@ package struct LeaseCounts: Sendable {
     }
 }
 
-/// What an applied entry has done to a lease.
+/// The result of applying a grant or revocation, as reported to the lessor.
 enum LeaseChange {
     case granted(LeaseID, ttl: Int64)
-    /// All members reject a revocation if its user lacks a permission, or while the alarm CORRUPT is active.
+    /// If `unless` is set, every member rejected the revocation with that error. That happens, for example, when its
+    /// user lacks a permission or the CORRUPT alarm is active.
     case revoked(LeaseID, at: LogIndex, unless: APIError?)
 }
 
+/// Owns the leader's lease clock, and proposes revocations and checkpoints based on it.
 struct LeaseExpiry {
-    /// Every five minutes, the leader stores the remaining time of leases that have more than that left.
+    /// The checkpoint interval, five minutes. Only leases with more time left than this are checkpointed.
     private static let checkpointMilliseconds = Int64(threshold(300_000, atLeast: 1_000))
 
     private let options: Member.Options
     private let trace: Tracer
+    /// Generates request IDs for the entries we propose.
     private let numbers: RequestCounter
     private(set) var counts = LeaseCounts()
 
     private(set) var clock = LeaseClock()
     /// The leases that a new leader has yet to add to its clock, a few hundred at a time.
     private var leasesToAdd: AnyIterator<[LeaseID]>?
-    /// The revocations that are committed but not applied, as far as the log has been `searched`.
+    /// The log index of each committed but unapplied revocation found so far.
     private var revocations: [LeaseID: LogIndex] = [:]
+    /// The log index that `searchRevocations` has reached.
     private var searched = LogIndex.zero
 
     private var nextCheckpoint = Int64.max
+    /// The leases that the current round of checkpoints has yet to visit, or nil between rounds.
     private var leasesToCheckpoint: AnyIterator<[LeaseID]>?
+    /// Leases that have been renewed since they were checkpointed.
     private var checkpointsToDelete: Set<LeaseID> = []
-    /// The last entry with checkpoints.
+    /// The log index of the last checkpoint entry this leader proposed.
     private var lastCheckpoint = LogIndex.zero
 
     init(_ shared: borrowing SharedState) {
@@ -75,35 +85,49 @@ struct LeaseExpiry {
 
     var hasWork: Bool { leasesToAdd != nil }
 
-    /// Whether this member leads, and its clock contains all leases.
+    /// Whether this member is the leader and has finished taking over the leases.
     func isRunning(for raft: RaftStatus) -> Bool { raft.isLeader && clock.term == raft.term && leasesToAdd == nil }
 
+    /// Whether a lease is past its deadline. False if this member isn't timing it.
     func isOverdue(_ lease: LeaseID, at now: Int64) -> Bool { clock.deadline(of: lease) ?? .max <= now }
 
     // MARK: Starting and stopping
 
-    /// Discards the clock of a leader that was deposed, and starts that of a new leader.
+    /// Discards the clock if this member has been deposed, and starts or continues the takeover if it has been elected.
     mutating func followLeadership(
         _ state: AppliedLeases, _ consensus: inout ConsensusHalf, _ budget: inout Budget, into output: inout Output
     ) {
         let now = consensus.now
+
+        // A clock is only valid for one term. Even if this member has been reelected, another leader may have renewed
+        // leases in between.
         if clock.term != .zero, clock.term != consensus.status.term || !consensus.status.isLeader {
             if options.flaws.contains(.revokesWhenDeposed), clock.hasExpired(at: now, &budget) {
                 revoke(clock.takeExpired(at: now) { _ in false }, state, &consensus, into: &output)
             }
             discardClock()
         }
-        // Only after an entry of its own term does a leader know all leases.
+
+        // A new leader doesn't know which of the entries it inherited are committed until it commits one from its own
+        // term (Raft paper, section 8). Once it has applied that entry, it has seen every earlier grant, revocation and
+        // checkpoint, and can start the clock.
         if clock.term == .zero, consensus.status.isLeader, consensus.isOfCurrentTerm(state.applied) {
             clock = LeaseClock(term: consensus.status.term, at: now, seed: options.raft.seed)
             leasesToAdd = state.leases.idsInParts
             if options.checkpointsLeases { nextCheckpoint = now + Self.checkpointMilliseconds }
         }
+
+        // There may be a million leases, so the takeover can span several turns of the event loop. Nothing is renewed
+        // or expired until it's done.
         while leasesToAdd != nil, !budget.isSpent {
             for id in Self.next(of: &leasesToAdd) {
                 budget.spend()
-                // It may have been revoked, or granted again, since the election.
+
+                // Skip a lease that has been revoked since the takeover began, or granted again and so has a timer.
                 guard clock.deadline(of: id) == nil, let lease = state.leases[id] else { continue }
+
+                // Resume from the checkpoint if there is one, and otherwise assume the lease was just renewed. Add an
+                // election timeout, because the old leader may acknowledge keepalives for that long (LeaseClock.swift).
                 let seconds = lease.remaining > 0 ? lease.remaining : lease.ttl
                 clock.add(id, until: now + seconds * 1000 + options.electionMilliseconds)
             }
@@ -120,7 +144,7 @@ struct LeaseExpiry {
         lastCheckpoint = .zero
     }
 
-    /// Returns the next few hundred leases, in an order that is the same in every run. Sets `rest` to nil at its end.
+    /// Returns the next few hundred leases, sorted to keep runs deterministic. Sets `rest` to nil once it's exhausted.
     private static func next(of rest: inout AnyIterator<[LeaseID]>?) -> [LeaseID] {
         if let ids = rest?.next() { return ids.sorted() }
         rest = nil
@@ -129,6 +153,7 @@ struct LeaseExpiry {
 
     // MARK: Entries
 
+    /// Updates the metrics and, on the leader, the clock after a grant or revocation has been applied.
     mutating func note(_ change: LeaseChange, at now: Int64) {
         switch change {
         case .granted(let lease, let ttl):
@@ -137,7 +162,9 @@ struct LeaseExpiry {
         case .revoked(let lease, let index, let error):
             if revocations[lease] == index { revocations[lease] = nil }
             if let error {
-                // An alarm can last for hours, and the log must not fill with rejected entries meanwhile.
+                // The revocation was rejected, so if the lease had expired the leader has to try again. A stale auth
+                // revision only needs a fresh proposal. Otherwise back off, because an alarm can last for hours and the
+                // Raft log would fill up with rejected entries.
                 return clock.retry(lease, at: now, after: error == .authOldRevision ? 0 : 3000)
             }
             counts.revoked += 1
@@ -145,8 +172,11 @@ struct LeaseExpiry {
         }
     }
 
-    /// Searches the committed entries that are not applied yet. Usually there are none. But during a job, followers
-    /// apply entries that the leader does not, and may already have told a client that its lease is revoked.
+    /// On the leader, scans a bounded number of committed but unapplied entries for revocations.
+    ///
+    /// Usually there are no such entries. But while the leader is busy with a background job (Job.swift), followers can
+    /// apply entries ahead of it, and may already have told a client that its lease is revoked. The leader mustn't
+    /// acknowledge a keepalive for that lease afterward.
     mutating func searchRevocations(after applied: LogIndex, in consensus: borrowing ConsensusHalf) {
         searched = max(searched, applied)
         guard isRunning(for: consensus.status), clock.count > 0 else { return }
@@ -159,16 +189,23 @@ struct LeaseExpiry {
         }
     }
 
-    /// Whether a revocation of this lease may be committed that is not applied yet.
+    /// Whether this lease may have a committed but unapplied revocation: we found one, or haven't finished looking.
     func mayBeRevoked(_ lease: LeaseID, _ raft: RaftStatus) -> Bool {
         searched < raft.committed || revocations[lease] != nil
     }
 
     // MARK: Renewal and expiry
 
-    /// Starts the TTL again. Returns false if the renewal has to wait for an entry: a revocation, or a checkpoint.
+    /// Restarts a lease's TTL unless it's being revoked. Returns false if the keepalive can't be answered until a
+    /// revocation or checkpoint entry has been applied.
     mutating func renew(_ id: LeaseID, _ lease: Leases.Lease, at now: Int64, applied: LogIndex) -> Bool {
+        // An unapplied checkpoint entry might include this lease. Until it's applied, we can't trust `lease.remaining`
+        // to tell us whether the lease has a checkpoint.
         guard clock.renew(id, until: now + lease.ttl * 1000), applied >= lastCheckpoint else { return false }
+
+        // A checkpoint has to be deleted, through Raft, before we acknowledge the keepalive. Suppose a one-hour lease
+        // was checkpointed with 10 minutes left. The client would count on another hour, but after an election the new
+        // leader would give it only those 10 minutes.
         guard lease.remaining <= 0 else {
             checkpointsToDelete.insert(id)
             return false
@@ -178,23 +215,29 @@ struct LeaseExpiry {
 
     mutating func countRenewal() { counts.renewed += 1 }
 
-    /// Appends the revocations of expired leases to this leader's own log.
-    ///
-    /// Suppose that a leader was paused for a minute, and another one was elected. When the old one continues, all
-    /// leases have expired by its clock, but clients have renewed them at the new leader. The leader that measured the
-    /// time therefore never forwards a revocation to another leader, and never keeps one for a later term: Raft commits
-    /// it only if a majority still follows this leader. (Releases of etcd before 3.5.13 forward it: issue 15247.)
+    /// Appends revocations for expired leases to this leader's own Raft log. Does nothing on other members.
     mutating func revokeExpired(
         sparing waiting: borrowing LeaseQueue, _ state: AppliedLeases, _ consensus: inout ConsensusHalf,
         _ budget: inout Budget,
         into output: inout Output
     ) {
         guard isRunning(for: consensus.status), clock.hasExpired(at: consensus.now, &budget) else { return }
+
+        // Suppose this leader was paused for a minute and another was elected. When it resumes, the leases have expired
+        // by its clock, although their clients have been renewing them at the new leader. So it first checks that a
+        // quorum has confirmed its leadership recently. It also needs to know about every committed revocation.
         guard consensus.hasRecentMajority(into: &output), searched >= consensus.status.committed else { return }
-        // After a client's revocation, the log may grant the lease again. A second revocation would end the new one.
+
+        // Spare a lease if a keepalive that arrived in time is still waiting (Member-L3). Also spare it if a client's
+        // revocation is already committed. A later entry may grant the same ID again, and a second revocation would
+        // then end the new lease.
         let expired = clock.takeExpired(at: consensus.now) { [revocations] in
             waiting.keepsAlive($0) || revocations[$0] != nil
         }
+
+        // The leader may have been deposed even so. That's safe because the revocations only go into its own log, in
+        // its own term (Member-L2), where they can't commit unless a quorum accepts them. They're never forwarded to
+        // another leader or saved for a later term. etcd did forward them before 3.5.13 (issue 15247).
         revoke(expired, state, &consensus, into: &output)
     }
 
@@ -209,7 +252,8 @@ struct LeaseExpiry {
         }
     }
 
-    /// Returns false if Raft rejects the commands, for example during a leadership transfer.
+    /// Proposes commands, as root if auth is enabled. Returns false if Raft drops them, as it does during a leadership
+    /// transfer.
     private func propose(
         _ commands: [InternalRaftRequest.Command], _ state: AppliedLeases, _ consensus: inout ConsensusHalf,
         into output: inout Output
@@ -229,21 +273,23 @@ struct LeaseExpiry {
 
     // MARK: Checkpoints
 
-    /// Proposes an entry with the checkpoints that are due, or that renewals want deleted.
+    /// Proposes an entry that writes the checkpoints that are due and deletes those of renewed leases.
     ///
-    /// Without checkpoints, a lease of one hour starts again after each election, and may never expire. With the
-    /// feature gate `LeaseCheckpoint`, the leader writes the remaining time of long leases to the log every
-    /// five minutes, and a new leader continues from there. A renewal of such a lease must first delete its checkpoint,
-    /// because the next leader would otherwise continue from the time before the renewal. If Raft rejects the entry,
-    /// the older checkpoints remain valid.
+    /// Checkpoints are optional, and you can skip them on a first read. Without them, every election restarts a lease's
+    /// TTL, so a one-hour lease may never expire. With the `LeaseCheckpoint` feature gate, the leader periodically
+    /// records the remaining TTL of long-lived leases in the Raft log, and a new leader resumes from there.
     mutating func writeCheckpoints(_ state: AppliedLeases, _ consensus: inout ConsensusHalf, into output: inout Output)
     {
         guard isRunning(for: consensus.status) else { return }
+
+        // Start a new round over all leases every five minutes.
         if consensus.now >= nextCheckpoint {
             nextCheckpoint = consensus.now + Self.checkpointMilliseconds
             leasesToCheckpoint = state.leases.idsInParts
         }
         guard leasesToCheckpoint != nil || !checkpointsToDelete.isEmpty else { return }
+
+        // Handle one batch per call, skipping leases that are due to expire within five minutes anyway.
         var checkpoints: [LeaseCheckpoint] = []
         for id in Self.next(of: &leasesToCheckpoint) {
             let left = (clock.deadline(of: id) ?? 0) - consensus.now
@@ -251,15 +297,20 @@ struct LeaseExpiry {
                 checkpoints.append(LeaseCheckpoint(id: id, remainingTTL: left / 1000))
             }
         }
+
+        // A remaining TTL of zero deletes a checkpoint. Deletions go last, so they win if a lease appears twice.
         checkpoints += checkpointsToDelete.sorted().map { LeaseCheckpoint(id: $0) }
         checkpointsToDelete = []
+
+        // Remember the entry's index, since keepalives have to wait until it's applied. If Raft drops the proposal, the
+        // older checkpoints remain valid, and a waiting keepalive will ask for its deletion again when it's retried.
         let request = LeaseCheckpointRequest(checkpoints: checkpoints)
         if !checkpoints.isEmpty, propose([.leaseCheckpoint(request)], state, &consensus, into: &output) {
             lastCheckpoint = consensus.status.last
         }
     }
 
-    /// For MemberInvariants.swift. Examines every lease.
+    /// Describes a violated invariant, if there is one (MemberInvariants.swift). This is slow: it visits every lease.
     func brokenRule(_ state: AppliedLeases, _ consensus: borrowing ConsensusHalf) -> String? {
         guard isRunning(for: consensus.status) else { return nil }
         if clock.count != state.leases.count { return "\(clock.count) leases in its clock" }

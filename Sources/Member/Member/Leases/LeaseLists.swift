@@ -1,13 +1,14 @@
-// LeaseLists.swift: a lease with a million keys, and a list of a million leases.
+// LeaseLists.swift: listing a million leases, or a lease with a million keys.
 //
-// Listing them takes longer than a turn may take, and so does checking whether a user may access all of those keys.
-// This is done in slices (LongReads.swift), in the order of the keys:
+// Building a list that long in one go would stall the event loop, and so would checking a user's permissions for that
+// many keys. We split the work into short slices and let other requests run in between (LongReads.swift):
 //
-//     LeaseList      all leases
-//     LeaseKeys      the keys of one lease: from this member's data, or from the response of the leader
+//     LeaseCheck     checks permissions for leased keys, in key order
+//     LeaseList      lists all leases
+//     LeaseKeys      lists one lease's keys, from this member's store or from the leader's response
 //
-// Each list shows one moment, whatever is written between its slices. A lease with few keys is served at once
-// (LeaseRequests.swift).
+// Each list reflects a single point in time, regardless of what's written between its slices. A lease with only a few
+// keys is served immediately instead (LeaseRequests.swift), so you can skip this file on a first read.
 //
 // READ NEXT  MemberOptions.swift
 
@@ -22,20 +23,23 @@ import Protobuf
 import StateMachine
 import Work
 
-/// Whether a user may access all keys of a lease, or of all leases.
+/// A resumable check that a user may access every key attached to one lease, or to any lease.
 struct LeaseCheck {
-    /// Nil for all leases.
+    /// The lease to check, or nil for all leases.
     let lease: LeaseID?
     let access: Access
     let identity: Identity
-    /// All keys before this one were checked.
+    /// Where the next slice resumes. All earlier keys have been checked.
     var nextKey = ByteSlice()
 
-    /// Checks the next keys that the lease had at this revision, or has now, and passes each one on.
+    /// Checks the next slice of keys attached at `revision` (by default the current one), and calls `body` with each.
+    /// Throws at the first key the user may not access.
     mutating func runSlice(
         at revision: Revision? = nil, _ shared: borrowing SharedState, _ budget: inout Budget,
         _ body: (ByteView) -> Void = { _ in }
     ) throws(StoreError) -> Completion {
+        // Scan the store's index and filter by lease. The lease's own key list is unordered and can change between
+        // slices, whereas the index lets us resume from a key and look at a past revision.
         let leases = shared.state.leases
         var keys: [(key: ByteView, lease: LeaseID)] = []
         let completion = try shared.state.store.findLeasedKeys(
@@ -51,14 +55,13 @@ struct LeaseCheck {
     }
 }
 
-/// A list of all leases, sorted by their deadlines. Only the leader knows these; the other members list the leases in
-/// the order of their IDs.
+/// Builds the list of all leases, sorted by deadline. Only the leader knows the deadlines, so other members sort by ID.
 final class LeaseList: LongRead {
-    /// Nil when it is finished.
+    /// The permission check, or nil if it has finished or auth is disabled.
     private var check: LeaseCheck?
-    /// The leases that are not in `merge` yet, and a copy of the clock. Nil after the last one.
+    /// The leases yet to be added to `merge`, and the clock, both as of the start of the read. Nil once all are added.
     private var rest: (ids: AnyIterator<[LeaseID]>, clock: LeaseClock)?
-    /// Deadlines and leases. Nil when all of them are in the response.
+    /// Sorts the leases by deadline and then ID. Nil once they're all in the response.
     private var merge: GradualMerge<(Int64, LeaseID)>? = GradualMerge()
     private var mergedBytes = 0
     private let reply = ReplyParts()
@@ -74,8 +77,11 @@ final class LeaseList: LongRead {
     func runSlice(_ shared: inout SharedState, _ budget: inout Budget, into bytes: inout ByteBuffer) throws(StoreError)
         -> SliceOutput
     {
+        // First, check permissions. As in etcd, the user must be allowed to read every key that has a lease.
         guard try check?.runSlice(shared, &budget) != .unfinished else { return .nothing }
         check = nil
+
+        // Next, sort the leases with a merge sort that can pause. Each batch of a few hundred becomes one sorted run.
         while !budget.isSpent, let (ids, clock) = rest {
             let part = ids.next()
             if part == nil { rest = nil }
@@ -83,16 +89,20 @@ final class LeaseList: LongRead {
             mergedBytes += (part?.count ?? 0) * MemoryLayout<(Int64, LeaseID)>.stride
             budget.spend(part?.count ?? 0)
         }
+
+        // Finally, merge the runs and send the result. Merging can't start before every run has been added, because
+        // until then the loop above leaves it no budget.
         continueMerge(&budget)
         return merge == nil ? reply.takeNext(&budget, into: &bytes) : .nothing
     }
 
-    /// Adds the leases that the merge returns to the response.
+    /// Advances the merge as far as the budget allows, appending the leases it yields to the response.
     private func continueMerge(_ budget: inout Budget) {
         var next: [LeaseStatus] = []
         while !budget.isSpent, merge != nil {
             budget.spend()
-            // Moving a lease is much faster than visiting a key.
+
+            // A merge step is much cheaper than visiting a key, so eight of them count as one work unit.
             for _ in 0..<8 {
                 switch merge?.next(by: <) {
                 case .moved, nil: break
@@ -106,26 +116,26 @@ final class LeaseList: LongRead {
     }
 }
 
-/// The response to a request for the keys of a lease.
+/// Builds a TimeToLive response whose key list is too large to handle in one go.
 final class LeaseKeys: LongRead {
-    /// Shorter responses of the leader are decoded at once.
+    /// A follower decodes leader responses up to this size in one go.
     static let shortBytes = threshold(64 << 10, atLeast: 0)
 
     private enum Source {
-        /// The keys of a lease in this member's data.
+        /// On the leader, a scan of its own store.
         case store(LeaseCheck)
-        /// The rest of the keys in the leader's response, which contains their bytes.
+        /// On a follower, the remaining keys in the leader's response, and the buffer they point into.
         case leader(RepeatedBytes.Iterator, ByteSlice)
     }
 
-    /// Nil when all keys are in the response.
+    /// Where the keys come from, or nil once they're all in the response.
     private var source: Source?
-    /// The revision whose keys are listed. The store keeps it until `end`.
+    /// The revision at which we list the keys. It's protected from compaction until `end`.
     private var revision: Revision?
     private let identity: Identity
     private let reply = ReplyParts()
 
-    /// `start` is the response without keys.
+    /// Lists a lease's keys as of the store's current revision. `start` holds the response's other fields.
     init(of lease: LeaseID, after start: LeaseTimeToLiveResponse, for identity: Identity, _ store: inout Store) {
         revision = store.revision
         store.keep(store.revision.rawValue)
@@ -134,7 +144,7 @@ final class LeaseKeys: LongRead {
         start.encode(into: &reply.bytes)
     }
 
-    /// Passes on the leader's response, with this member's header.
+    /// Relays the leader's response under this member's own response header.
     init(forwarded body: ByteSlice, for identity: Identity, _ header: ResponseHeader) throws(WireError) {
         let response = try LeaseInternalResponse.View(decoding: body.view).leaseTimeToLiveResponse ?? .init()
         source = .leader(response.keys.makeIterator(), body)
@@ -155,9 +165,13 @@ final class LeaseKeys: LongRead {
     func runSlice(_ shared: inout SharedState, _ budget: inout Budget, into bytes: inout ByteBuffer) throws(StoreError)
         -> SliceOutput
     {
+        // Recheck the user on each slice that adds keys, since the token may have been invalidated in between.
         if source != nil, let error = identity.rejection(of: .leaseTimeToLive, in: shared.state) {
             throw .rejected(error)
         }
+
+        // Add the next slice of keys, checking that the user may read each one. A follower has to do that itself,
+        // because the leader doesn't know who asked.
         switch source {
         case .store(var check):
             let isLast = try check.runSlice(at: revision, shared, &budget, add) == .finished
@@ -174,11 +188,13 @@ final class LeaseKeys: LongRead {
             source = budget.isSpent ? .leader(rest, body) : nil
         case nil: break
         }
+
+        // Send nothing until every key has passed, since a single forbidden key fails the whole request.
         return source == nil ? reply.takeNext(&budget, into: &bytes) : .nothing
     }
 
     private func add(_ key: ByteView) {
-        // A field of a list may follow the other fields of its message.
+        // Protobuf merges concatenated messages, so appending a message with just this key adds it to the response.
         LeaseTimeToLiveResponse(keys: [ByteSlice(copying: key)]).encode(into: &reply.bytes)
         reply.endPart()
     }

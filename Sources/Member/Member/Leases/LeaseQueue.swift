@@ -1,16 +1,21 @@
-// LeaseQueue.swift: the calls about leases that have no response yet.
+// LeaseQueue.swift: fair queuing for pending lease calls.
 //
-// One stream can send a million renewals per second, and a follower can forward only some thousands. If all calls waited
-// in one line, that stream would make the leases of all other clients expire. Each client's connection therefore has a
-// line of its own, and the lines are served alternately. A full queue rejects only the clients that have more than an
-// equal share of it.
+// A single stream can send a million keepalives per second, but a follower can only forward a few thousand. With one
+// first-in, first-out queue, that stream would delay everyone else's keepalives until their leases expired. Instead,
+// each client connection gets its own queue and we serve them round-robin. When too many calls are pending, we only
+// reject clients that have used up their equal share.
 //
-//     a call waits for              and continues
-//     a turn                        as soon as the lessor has some budget left
-//     a change                      after an election, an applied entry or the like, and at the latest after 50 ms
-//     a connection to the leader    when one is free. There are 32 for each kind of call, and more for renewals if the
-//                                   leader is far away
-//     the leader                    with the leader's response
+// Each call is queued with its reason for waiting, a `Wait`, which determines when it resumes:
+//
+//     waiting for                          resumes
+//     turn                                 as soon as the lessor has budget, its work limit per event loop iteration
+//     election, leaseTakeover, quorum,     when something changes that might unblock it, or after at most 50 ms.
+//     apply, login, revocation, job,       These are the "blocked" calls, and they're all retried together
+//     retry
+//     connection                           when a connection to the leader is free. Keepalives and TimeToLive
+//                                          requests get 32 each, and keepalives get more on a high-latency link
+//     leaderResponse                       when the leader responds or forwarding fails. A keepalive also resumes
+//                                          if the leader changes
 //
 // READ NEXT  LeaseRequests.swift
 // SHOWN BY   LeaseTests
@@ -19,7 +24,9 @@ import Containers
 import Identifiers
 import Work
 
+/// The keepalive, TimeToLive and list requests that are waiting on this member.
 struct LeaseQueue {
+    /// Why a call can't finish yet.
     enum Wait {
         /// The call could continue, but this turn's budget is spent or other calls are ahead of it.
         case turn
@@ -33,20 +40,20 @@ struct LeaseQueue {
         case apply
         /// The client's token comes from a login that this member hasn't applied yet.
         case login
-        /// The lease is being revoked.
+        /// The lease is being revoked, or a checkpoint entry has to be applied first (`LeaseExpiry.renew`).
         case revocation
         /// The serving half is busy with a background job, or with the inputs that queued up during one.
         case job
         /// Forwarding to the leader failed, and will be retried after a delay.
         case retry
-        /// A leader that's busy with a job responds to renewals, but keeps questions waiting. Renewals have their own
-        /// connections, so that questions can't occupy all of them.
+        /// The call needs a free connection to the leader. A leader that's busy with a job answers keepalives but holds
+        /// on to TimeToLive requests, so keepalives have a separate pool that those can't exhaust.
         case connection(forRenewals: Bool)
         /// The call has been forwarded.
         case leaderResponse
     }
 
-    /// What a call can be blocked by.
+    /// The member state that blocked calls depend on. When any of it changes, they're worth retrying.
     struct Situation: Equatable {
         private let applied: LogIndex
         private let leader: MemberID
@@ -61,7 +68,7 @@ struct LeaseQueue {
         }
     }
 
-    /// Some connections to the leader, each of which carries one call at a time.
+    /// A pool of connections to the leader, each of which carries one call at a time.
     private struct Connections {
         static let minimum = threshold(32, atLeast: 1)
 
@@ -69,7 +76,7 @@ struct LeaseQueue {
         var waiting = FairQueue<UInt64, RequestID>()
         /// The calls in flight, each with the time it was sent and how many others were in flight then.
         var users: [RequestID: (sentAt: Int64, others: Int)] = [:]
-        /// The responses of the leader that wait here. They can be long, so they count for the limit, too.
+        /// The number of leader responses still queued here. They can be large, so they count toward the limit too.
         var responseCount = 0
 
         /// Gives a free connection to the next call, and returns that call.
@@ -80,17 +87,20 @@ struct LeaseQueue {
         }
     }
 
-    /// A follower opens more connections if it would take longer than this to forward the renewals that are waiting.
+    /// A follower opens more connections if forwarding its backlog of keepalives would take longer than this.
     private static let drainMilliseconds: Int64 = 500
     private static let retryMilliseconds: Int64 = 50
 
     private let limit: Int
+    /// Every waiting call, by request ID.
     private var calls = GradualDictionary<UInt64, LeaseCall>()
-    /// How many calls each connection has, and how many renewals keep each lease alive.
+    /// The number of waiting calls per client connection.
     private var callCounts: [UInt64: Int] = [:]
+    /// The number of waiting keepalives per lease, counting only those that arrived in time.
     private var renewalCounts: [LeaseID: Int] = [:]
 
-    // These lines may also contain calls that have been cancelled.
+    // These queues only hold IDs, and `due` has the ones that are ready to run. A canceled call is just removed from
+    // `calls`, and its ID is skipped when it reaches the front.
     private var due = FairQueue<UInt64, RequestID>()
     private var blocked = Queue<RequestID>()
     private var forRenewals = Connections()
@@ -99,12 +109,12 @@ struct LeaseQueue {
     private let maxRenewalConnections: Int
     /// The estimated round-trip time to the leader, in milliseconds.
     private var roundTrip: Int64 = 0
-    /// The lowest latency of a forwarded renewal in the current measuring period, and when that period ends.
+    /// The lowest latency of a forwarded keepalive in the current sampling window, and when that window ends.
     private var fastest: (latency: Int64, until: Int64) = (0, 0)
-    /// The member that the renewals in flight were sent to.
+    /// The member that the keepalives in flight were sent to.
     private var leader = MemberID.none
 
-    /// How many calls at the front of `blocked` are to be tried again.
+    /// How many calls at the front of `blocked` are left to retry in the current round.
     private var retryCount = 0
     private var nextRetry: Int64 = 0
     private var situation: Situation?
@@ -124,11 +134,12 @@ struct LeaseQueue {
         return blocked.isEmpty ? nil : nextRetry
     }
 
+    /// Whether to reject a new call, because the queue is at its limit and this client already has its equal share.
     func isFull(for connection: ClientConnection) -> Bool {
         calls.count >= limit && callCounts[connection.number, default: 0] >= max(1, limit / callCounts.count)
     }
 
-    /// Whether a renewal waits that has arrived in time (Member-L3).
+    /// Whether a keepalive that arrived in time is waiting here, in which case the lease mustn't expire (Member-L3).
     func keepsAlive(_ lease: LeaseID) -> Bool { renewalCounts[lease] != nil }
 
     // MARK: Adding and removing
@@ -147,7 +158,7 @@ struct LeaseQueue {
         }
     }
 
-    /// Removes and returns a call. Nil if it does not wait here.
+    /// Removes and returns a call, or returns nil if it isn't queued.
     mutating func take(_ id: RequestID) -> LeaseCall? {
         guard let call = calls.removeValue(forKey: id.rawValue) else { return nil }
         count(call, -1)
@@ -160,6 +171,7 @@ struct LeaseQueue {
         if call.response != nil { forOthers.responseCount += difference }
     }
 
+    /// Removes and returns the next call that's ready to run, rotating among client connections.
     mutating func takeDue() -> LeaseCall? {
         while let (_, id) = due.popFirst() {
             if let call = take(id) { return call }
@@ -167,13 +179,18 @@ struct LeaseQueue {
         return nil
     }
 
-    /// Makes up to `limit` blocked calls due, if the situation has changed or their time has come.
+    /// Marks up to `limit` blocked calls as ready to run, if the member's state has changed or a retry is due.
     mutating func retryBlocked(in new: Situation, at now: Int64, limit: Int) {
+        // We don't track which event each call needs. Any change starts a round that retries them all, and those that
+        // are still stuck get queued again. The timer covers everything else, such as timeouts and failed forwarding.
         if new != situation || now >= nextRetry {
             situation = new
             nextRetry = now + Self.retryMilliseconds
             retryCount = blocked.count
         }
+
+        // A large round is spread over several turns. Calls that block again go to the back, beyond `retryCount`, so
+        // they wait for the next round instead of spinning.
         for _ in 0..<min(retryCount, limit) {
             retryCount -= 1
             guard let id = blocked.popFirst(), let call = calls[id.rawValue] else { continue }
@@ -183,7 +200,7 @@ struct LeaseQueue {
 
     // MARK: Connections to the leader
 
-    /// Takes the next call for which a connection is free. That connection is occupied until `freeConnection`.
+    /// Removes and returns the next call that can be forwarded, reserving a connection for it until `freeConnection`.
     mutating func takeForLeader(at now: Int64) -> LeaseCall? {
         while let id = forRenewals.occupy(at: now) ?? forOthers.occupy(at: now) {
             if let call = take(id) { return call }
@@ -197,14 +214,16 @@ struct LeaseQueue {
         forOthers.users[id] = nil
     }
 
-    /// Allows more connections for renewals if the backlog needs them. Call it before `freeConnection`.
+    /// Grows the keepalive pool if the backlog needs it. Call it before `freeConnection`. You can skip this tuning on a
+    /// first read.
     ///
-    /// In etcd's protocol, a connection carries one renewal per round trip. 32 connections are plenty on a LAN, but with
-    /// a round-trip time of 200 ms they'd carry only 160 renewals per second, and leases would expire in this queue.
+    /// In etcd's protocol, a connection carries one keepalive per round trip. 32 connections are plenty on a LAN, but
+    /// with a round-trip time of 200 ms they'd carry only 160 keepalives per second, and leases would expire in this
+    /// queue.
     mutating func noteResponse(to id: RequestID, at now: Int64) {
         guard let (sentAt, others) = forRenewals.users[id] else { return }
 
-        // Estimate the round-trip time from the fastest response in each quarter of a second. We skip renewals that
+        // Estimate the round-trip time from the fastest response in each quarter of a second. We skip keepalives that
         // were sent behind a crowd of others. On a saturated link, their latency would make us open more connections,
         // which would raise the latency even further.
         if others < Connections.minimum {
@@ -212,16 +231,19 @@ struct LeaseQueue {
             if now >= fastest.until { (roundTrip, fastest) = (fastest.latency, (now - sentAt, now + 250)) }
         }
 
-        // Add only a few connections per response, so that their TLS handshakes can't swamp the link or the leader.
+        // Work out how many connections would drain the backlog in half a second: 1,000 calls at 200 ms each need 400.
+        // Add only a few per response, so their TLS handshakes can't swamp the link or the leader.
         let needed = Int(clamping: Int64(calls.count) * roundTrip / Self.drainMilliseconds)
         forRenewals.limit = max(forRenewals.limit, min(needed, forRenewals.limit + 4, maxRenewalConnections))
     }
 
-    /// After a leader change, retries the renewals in flight. If the old leader's machine has lost power, they'd
-    /// otherwise occupy every connection until they time out, which can take longer than a TTL.
+    /// Records the current leader. If it has changed, resets the keepalive pool and retries the keepalives in flight.
     mutating func follow(_ new: MemberID) {
         guard new != .none, exchange(&leader, with: new) != new else { return }
         forRenewals.limit = Connections.minimum
+
+        // Don't wait for the old leader. If its machine lost power, these keepalives would occupy every connection
+        // until they timed out, which can take longer than a TTL. Sorting them keeps runs deterministic.
         for id in exchange(&forRenewals.users, with: [:]).keys.sorted(by: { $0.rawValue < $1.rawValue }) {
             if let call = take(id) { add(call, waitingFor: .turn) }
         }
@@ -229,7 +251,7 @@ struct LeaseQueue {
 }
 
 extension Dictionary where Value == Int {
-    /// Changes a count, and removes it at zero.
+    /// Adjusts a count, removing its key when it reaches zero.
     fileprivate mutating func add(_ difference: Int, to key: Key) {
         let sum = self[key, default: 0] + difference
         self[key] = sum == 0 ? nil : sum

@@ -1,10 +1,14 @@
-// LeaseRequests.swift: what the serving half does for leases.
+// LeaseRequests.swift: the serving half's part in lease requests.
 //
-//     LeaseGrant, LeaseRevoke         become log entries, like writes. The lessor learns what these entries have done
-//     LeaseKeepAlive                  needs a user who may write all keys of the lease
-//     LeaseTimeToLive, LeaseLeases    list keys or leases, in slices if there are many (LeaseLists.swift)
+// The lessor has the timers, but users and keys belong to the serving half, the part of a member that owns the state
+// machine. It does the following for each kind of request:
 //
-// The lessor serves the last two rows (LeaseCalls.swift), and calls the functions below when it needs users or keys.
+//     LeaseGrant, LeaseRevoke         proposes a log entry, as for any write, and reports the result to the lessor
+//     LeaseKeepAlive                  checks that the user may write every key attached to the lease
+//     LeaseTimeToLive, LeaseLeases    builds the response, a piece at a time if it's large (LeaseLists.swift)
+//
+// Only grants and revocations start here. The lessor drives the rest (LeaseCalls.swift), and calls into this file when
+// it needs users or keys.
 //
 // IN ETCD    server/etcdserver/v3_server.go: LeaseGrant.
 // READ NEXT  LeaseLists.swift
@@ -24,11 +28,13 @@ import Work
 extension ServingHalf {
     // MARK: Grants and revocations
 
+    /// Proposes a LeaseGrant or LeaseRevoke request to Raft, or rejects it.
     mutating func proposeLease(_ method: Member.Method, _ message: ByteView, _ call: Call, into output: inout Output)
         throws(WireError)
     {
         guard method == .leaseGrant else {
-            // The keys are checked when the entry is applied.
+            // A revocation only needs a valid user for now. Permissions for the lease's keys are checked when the entry
+            // is applied, since more keys may be attached before then.
             let error = shared.checksUsers ? shared.state.auth.rejectionUnlessUser(call.identity.caller) : nil
             return try proposals.queueRequest(.leaseRevoke, message, of: call, unless: error, &shared, into: &output)
         }
@@ -36,10 +42,13 @@ extension ServingHalf {
         guard Quota.hasSpace(for: Quota.leaseBytes, shared) else {
             return Quota.reject(call, &proposals, &shared, into: &output)
         }
+
+        // If the client left the ID up to us, pick a positive one before proposing, so every member grants the same ID.
         while request.id == .none { request.id = LeaseID(rawValue: Int64(shared.numbers.next() & UInt64(Int64.max))) }
         proposals.queueRewritten(.leaseGrant, request, of: call, &shared, into: &output)
     }
 
+    /// Records the outcome of a grant or revocation entry for the lessor to pick up.
     mutating func noteLease(in command: Command, _ outcome: StateMachine.Outcome) throws(StopReason) {
         switch (command.revokedLease, outcome) {
         case (let lease?, .applied): leaseChanges.append(.revoked(lease, at: command.index, unless: nil))
@@ -53,17 +62,22 @@ extension ServingHalf {
 
     // MARK: Users
 
-    /// Identifies the user of a call, and checks the keys for a renewal. Returns nil if the call is allowed, and
-    /// otherwise what the check waits for.
+    /// Authenticates a call and, for a keepalive, checks that the user may write all of the lease's keys. Returns nil
+    /// if the call is allowed, or what to wait for if the check isn't finished. Throws if it's denied.
     mutating func check(_ credentials: Credentials, of call: inout LeaseCall, _ budget: inout Budget) throws(APIError)
         -> LeaseQueue.Wait?
     {
+        // An unknown token isn't necessarily invalid. The client may have just logged in through another member, and
+        // this one may not have applied that entry yet.
         guard let user = Admission.identify(credentials, &shared) else {
             guard call.awaitsLogin(after: shared.applied) else { throw .invalidAuthToken }
             return .login
         }
         if let error = shared.state.auth.rejectionUnlessUser(user.caller) { throw error }
         call.client.identity = user
+
+        // A keepalive stops the lease's keys from being deleted, so it takes write permission for all of them. Usually
+        // there are few enough to check in one go.
         let isRoot = shared.state.auth.rejectionUnlessRoot(user.caller) == nil
         guard call.kind == .renewal, !isRoot, let lease = shared.state.leases[call.lease] else { return nil }
         if lease.keyCount <= shared.options.work.turn {
@@ -71,6 +85,9 @@ extension ServingHalf {
             if let error = shared.state.rejection(of: user.caller, writingKeysOf: [call.lease]) { throw error }
             return nil
         }
+
+        // Checking a huge lease would stall the event loop, so we do one slice (a bounded amount of work) per attempt
+        // and record in the call where to resume. You can skip this on a first read.
         var keys = LeaseCheck(lease: call.lease, access: .write, identity: user, nextKey: call.nextKey)
         var slice = shared.turn.slice
         defer { budget.spend(slice.spent) }
@@ -84,9 +101,10 @@ extension ServingHalf {
         return .turn
     }
 
-    // MARK: Questions
+    // MARK: TimeToLive and list requests
 
-    /// Answers from the leader's response if the question has one, and otherwise from this member's data.
+    /// Answers a TimeToLive or list request, from the leader's response if it was forwarded and otherwise from this
+    /// member's data. A large response is finished later, in slices.
     mutating func answer(_ question: LeaseCall, _ clock: LeaseClock, _ budget: inout Budget, into output: inout Output)
     {
         let client = question.client
@@ -107,15 +125,20 @@ extension ServingHalf {
         }
     }
 
+    /// Answers a TimeToLive request from the leader's own clock. The call must have passed `readBarrier`.
     private mutating func answerAsLeader(
         _ question: LeaseCall, _ clock: LeaseClock, _ budget: inout Budget, into output: inout Output
     ) {
         guard let lease = shared.state.leases[question.lease] else { return reply(to: question, nil, into: &output) }
-        // Subtract 1 ms and round down to seconds, so that a new lease of 10 s has 9 s left, as in etcd.
+
+        // Subtract 1 ms and round down to whole seconds, so a fresh 10 s lease reports 9 s left, as it does in etcd.
         let left = (clock.deadline(of: question.lease) ?? shared.now) - shared.now - 1
         var response = LeaseTimeToLiveResponse(
             header: shared.responseHeader, id: question.lease, ttl: max(0, left) / 1000, grantedTTL: lease.ttl)
         guard question.kind == .timeToLive(listsKeys: true) else { return reply(to: question, response, into: &output) }
+
+        // The client wants the keys too. If there aren't many and they fit in 1 MiB, sort and send them right away.
+        // Otherwise list them in slices, so other requests can run in between.
         if lease.keyCount <= shared.options.work.slice {
             let keys = shared.state.leases.keys(of: question.lease).map { shared.state.store.key($0) }
             let byteCount = keys.reduce(0) { $0 + $1.count }
@@ -129,7 +152,8 @@ extension ServingHalf {
         longReads.enqueue(keys, for: question.client, &shared)
     }
 
-    /// Replies with the state of the lease. Nil if it does not exist, which is not an error.
+    /// Sends a TimeToLive response, provided the user may read the keys in it. Pass nil if the lease doesn't exist,
+    /// which is reported as a TTL of -1 rather than an error.
     private func reply(to question: LeaseCall, _ lease: LeaseTimeToLiveResponse?, into output: inout Output) {
         var response = lease ?? LeaseTimeToLiveResponse(id: question.lease, ttl: -1)
         if shared.checksUsers, let error = rejection(of: question.client.identity, reading: response.keys) {

@@ -1,28 +1,28 @@
-// Lessor.swift: the part of a member that renews leases, and decides when they end.
+// Lessor.swift: the part of a member that renews and expires leases.
 //
-// A LEASE ENDS when an entry that revokes it is applied. A client can ask for that entry at any time. The leader
-// appends it by itself when all of these are true:
+// A lease ends when a log entry that revokes it is applied. A client can request that at any time, and the leader
+// proposes it on its own once all of these are true:
 //
-//     its clock says that the TTL has passed since the grant or the last renewal     LeaseClock.swift
-//     no renewal that arrived in time is still waiting at the leader                 LeaseQueue.swift
-//     a majority has followed this leader during the last election timeout           LeaseExpiry.swift
+//     by its clock, the TTL has elapsed since the grant or the last keepalive        LeaseClock.swift
+//     no keepalive that arrived in time is still queued at the leader                LeaseQueue.swift
+//     a quorum has confirmed its leadership within the last election timeout         LeaseExpiry.swift
 //
-// Most requests can wait while the serving half is away in a job (Job.swift). A renewal should not: its client would
-// lose a lock because another client has deleted a million keys. The lessor therefore belongs to neither half, and
-// always stays on the event loop. It needs only a few `AppliedLeases` about the data, and keeps a copy during a job:
+// Most requests can wait while the serving half, which owns the data, runs an expensive write as a background job
+// (Job.swift). A keepalive shouldn't, or one client could lose its lock because another deleted a million keys. So the
+// lessor belongs to neither half. It stays on the event loop, and during a job it works from a copy of the lease state:
 //
-//     clients --- renewals ---> Lessor --- revocations, "do I still lead?" ---> ConsensusHalf
-//                                 |
-//                                 +------- facts, users and keys -------------> ServingHalf
+//     clients --- keepalives ---> Lessor --- revocations, "am I still the leader?" ---> ConsensusHalf (Raft)
+//                                   |
+//                                   +------- looks up leases, users and keys ---------> ServingHalf
 //
-// SOME CALLS STILL WAIT FOR THE JOB, because these facts are not enough. All questions about leases do. A renewal waits
-// if its user has to be checked, or if a grant, a revocation or a checkpoint of its lease has yet to be applied. At the
-// leader, the lease does not expire meanwhile. But the leader knows nothing of a renewal whose user a follower has not
-// checked yet, so with auth, a long job at a follower can cost a lease.
+// That copy isn't always enough. TimeToLive and list requests wait for the job. So does a keepalive that needs a
+// permission check, or that depends on an unapplied grant, revocation or checkpoint. If it's waiting at the leader, its
+// lease is safe. But a follower checks permissions before it forwards a keepalive, so with auth enabled, a long job on
+// a follower can cause a lease to expire.
 //
-// RULES    Member-L1  no lease expires before its TTL has passed since the last acknowledged renewal was sent.
-//          Member-L2  revocations and checkpoints enter the log only through the leader that measured the time.
-//          Member-L3  no lease expires while a renewal waits at the leader that arrived there before its deadline.
+// RULES    Member-L1  a lease never expires less than one TTL after its last acknowledged keepalive was sent.
+//          Member-L2  expiry revocations and checkpoints enter the Raft log only through the leader that timed them.
+//          Member-L3  a lease doesn't expire while a keepalive that reached the leader in time is waiting there.
 // IN ETCD    server/lease/lessor.go.
 // READ NEXT  LeaseClock.swift
 // SHOWN BY   LeaseTests, LeasesInJobsTests, Tests/Processes/Limits/test_long_jobs.py; random runs of both simulators
@@ -39,15 +39,15 @@ import StateMachine
 import Trace
 import Work
 
-/// What the lessor knows about the data, as of the entry `applied`. A copy costs almost nothing, because it shares the
-/// memory of the leases until an entry changes them.
+/// The state the lessor needs from the serving half, as of the applied index `applied`. It's cheap to copy because the
+/// lease table is copy-on-write.
 struct AppliedLeases {
     let applied: LogIndex
     let revision: Revision
     let leases: Leases
     /// Nil unless auth is enabled.
     let authRevision: UInt64?
-    /// The error for all calls on a learner, and before the cluster has a version.
+    /// If set, every call fails with this error, because this member is a learner or the cluster has no version yet.
     let rejection: APIError?
 
     init(_ shared: borrowing SharedState) {
@@ -59,10 +59,11 @@ struct AppliedLeases {
     }
 }
 
+/// A member's pending lease calls and, on the leader, its lease timers.
 struct Lessor {
     var queue: LeaseQueue
     var expiry: LeaseExpiry
-    /// For all calls of the current turn.
+    /// Limits the total work spent on lease calls in the current turn (one event loop iteration).
     var budget: Budget
 
     init(_ shared: borrowing SharedState) {
@@ -75,9 +76,10 @@ struct Lessor {
 }
 
 extension Member {
+    /// The current lease state or, during a background job, the copy taken before the job started.
     var appliedLeases: AppliedLeases { appliedLeasesBeforeJob ?? AppliedLeases(serving.shared) }
 
-    /// Serves a new call at once, unless earlier ones wait for their turn.
+    /// Accepts a new keepalive, TimeToLive or list request, and either serves it right away or queues it.
     mutating func begin(_ call: consuming LeaseCall, into output: inout Output) {
         let state = appliedLeases
         if let error = state.rejection { return call.client.reject(error, trace, into: &output) }
@@ -85,27 +87,41 @@ extension Member {
             return call.client.reject(.tooManyRequests, trace, into: &output)
         }
         noteLeaseEntries(state)
+
+        // A keepalive that arrives before the lease's deadline holds off expiry while it waits (Member-L3), since the
+        // delay isn't the client's fault. The exception is a token that claims to come from an uncommitted login.
+        // Anyone can forge one of those, and could use it to keep someone else's lease alive.
         if call.kind == .renewal, !call.awaitsLogin(after: committed) {
             call.keepsLeaseAlive = !lessor.expiry.isOverdue(call.lease, at: now)
         }
+
+        // Don't overtake calls that are ready to run, or a steady stream of new ones could starve them.
         guard !lessor.queue.hasDueCalls, !lessor.budget.isSpent else {
             return lessor.queue.add(call, waitingFor: .turn)
         }
         attempt(call, state, into: &output)
     }
 
-    /// Continues the waiting calls, and then revokes the leases that have expired. Returns the units of work.
+    /// Does the lessor's end-of-turn work: resumes waiting calls, revokes expired leases and writes checkpoints.
+    /// Returns the number of work units spent.
     mutating func finishTurnOfLessor(into output: inout Output) -> Int {
         let state = appliedLeases
+
+        // Bring the timers up to date with the Raft log and any leader change. They have their own budget, so a burst
+        // of calls can't starve a new leader's takeover or stop leases from expiring.
         var expiryBudget = options.work.budget(options.work.turn)
         noteLeaseEntries(state)
         lessor.expiry.followLeadership(state, &consensus, &expiryBudget, into: &output)
+
+        // Retry the blocked calls, serve as many as the budget allows, and forward those that need the leader.
         if !lessor.queue.isEmpty {
             let situation = LeaseQueue.Situation(state, consensus.status, isBusy: isBusy)
             lessor.queue.retryBlocked(in: situation, at: now, limit: options.work.turn)
             while !lessor.budget.isSpent, let call = lessor.queue.takeDue() { attempt(call, state, into: &output) }
             forwardLeaseCalls(into: &output)
         }
+
+        // Expire leases only now, so the keepalives we just served are taken into account.
         lessor.expiry.revokeExpired(sparing: lessor.queue, state, &consensus, &expiryBudget, into: &output)
         lessor.expiry.writeCheckpoints(state, &consensus, into: &output)
         let work = lessor.budget.spent + expiryBudget.spent
@@ -113,12 +129,13 @@ extension Member {
         return work
     }
 
-    /// Tells the lessor about the grants and revocations that were applied, and about those that will be.
+    /// Tells the lessor about newly applied grants and revocations, and about committed revocations yet to be applied.
     private mutating func noteLeaseEntries(_ state: AppliedLeases) {
         while let change = servingIfAvailable?.leaseChanges.popFirst() { lessor.expiry.note(change, at: now) }
         lessor.expiry.searchRevocations(after: state.applied, in: consensus)
     }
 
+    /// Tries to serve a call, queuing it if it has to wait and rejecting it if it fails.
     private mutating func attempt(_ call: consuming LeaseCall, _ state: AppliedLeases, into output: inout Output) {
         lessor.budget.spend()
         do throws(APIError) {

@@ -1,11 +1,11 @@
 // AlarmCalls.swift: listing, raising and clearing alarms.
 //
-// Alarms/Alarms.swift explains what an alarm is. Every request about alarms becomes a log entry, even one that only
-// lists them, so the list contains every alarm that was raised before the request. An unknown action or type is
-// rejected, because it would crash members that run etcd.
+// An alarm restricts writes across the whole cluster until it's cleared (Alarms/Alarms.swift). A member raises NOSPACE
+// when its database is full (Quota.swift), and the leader raises CORRUPT when a member's data has diverged
+// (CorruptionChecker.swift). An operator can raise one too, for example to stop all writes.
 //
-// This member raises an alarm if its database is full (Quota.swift), and the leader does if the data of a member is
-// different (CorruptionChecker.swift). An operator can raise one too, for example to stop all writes.
+// Every alarm request goes through the Raft log, even one that only lists them. That way the list reflects every alarm
+// raised before the request, whichever member the client asks.
 //
 // READ NEXT  CorruptionChecker.swift
 
@@ -16,10 +16,13 @@ import Identifiers
 import StateMachine
 
 enum AlarmCalls {
+    /// Returns the error to reject the request with, or nil if it can be proposed.
     static func rejection(of request: AlarmRequest, _ call: Call, _ shared: borrowing SharedState) -> APIError? {
+        // Keep unknown actions and types out of the Raft log, since they would crash members that run etcd.
         if case .unrecognized = request.action { return .unknownAlarm }
         if case .unrecognized = request.alarm { return .unknownAlarm }
-        // Every user may list alarms.
+
+        // Any user can list alarms, but only root can raise or clear one.
         guard shared.checksUsers, request.action != .get else { return nil }
         return shared.state.auth.rejectionUnlessRoot(call.identity.caller)
     }

@@ -1,22 +1,20 @@
-// AutoCompaction.swift: deleting the history without an operator.
+// AutoCompaction.swift: compacting history on a schedule.
 //
-// Without compactions, the history grows until the database reaches its quota. To prevent that, the leader can compact
-// it regularly (--auto-compaction-mode and --auto-compaction-retention):
+// Every write adds a revision, so unless someone compacts the history, the database grows until it hits its quota. The
+// leader can take care of this by proposing compactions regularly, just as a client would. It's configured with
+// --auto-compaction-mode and --auto-compaction-retention:
 //
-//     revision, 1000    every 5 minutes, keeps the newest 1,000 revisions
-//     periodic, 8h      every hour, keeps the revisions of the last 8 hours
+//     revision, 1000    compact every 5 minutes, keeping the latest 1,000 revisions
+//     periodic, 8h      compact every hour, keeping the last 8 hours of revisions
 //
-// THE AGE OF A REVISION is not in the database, so in periodic mode every member records the current revision ten times
-// per period, or every 6 minutes if the period is longer than an hour. The oldest record is then the revision to
-// compact:
+// Periodic mode needs to know which revision was current 8 hours ago, but the database stores no timestamps. So every
+// member samples the current revision ten times per period, or every 6 minutes if the period is longer than an hour,
+// and keeps about one period's worth of samples. The oldest sample is the revision to compact at.
 //
-//     period 1h    record every 6 min    the first compaction after 1h, then every hour
-//     period 8h    record every 6 min    the first compaction after 8h, then every hour
+//     period 1h    sample every 6 min    first compaction after 1h, then every hour
+//     period 8h    sample every 6 min    first compaction after 8h, then every hour
 //
-// Followers record the revisions, too, because they may lead later. The records are lost at a restart.
-//
-// A compaction that did not succeed, for example because there was no leader, is tried again at the next check, after
-// 6 minutes at most. The times are those of etcd 3.5.
+// The samples live in memory, so a restarted member starts over. The timing matches etcd 3.5.
 //
 // READ NEXT  Callers.swift
 // SHOWN BY   AutoCompactionTests
@@ -28,12 +26,13 @@ import StateMachine
 import Work
 
 extension Member {
-    /// Which part of the history automatic compactions keep.
+    /// How much history auto-compaction keeps.
     package enum Retention: Hashable, Sendable {
+        /// Auto-compaction is off.
         case everything
-        /// The revisions of the last period of this length, in milliseconds.
+        /// Keep the revisions written in the last this many milliseconds.
         case period(Int64)
-        /// This many revisions.
+        /// Keep this many of the latest revisions.
         case revisions(Int64)
     }
 }
@@ -43,16 +42,17 @@ struct AutoCompaction {
     private static let hour: Int64 = 3_600_000
 
     private let retention: Member.Retention
-    /// Milliseconds between two checks.
+    /// Milliseconds between checks.
     private let interval: Int64
-    /// The time of the next check. Nil before the first call of `target`.
+    /// When the next check is due, or nil until `target` is first called.
     private var next: Int64?
-    /// The revisions at the last checks, oldest first.
+    /// In periodic mode, the store's revision at each recent check, oldest first.
     private var records: [Revision] = []
-    /// The last attempt, until the next check has found whether it succeeded.
+    /// The compaction attempted at the previous check, if any. The next check finds out whether it succeeded.
     private var attempt: (time: Int64, revision: Revision)?
-    /// The time of the last successful compaction. At first, the time of the start.
+    /// When the last successful compaction was attempted, or when the member started if there hasn't been one.
     private var last: Int64 = 0
+    /// Whether this member has attempted a periodic compaction since it started.
     private var hasTried = false
 
     init(_ retention: Member.Retention) {
@@ -64,14 +64,22 @@ struct AutoCompaction {
         }
     }
 
-    /// The revision to compact now. Nil if no compaction is due. Call this in every turn.
+    /// Returns the revision to compact at, or nil if no compaction is due. Call it on every turn of the event loop with
+    /// the store's current and compacted revisions.
     mutating func target(at now: Int64, _ revision: Revision, compacted: Revision, isLeader: Bool) -> Revision? {
         guard retention != .everything, now >= next ?? .min else { return nil }
         let isStart = next == nil
         next = now + interval
         if isStart { last = now }
+
+        // A proposal can be lost, for example when the cluster loses its leader, so the previous attempt only counts if
+        // the store has really been compacted that far. If it hasn't, the compaction is still due and the leader
+        // retries it below. Checks are at most 6 minutes apart.
         if let attempt, compacted >= attempt.revision { last = attempt.time }
         attempt = nil
+
+        // Only the leader proposes compactions, but followers take samples too. Otherwise a newly elected leader would
+        // have to wait a whole period before it could compact.
         defer { record(revision) }
         guard isLeader, !isStart else { return nil }
         let target: Revision
@@ -79,15 +87,21 @@ struct AutoCompaction {
         case .everything: return nil
         case .revisions(let count): target = Revision(rawValue: revision.rawValue - count)
         case .period(let period):
+            // The first compaction waits a full period, because until then even the oldest sample is too recent. After
+            // that, compact at least hourly so that expired history doesn't pile up.
             let wait = hasTried ? min(period, Self.hour) : period
             guard now - last >= wait, let oldest = records.first else { return nil }
             hasTried = true
             target = oldest
         }
+
+        // There's nothing to propose if the store is already compacted that far, or has fewer revisions than we want to
+        // keep. The next check will count that as a success.
         attempt = (now, target)
         return target > max(compacted, .zero) ? target : nil
     }
 
+    /// Adds a sample to the sliding window, dropping the oldest once the window spans more than a period.
     private mutating func record(_ revision: Revision) {
         guard case .period(let period) = retention else { return }
         records.append(revision)

@@ -1,16 +1,16 @@
 // Compacting.swift: deleting old revisions without delaying other requests.
 //
-// The entry of a compaction only marks the revisions before which the history is no longer needed. The store then
-// deletes them in slices. The first 32 slices are done in consecutive turns, so a short compaction finishes
-// quickly. After that, while clients write, there is one slice per 10 ms, so that writes lose less than a tenth of
-// their speed. If the next compaction arrives before this one has finished, that pace is too slow to keep the database
-// from growing, so we go five times as fast.
+// A compaction can have millions of revisions to delete, which is too much to do while applying one log entry. So
+// applying it only records the revision before which history is no longer needed. The store does the deleting later, in
+// slices (bounded pieces of work), at most one per turn of the event loop. This file decides when they run.
 //
-// Usually no client waits for that: the response follows when the entry is applied. A client can ask to wait until the
-// old revisions are removed from the file (`physical`). It gets its response when the page batch with the last removal
-// is on disk.
+// Slices compete with writes, so they're rate limited. The first 32 run back to back, which gets a small compaction
+// done quickly. After that, as long as clients are writing, we run one slice every 10 ms, which costs writes less than
+// a tenth of their speed. A client that reads a response slowly can also hold up a compaction for a while
+// (LongReads.swift).
 //
-// A client that reads its response slowly can delay a compaction for a while (LongReads.swift).
+// The client normally gets its response as soon as the entry is applied. If it sets `physical`, it waits until the old
+// revisions are gone from the file, that is, until the page batch with the last deletion is on disk.
 //
 // READ NEXT  Quota.swift
 
@@ -28,44 +28,51 @@ struct PhysicalCompaction {
     /// The response, encoded when the compaction was applied.
     let reply: ByteSlice
     let revision: Revision
-    /// The trace event of the applied entry.
+    /// The trace event for applying the entry.
     let cause: EventSequence
 }
 
-/// Decides when the next slice is due.
+/// Rate limits compaction slices. It works like a token bucket, but stores a time instead of a token count: the further
+/// `next` is in the past, the more slices can run right away.
 private struct CompactionPace {
-    /// The number of slices that may be done without a pause.
+    /// How many slices can run back to back.
     private static let burst = Int64(threshold(32, atLeast: 1))
-    /// Milliseconds per slice after that, while clients write.
+    /// Milliseconds between slices once the burst is used up.
     private static let interval: Int64 = 10
     private static let intervalWhenBehind: Int64 = 2
 
-    /// When the next slice is due while clients write.
+    /// When the next slice is due if clients keep writing.
     private(set) var next = Int64.min
     private var lastWrite: Int64 = 0
 
+    /// Whether a slice can run now. The limit is there to protect writes, so it's lifted if none have come in lately.
     func isDue(at now: Int64) -> Bool { next <= now || now > lastWrite + Self.interval }
 
+    /// Charges for one slice. `isBehind` means another compaction is already queued behind this one.
     mutating func countSlice(at now: Int64, isBehind: Bool) {
-        // Pauses earn credit for a burst. Slices that ran early because no client was writing mustn't become a debt,
-        // or a compaction on an idle member would hold up the next one for minutes.
+        // Time without slices earns credit, up to one burst. Slices that ran early because no client was writing
+        // mustn't become a debt, or a compaction on an idle member would hold up the next one for minutes.
         let start = min(max(next, now - Self.burst * Self.interval), now)
+
+        // If the next compaction arrived before this one finished, the normal rate is too slow to keep the database
+        // from growing, so go five times as fast.
         next = start + (isBehind ? Self.intervalWhenBehind : Self.interval)
     }
 
     mutating func noteWrites(at now: Int64) { lastWrite = now }
 }
 
+/// Drives the store's compaction and tracks the clients waiting for it.
 struct Compacting {
     private var pace = CompactionPace()
-    /// When the current compaction began.
+    /// When the current compaction ran its first slice.
     private var since: Int64?
-    /// The requests of physical compactions.
+    /// Physical compaction requests whose revisions haven't all been deleted yet.
     private var clients: [RequestID] = []
 
     var clientCount: Int { clients.count }
 
-    /// When the next slice is due. Nil without a compaction, or if it waits for a read or for the disk.
+    /// When the next slice is due, or nil if there's no compaction or it's blocked on a read or the disk.
     func nextWake(_ shared: borrowing SharedState) -> Int64? {
         guard shared.state.store.isCompacting else { return nil }
         guard pace.isDue(at: shared.now) else { return pace.next }
@@ -73,9 +80,13 @@ struct Compacting {
         return shared.state.backend.mayCompact ? .atOnce : nil
     }
 
-    /// Deletes the next old revisions if they are due. Returns `.finished` once for each compaction.
+    /// Deletes one slice of old revisions if the rate limit allows. Returns `.finished` once per completed compaction.
     mutating func runSlice(_ shared: inout SharedState, into output: inout Output) -> Completion {
         let now = shared.now
+
+        // Any entry applied in this turn counts as write traffic. Besides the rate limit, we respect backpressure from
+        // the backend: deleting copies pages, and the old copies can't be reused until a commit. Running too far ahead
+        // of the disk would grow the file while its contents shrink.
         if shared.turn.entries.spent > 0 { pace.noteWrites(at: now) }
         guard shared.state.store.isCompacting, shared.state.backend.mayCompact, pace.isDue(at: now) else {
             return .unfinished
@@ -85,6 +96,9 @@ struct Compacting {
         output.hasCompacted = true
         var slice = shared.turn.slice
         defer { shared.turn.count(slice) }
+
+        // Run the slice. The store may have another compaction queued, so we detect the end of this one by watching
+        // `finishedCompaction` rather than waiting for the store to run out of work.
         let finished = shared.state.store.finishedCompaction
         do throws(StoreError) {
             _ = try shared.state.store.compactionStep(in: &shared.state.backend, &slice)
@@ -100,8 +114,8 @@ struct Compacting {
 
     // MARK: Physical compactions
 
-    /// Lets the client of an applied compaction wait for the removal. The response is everything in `output.bytes` from
-    /// `start` on.
+    /// Holds back the response to a physical compaction that has just been applied, until its revisions are deleted.
+    /// The response is everything in `output.bytes` from `start` on.
     mutating func waitForRemoval(
         _ call: Call, since start: Int, because cause: EventSequence, _ shared: inout SharedState,
         in output: inout Output
@@ -112,7 +126,7 @@ struct Compacting {
         clients.append(call.id)
     }
 
-    /// Removes and returns the requests whose history is removed, though not yet on disk.
+    /// Removes and returns the requests whose revisions have been deleted. The deletions may not be on disk yet.
     mutating func takeFinishedClients(_ shared: borrowing SharedState) -> [RequestID] {
         var finished: [RequestID] = []
         for id in exchange(&clients, with: []) {
@@ -126,6 +140,7 @@ struct Compacting {
         return finished
     }
 
+    /// Sends the response that `waitForRemoval` held back, if the client is still waiting.
     static func reply(to id: RequestID, _ shared: inout SharedState, into output: inout Output) {
         guard let request = shared.waiting.take(id), case .compaction(let compaction) = request.work else { return }
         let start = output.bytes.count
@@ -133,7 +148,7 @@ struct Compacting {
         shared.reply(to: request.call, since: start, because: compaction.cause, into: &output)
     }
 
-    /// Ends the requests, because the database is replaced.
+    /// Fails the waiting requests because the leader's snapshot is replacing the database.
     mutating func rejectClients(_ shared: inout SharedState, into output: inout Output) {
         for id in exchange(&clients, with: []) {
             if let request = shared.waiting.take(id) { shared.reject(request.call, .leaderChanged, into: &output) }

@@ -1,29 +1,29 @@
 // CorruptionChecker.swift: checks that every member has the same data.
 //
-// All members apply the same entries, so their keys are equal. But a faulty disk, a bug, or an operator who copies
-// files can change the data of one member. Raft does not notice that: it compares logs, not the data. Clients would
-// then read different values from different members. To find this, the leader can compare its data with that of the
-// others:
+// All members apply the same entries, so they should all have the same data. But a faulty disk, a bug or an operator
+// copying files around can change one member's database. Raft won't notice, because it only compares logs, and clients
+// would get different answers from different members. To detect this, the leader can hash its keys and have the shell
+// (the I/O code around the member) fetch everyone else's hash:
 //
 //     leader                                         shell                              other members
 //     hash of its keys at revision 90  --compare-->  GET /members/hashkv, revision 90  ====>  hash at revision 90
 //     raise CORRUPT of member 3  <--hashesReported-- { member 2: a1f0, member 3: 77b2 }  <====
 //
-// THERE ARE TWO CHECKS. Both are off by default.
+// There are two periodic checks, both off by default:
 //
-//     newest data    hashes all keys up to the newest revision. It finds every difference, but each member has to read
-//                    its whole database. A follower that has not reached the revision is not compared.
-//                    --corrupt-check-time
-//     compactions    compares the hashes that each member has computed during its last compactions anyway. This costs
-//                    nothing, but finds a difference only after the next compaction.
-//                    the gate CompactHashCheck, --compact-hash-check-time
+//     full check         Hashes all keys up to the latest revision. It catches a difference anywhere in the keyspace,
+//                        but every member has to read its whole database. Followers that haven't reached the revision
+//                        are skipped. Enabled by --corrupt-check-time.
+//     compaction check   Compares the hashes that members compute anyway while compacting. It costs nothing extra, but
+//                        only catches a difference after the next compaction. Enabled by the CompactHashCheck feature
+//                        gate and scheduled by --compact-hash-check-time.
 //
-// A starting server can also compare its own data with that of the others before it serves clients
+// A server can also compare its data with its peers' at startup, before it serves any clients
 // (EtcdServer/Cluster/CorruptionChecks.swift).
 //
 // IN ETCD    server/etcdserver/corrupt.go: corruptionChecker.
 // READ NEXT  Lessor.swift
-// SHOWN BY   DataCheckTests; random runs of the simulator, in which no alarm may be raised
+// SHOWN BY   DataCheckTests, and the simulator's random runs, which must never raise a false alarm
 
 import Alarms
 import EtcdAPI
@@ -35,7 +35,7 @@ import Work
 
 struct CorruptionChecker {
     struct Schedule {
-        /// In milliseconds; 0 if the check is off.
+        /// Milliseconds between checks, or 0 if the check is off.
         let interval: Int64
         private(set) var next: Int64
 
@@ -44,7 +44,7 @@ struct CorruptionChecker {
             next = interval > 0 ? 0 : .max
         }
 
-        /// Whether a check is due now. The next one follows after the interval.
+        /// Returns whether a check is due and, if it is, schedules the next one.
         mutating func isDue(at now: Int64) -> Bool {
             guard now >= next else { return false }
             next = now + interval
@@ -54,7 +54,7 @@ struct CorruptionChecker {
 
     private var newest: Schedule
     private var compactions: Schedule
-    /// The hash of the newest data, while it is computed.
+    /// The full check's hash, while it's being computed.
     private var hash: HashCursor?
 
     init(_ options: Member.Options) {
@@ -67,14 +67,21 @@ struct CorruptionChecker {
         return shared.isLeader ? min(newest.next, compactions.next) : nil
     }
 
-    /// Begins the checks that are due, and computes a slice of the hash.
+    /// Starts any checks that are due and continues the hash in progress. The peers' hashes arrive later, in `compare`.
     mutating func check(_ shared: inout SharedState, into output: inout Output) {
         let isNewestDue = newest.isDue(at: shared.now)
         let areCompactionsDue = compactions.isDue(at: shared.now)
+
+        // Only the leader starts checks. Its compaction hash is ready to compare, but the full check has to compute one
+        // first. Revision zero means the latest.
         if isNewestDue || areCompactionsDue, shared.isLeader, shared.state.membership.peers.count > 1 {
             if areCompactionsDue { Self.compareCompaction(before: nil, shared, into: &output) }
             if isNewestDue, hash == nil { hash = try? shared.state.store.openHash(at: .zero) }
         }
+
+        // Hashing the whole keyspace at once would hold up requests and heartbeats, so do one slice (a bounded piece of
+        // work) per call. The cursor's revision is fixed, so writes in between don't affect the result. When it's done,
+        // ask the peers for their hashes at the same revision.
         guard let cursor = hash else { return }
         var slice = shared.turn.slice
         defer { shared.turn.count(slice) }
@@ -87,10 +94,10 @@ struct CorruptionChecker {
         } catch { shared.fail("the database cannot be read: \(error)", into: &output) }
     }
 
-    /// Ends the hash, because the database is replaced.
+    /// Cancels the hash in progress because the database is being replaced.
     mutating func abandon(_ shared: inout SharedState) { hash.take()?.end(&shared) }
 
-    /// Compares the hash of the last compaction before this revision.
+    /// Starts a hash comparison for the last compaction before `revision`, or for the latest one if that's nil.
     private static func compareCompaction(
         before revision: Revision?, _ shared: borrowing SharedState, into output: inout Output
     ) {
@@ -98,33 +105,44 @@ struct CorruptionChecker {
         if let hash { output.effects.append(.compareHash(hash)) }
     }
 
-    /// Raises the alarm for members whose hash differs.
-    ///
-    /// The hash also depends on the revision of the last compaction. A member that was compacted at another revision
-    /// has another hash although its data is right, so it is not compared (MVCC/KeyspaceHash.swift). If the check of a
-    /// compaction had to leave out a member, the leader also compares the hashes of the compaction before that one.
+    /// Compares the peers' hashes with the leader's own, and proposes a CORRUPT alarm for each member that has
+    /// diverged.
     static func compare(
         _ others: [MemberID: KeyspaceHash], with own: KeyspaceHash, _ proposals: inout Proposals,
         _ shared: inout SharedState, into output: inout Output
     ) {
         guard shared.isLeader else { return }
+
+        // A hash also depends on how far the history has been compacted (MVCC/KeyspaceHash.swift). A healthy member
+        // with a different compacted revision has a different hash, so leave it out. A false alarm would stop all
+        // writes.
         var hashes = others.filter { $0.value.compacted == own.compacted }.mapValues(\.hash)
         hashes[shared.id] = own.hash
+
+        // Let the majority decide which hash is right. The leader gets one vote like everyone else, since it could be
+        // the corrupt member itself.
         let count = shared.state.membership.peers.count
         let suspects = suspects(in: hashes, of: count)
         for member in suspects where !shared.state.alarms.contains(.corrupt, of: member) {
             proposals.queueOwnCommand(AlarmCalls.command(.activate, .corrupt, of: member), &shared)
         }
+
+        // If a compaction check found nothing but had to leave a member out, that member may just not have reached this
+        // compaction yet. Try the one before it, going back until everyone is covered or the leader runs out of hashes.
         if suspects.isEmpty, hashes.count < count, shared.state.store.compactionHashes.contains(own) {
             compareCompaction(before: own.revision, shared, into: &output)
         }
     }
 
-    /// The members whose hash differs from that of a majority of `count` members. If no majority has the same hash, the
-    /// wrong member is unknown: the result is `.none`, and the alarm contains the member ID 0.
+    /// Returns the members whose hash differs from the majority's, in a cluster of `count` members. If the hashes
+    /// differ but none has a majority, returns `.none` as the only suspect, which raises an alarm with member ID 0.
     private static func suspects(in hashes: [MemberID: UInt32], of count: Int) -> [MemberID] {
         let groups = Dictionary(grouping: hashes.keys) { hashes[$0] }
         if groups.count == 1 { return [] }
+
+        // It takes a majority of the whole cluster to blame a member, not just of those that answered. With three
+        // members, the hashes A, A, B point to the third. A, B and no answer show that something is wrong, but not
+        // where.
         guard let majority = groups.values.first(where: { $0.count > count / 2 }) else { return [.none] }
         return hashes.keys.filter { !majority.contains($0) }.sorted()
     }

@@ -1,6 +1,6 @@
-// MaintenanceCalls.swift: calls about the member and its cluster: the list of members, and the status.
+// MaintenanceCalls.swift: building the MemberList and Status responses.
 //
-// Both are in memory. Calls that read the whole database file are in ReadKinds.swift.
+// Both are built from state that's already in memory. For calls that read the whole database file, see ReadKinds.swift.
 //
 // READ NEXT  Compacting.swift
 
@@ -13,13 +13,14 @@ import Membership
 import StateMachine
 
 extension MemberListResponse {
-    /// The header of responses about members has no revision.
+    /// Lists the cluster's members. As in other membership responses, the header has no revision.
     init(_ shared: borrowing SharedState) {
         self.init(header: shared.header.response(at: .zero), members: shared.state.membership.list)
     }
 }
 
 extension StatusResponse {
+    /// Reports this member's own status, without consulting its peers.
     init(_ shared: borrowing SharedState) {
         let raft = shared.raft
         let versions = shared.versions
@@ -36,6 +37,8 @@ extension StatusResponse {
         isLearner = shared.isLearner
         if raft.leader == .none { errors = ["\(APIError.noLeader.text)"] }
         errors += shared.state.alarms.active.map(\.text)
+
+        // Older etcd versions don't have the remaining fields, so leave them out if we're announcing one of those.
         guard versions.announced.has(.newReplies) else { return }
         storageVersion = versions.storage?.description ?? ""
         dbSizeQuota = quota == .max ? -1 : Int64(quota)

@@ -1,20 +1,23 @@
-// MemberSnapshots.swift: the member's own snapshots, and those for a follower that needs deleted entries.
+// MemberSnapshots.swift: saving snapshots, compacting the Raft log, and sending snapshots to followers.
 //
-// OUR OWN SNAPSHOT is small. It contains the members, the cluster version and its index S, but no keys, because these
-// are in the database file. Once it is saved, the log entries before it can be deleted. The order of the steps matters
-// if the member crashes between two of them:
+// The Raft log can't grow forever, so from time to time a member saves a snapshot and discards the entries it covers
+// (section 7 of the Raft paper). Our snapshots are small, because the keys are already in the database file. One holds
+// just the membership, the cluster version and its log index, S. Saving it takes four steps, in an order that makes it
+// safe to crash between any two:
 //
-//     1 sync the page batch with everything up to S       3 write the record of S to the log
-//     2 write S.snap                                      4 delete the log before S
+//     1 fsync the page batch with everything up to S      3 append a snapshot record for S to the WAL
+//     2 write S.snap                                      4 delete the WAL segments before S
 //
-// A start uses the newest record whose snapshot file exists, and reads only the log after it. If step 3 came before
-// step 1, a crash could leave a database that lacks some entries before S, and the member could not start.
+// On startup, a member finds the newest record whose snapshot file exists and replays only the entries after it. If
+// step 3 came before step 1, a crash could leave the database missing entries that would never be replayed, and the
+// member couldn't start.
 //
-// A large log loses entries from memory even before the next snapshot (`compactLog`). They stay on the disk.
+// The in-memory log is trimmed separately, by `compactLog`. If it gets large, old entries are dropped from memory
+// without waiting for a snapshot, though they stay in the WAL.
 //
-// A FOLLOWER THAT LAGS FAR needs entries that are deleted. It gets the whole database file, together with a snapshot of
-// the same index. Both must match exactly, so if a later batch is durable by then, the snapshot waits for another
-// batch. The leader then keeps the entries after that index until the follower has caught up (`catchUpLimit`).
+// A follower that's far behind may need entries the leader has already dropped. The leader sends it the whole database
+// file instead, with a snapshot at the same index (`offer`), and keeps the entries after that index until the follower
+// has caught up (`catchUpLimit`).
 //
 // IN ETCD    server/etcdserver/server.go: snapshot, and snapshot_merge.go.
 // READ NEXT  ReplacedDatabase.swift
@@ -28,21 +31,21 @@ import StateMachine
 import Trace
 import Work
 
-/// The snapshots that this member saves, and which log entries they allow it to remove from memory.
+/// Decides when this member saves a snapshot, and which Raft log entries it can drop from memory.
 struct MemberSnapshots {
     /// The index of the newest snapshot, saved or in progress.
     private var last: LogIndex
-    /// The size of the entries that were applied after it.
+    /// The total size of the entries applied since that snapshot.
     private var bytesSinceLast = 0
-    /// The index of the newest one that is on disk.
+    /// The index of the newest snapshot on disk.
     private(set) var stored: LogIndex
-    /// Whether saving one is in progress.
+    /// Whether a snapshot is being saved.
     private var isInProgress = false
     /// The last result of `catchUpLimit`.
     private var limit: LogIndex?
     /// Entries up to this index can be removed from memory, unless a follower needs them to catch up.
     private var mayCompact = LogIndex.zero
-    /// The last entry that the database file contained when the size of the log was examined.
+    /// The applied index of the database on disk when we last checked the log's size.
     private var examined = LogIndex.zero
 
     init(last: LogIndex) {
@@ -50,16 +53,17 @@ struct MemberSnapshots {
         stored = last
     }
 
-    // MARK: Our own
+    // MARK: Local snapshots
 
     mutating func noteApplied(bytes: Int) { bytesSinceLast += bytes }
 
-    /// Whether to save a snapshot now: the log has grown enough since the last one, or the cluster version needs one.
-    ///
-    /// A start reads all entries after the newest snapshot into memory. If only their number counted, a member with
-    /// large values would need far more memory to start than to run.
+    /// Returns true if a snapshot is due, in which case the caller must save one and then call `noteStored`.
     mutating func beginIfDue(_ shared: borrowing SharedState) -> Bool {
         guard !isInProgress, shared.applied > last else { return false }
+
+        // A snapshot is due when the log has grown by enough entries or enough bytes. Bytes matter because startup
+        // loads every entry after the snapshot into memory, so a member with large values could otherwise need far more
+        // memory to start than to run. A cluster version change can also call for one (MemberVersions.swift).
         let hasManyEntries = shared.applied - last > shared.options.snapshotCount
         let hasManyBytes = bytesSinceLast > shared.options.snapshotBytes
         guard hasManyEntries || hasManyBytes || last < shared.versions.neededSnapshot else { return false }
@@ -69,20 +73,26 @@ struct MemberSnapshots {
         return true
     }
 
-    /// The snapshot is durable, so older log entries can be deleted.
+    /// Records that the snapshot at `index` is durable, and releases the log entries it covers.
     mutating func noteStored(_ index: LogIndex, _ term: Term, _ shared: inout SharedState, into output: inout Output) {
         shared.trace.emit(SnapshotStored(index: index, term: term, sizeBytes: 0))
         isInProgress = false
         last = max(last, index)
         stored = max(stored, index)
         if shared.versions.noteSnapshot(at: index) { output.effects.append(.membership) }
+
+        // Recovery no longer needs the WAL up to the snapshot. In memory, though, we hold on to `keptEntries` entries
+        // before it, so a follower that's only slightly behind can catch up without being sent the whole database.
         let kept = UInt64(shared.options.keptEntries)
         mayCompact = max(mayCompact, LogIndex(rawValue: index.rawValue > kept ? index.rawValue - kept : 1))
         output.effects.append(.releaseLog(upTo: index))
     }
 
-    /// The last entry that memory need not keep. A follower that needs an outdated entry gets a snapshot instead.
+    /// The index of the last entry that can be dropped from memory.
     private func lastToCompact(_ shared: borrowing SharedState) -> LogIndex {
+        // Normally we go as far as allowed, stopping short of entries a follower needs to catch up. The exception is
+        // outdated entries, which would crash etcd after a version change (MemberVersions.swift). Those go as soon as a
+        // stored snapshot covers them, even if a follower then needs a snapshot. Unapplied entries always stay.
         min(max(min(mayCompact, limit ?? mayCompact), min(shared.versions.lastOutdated, stored)), shared.applied)
     }
 
@@ -90,37 +100,42 @@ struct MemberSnapshots {
         lastToCompact(shared) > shared.raft.compacted
     }
 
-    /// Removes the next entries from memory. Freeing ten of them is about one unit of work.
-    ///
-    /// With Kubernetes, the entries between two snapshots are most of a member's memory. They need not wait for the
-    /// next one, because a start reads the log from the disk, and a follower's snapshot is made of the database file.
-    /// After each page batch, a log of more than `keptBytes` therefore loses its oldest entries.
+    /// Drops a bounded number of old entries from the in-memory Raft log. Call it again while `mayCompactLog` is true.
     mutating func compactLog(
         _ shared: borrowing SharedState, _ consensus: inout ConsensusHalf, into output: inout Output
     ) {
+        // This first step is a memory optimization you can skip. With Kubernetes, the entries between two snapshots
+        // make up most of a member's memory. Once they're in the database file they don't have to wait for a snapshot,
+        // because a restart reads the WAL and a follower's snapshot is made from that file. So after each page batch we
+        // trim the log toward `keptBytes`, although a leader stops at the first entry that a follower is missing.
         if examined != shared.state.backend.durableApplied.index {
             examined = shared.state.backend.durableApplied.index
             mayCompact = max(mayCompact, consensus.lastEntry(beyond: shared.options.keptBytes, upTo: examined))
         }
+
+        // On the leader, hold back the entries that followers still need to catch up.
         if mayCompact > shared.raft.compacted { limit = catchUpLimit(shared, consensus, into: &output) }
         guard mayCompactLog(shared) else { return }
+
+        // Freeing a long log all at once would stall the event loop, so drop one slice (a bounded piece of work) per
+        // call. Ten entries cost about one work unit.
         let sliceEnd = shared.raft.compacted + 10 * shared.options.work.slice
         consensus.step(.compact(through: min(lastToCompact(shared), sliceEnd)), into: &output)
     }
 
-    // MARK: For followers
+    // MARK: Snapshots for followers
 
     /// How far the leader can compact its log without making a follower start over with a snapshot. Nil for no limit.
-    ///
-    /// Writes continue while a snapshot is transferred and restored, and the follower needs all of them afterwards. If
-    /// we dropped them when the transfer ended, it could receive one snapshot after another and never catch up.
     private func catchUpLimit(
         _ shared: borrowing SharedState, _ consensus: borrowing ConsensusHalf, into output: inout Output
     ) -> LogIndex? {
+        // Writes continue while a snapshot is transferred and restored, and the follower needs all of them afterwards.
+        // If the leader dropped them when the transfer ended, the follower could receive one snapshot after another and
+        // never catch up. So the one that's furthest behind sets the limit.
         var limit: LogIndex?
         for (member, index) in consensus.followersCatchingUp {
-            // A follower that's too slow mustn't exhaust our memory. If it needs the entire log and that has outgrown
-            // the bound, we give up on it.
+            // A slow follower mustn't exhaust the leader's memory, though. If it needs the entire log and the log has
+            // outgrown `catchUpBytes`, the leader gives up on it.
             if index == shared.raft.compacted, consensus.logMemoryBytes > shared.options.catchUpBytes {
                 output.warn(
                     "member \(member) fell more than \(shared.options.catchUpBytes >> 20) MiB behind while catching up "
@@ -133,21 +148,26 @@ struct MemberSnapshots {
         return limit
     }
 
-    /// Sends a follower the database file, together with the snapshot of the same index. Returns false if the file is
-    /// newer by now.
+    /// Sends a follower the database file along with `members`, its Raft snapshot. Returns false if the two are no
+    /// longer at the same index, in which case the caller should retry after another batch.
     func offer(
         _ request: Message, _ event: EventSequence, _ members: Snapshot?, _ shared: inout SharedState,
         into output: inout Output
     ) -> Bool {
+        // The follower takes its membership and log position from the snapshot and its keys from the file, so both must
+        // describe exactly the same point in the log. They won't if a later batch has become durable since the snapshot
+        // was captured.
         guard let members, members.metadata.index == shared.state.backend.durableApplied.index else { return false }
         var message = request
         message.snapshot = members
+
+        // Pin this version of the file so that the leader's writes can't overwrite its pages during the transfer.
         let version = shared.pins.pin(&shared.state.backend)
         output.effects.append(.sendSnapshot(Output.Offer(message: message, version: version, event: event)))
         return true
     }
 
-    /// Remembers that a leader's snapshot has replaced this member's data.
+    /// Records that the leader's snapshot at `index` has replaced this member's data.
     mutating func noteReplacement(at index: LogIndex) {
         last = index
         stored = index

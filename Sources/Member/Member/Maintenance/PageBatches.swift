@@ -1,19 +1,22 @@
-// PageBatches.swift: when changed pages are written to the database file, and what waits for that.
+// PageBatches.swift: writing dirty pages to the database file, and waiting until they're durable.
 //
-// Changed pages collect in memory and are written in batches: every 100 ms, or earlier after many changes
-// (Backend.swift). Some operations need a file that contains everything applied so far, so they must wait for a batch:
+// The WAL already makes writes durable, so the database file can afford to lag behind. Dirty pages collect in memory
+// and are committed in batches, every 100 ms or sooner if there are many changes (Backend.swift). Each batch is one
+// numbered backend transaction, which the shell (the I/O code around the member) writes and fsyncs.
 //
-//     operation                    why it needs the file                               when the batch is durable
-//     an operator's copy           it reads the file while the member continues        PinnedVersions.swift
-//     a hash of the whole file     the same                                            ReadKinds.swift
-//     a snapshot for a follower    the same; the file must match the snapshot index    MemberSnapshots.swift
-//     our own snapshot             the log up to it will be deleted                    MemberSnapshots.swift
-//     a physical compaction        removed history must be gone from the disk          the client gets its response
-//     a defragmentation            pages that were moved are free afterwards           Defragmenting.swift
-//     shutdown                     the next start need not apply the entries again     `isClosed`
+// Some operations do need a file that contains everything applied so far:
 //
-// They wait in one queue. At the end of a turn, a waiting operation closes the current batch, whatever its age. Each
-// batch is one numbered transaction of the database file. When that transaction is durable, the operation continues.
+//     operation                  why it needs an up-to-date file                     what happens next
+//     backup                     it reads the file while the member keeps running    PinnedVersions.swift
+//     whole-file hash            likewise                                            ReadKinds.swift
+//     snapshot for a follower    likewise, and the file must match the snapshot      MemberSnapshots.swift
+//     local snapshot             the WAL up to its index will be deleted             MemberSnapshots.swift
+//     physical compaction        the deleted history must be gone from the disk      the client gets its response
+//     defragmentation            vacated pages are only free after a commit          Defragmenting.swift
+//     shutdown                   saves reapplying the entries at the next startup    `isClosed`
+//
+// They share one queue, except for shutdown, which just sets a flag. A waiting operation forces a commit at the end of
+// the turn (the current event loop iteration), and resumes when that transaction is durable.
 //
 // IN ETCD    server/storage/backend/batch_tx.go: batchTx.
 // READ NEXT  PinnedVersions.swift
@@ -28,74 +31,79 @@ import Trace
 
 /// An operation that needs a file with everything applied so far.
 enum PageOperation {
-    /// A copy for an operator.
+    /// A backup, as taken by `etcdctl snapshot save`.
     case copy(RequestID)
+    /// A hash of the whole database file.
     case hash(RequestID)
-    /// A snapshot for a follower that lags so far that the log no longer contains its next entry. The event is the one
-    /// that reported the message in the trace.
+    /// A snapshot for a follower whose next entry is no longer in the leader's log. Carries Raft's snapshot message and
+    /// that message's trace event.
     case offer(Message, EventSequence)
-    /// A snapshot of this member.
+    /// Saving a local snapshot.
     case save
-    /// The response to a physical compaction, whose last removal is in the batch.
+    /// The response to a physical compaction whose last deletion is in the batch.
     case reply(RequestID)
     /// The next step of a defragmentation.
     case defragmentation
 }
 
-/// The batches in flight, and the operations that wait for one.
+/// Tracks the batches in flight and the operations waiting for them.
 struct PageBatches {
     struct Waiting {
         let operation: PageOperation
-        /// The transaction that must be durable. Nil until the batch is closed.
+        /// The transaction that must be durable first, or nil until the open batch is committed.
         var transaction: UInt64?
-        /// For a snapshot: its content at the time when the batch was closed.
+        /// For `offer` and `save`, the Raft snapshot captured when the batch was committed.
         var members: Snapshot?
     }
 
     private var waiting: [Waiting] = []
     var waitingCount: Int { waiting.count }
-    /// The last transaction passed to the shell, and the last one that is durable.
+    /// The last transaction committed in memory, and the last one that's durable.
     private var issued: UInt64 = 0
     private var durable: UInt64 = 0
-    /// The number of batches in flight.
+    /// The number of batches that are committed but not yet durable, including those in `held`.
     private var inFlight = 0
-    /// The batches in flight that the shell has not received yet, each with the last entry that it contains. Oldest
-    /// first.
+    /// Batches held back from the shell until the WAL catches up, oldest first, each with the index of its last entry.
     private var held: [(batch: PageBatch, last: LogIndex)] = []
     /// The trace events of the batches in flight.
     private var events: [EventSequence] = []
-    /// Whether the last batch has to be written, because the member stops.
+    /// Whether the member is shutting down and has to write a final batch.
     private(set) var isClosing = false
     private var closingIsIssued = false
 
-    /// Whether the last batch is on disk.
+    /// Whether the final batch is on disk.
     var isClosed: Bool { isClosing && inFlight == 0 && closingIsIssued }
 
     // MARK: Waiting
 
-    /// Continues an operation once everything applied so far is in the database file.
+    /// Queues an operation to resume once everything applied so far is in the database file.
     mutating func wait(to operation: PageOperation) { waiting.append(Waiting(operation: operation)) }
 
-    /// The same for the operation of a client.
+    /// Queues an operation on behalf of a client, and registers its request as waiting.
     mutating func wait(to operation: PageOperation, for call: Call, _ shared: inout SharedState) {
         shared.wait(call, for: .pages)
         wait(to: operation)
     }
 
-    /// Writes the last batch before the shutdown.
+    /// Requests a final batch before shutdown.
     mutating func close() { isClosing = true }
 
-    /// Removes the operations whose batch is durable now. If a leader's snapshot has replaced the log, they wait for
-    /// the new database: the old one could be gone before the shell reads a version of it.
+    /// Removes and returns the operations whose batch is now durable.
     mutating func takeDue(_ shared: borrowing SharedState) -> [Waiting] {
+        // If the leader's snapshot has replaced the Raft log, everything waits for the new database. The old file could
+        // be gone before the shell got to read it.
         guard !waiting.isEmpty, !shared.awaitsDatabase else { return [] }
+
+        // Batches become durable in order, so comparing transaction numbers is enough. With none in flight, everything
+        // committed so far is on disk.
         let durable = inFlight == 0 ? .max : durable
         let isDue = { (waiting: Waiting) in waiting.transaction.map { $0 <= durable } ?? false }
         defer { waiting.removeAll(where: isDue) }
         return waiting.filter(isDue)
     }
 
-    /// Forgets the batches of a database that is replaced. The operations that wait need a batch of the new one.
+    /// Forgets the old database's batches when it's replaced. Transaction numbers don't carry over between files, so
+    /// queued operations go back to waiting for a commit.
     mutating func restart() {
         let old = exchange(&self, with: PageBatches())
         waiting = old.waiting.map { Waiting(operation: $0.operation) }
@@ -104,18 +112,21 @@ struct PageBatches {
 
     // MARK: Batches
 
-    /// Whether another batch may be written.
+    /// Whether another batch can be committed: there aren't too many in flight, and the database isn't being replaced.
     func mayIssue(_ shared: borrowing SharedState) -> Bool {
         guard inFlight < shared.state.backend.limits.batchesInFlight else { return false }
         return !shared.awaitsDatabase
     }
 
-    /// Closes the current batch if it is due, or if an operation waits for it. Returns whether it had any changes, and
-    /// whether it was awaited.
+    /// Commits the open batch if it's due or something is waiting for it. `isIssued` says whether that produced a batch
+    /// to write, and `wasAwaited` whether an operation or shutdown forced the commit.
     mutating func issueIfDue(
         _ shared: inout SharedState, _ consensus: ConsensusHalf, into output: inout Output
     ) -> (isIssued: Bool, wasAwaited: Bool) {
         guard mayIssue(shared) else { return (false, false) }
+
+        // If something is waiting, commit right away. Otherwise let the backend decide by the batch's age and size, so
+        // that many writes share the cost of one commit.
         let why = reason(shared)
         let before = inFlight
         do throws(BoltError) {
@@ -130,10 +141,15 @@ struct PageBatches {
             return (false, false)
         }
         guard why != nil else { return (inFlight > before, false) }
+
+        // Everything applied so far is now in transaction `issued` or an earlier one, so that's what the new operations
+        // wait for. This holds even if there was nothing to commit, when the previous batch may still be in flight.
         for position in waiting.indices where waiting[position].transaction == nil {
             waiting[position].transaction = issued
             switch waiting[position].operation {
             case .offer, .save:
+                // Capture the snapshot now, while the state in memory matches the batch. By the time the batch is
+                // durable, the applied index and the membership may have moved on.
                 waiting[position].members = Snapshot(
                     data: shared.state.membership.snapshotData, metadata: consensus.metadata(at: shared.applied))
             case .copy, .hash, .reply, .defragmentation: break
@@ -143,11 +159,13 @@ struct PageBatches {
         return (inFlight > before, true)
     }
 
-    /// Why the batch must be closed now, whatever its age. Nil if no operation waits for it.
+    /// Returns the reason to force a commit now, or nil if there's none.
     private func reason(_ shared: borrowing SharedState) -> TraceCommitReason? {
         if isClosing, !closingIsIssued { return .stop }
-        // After a start, the state in memory, such as the list of members, may be at an earlier entry than the
-        // database. Applying the entries in between updates that state. Wait until both are at the same index.
+
+        // After a restart, in-memory state such as the membership can be behind the database until the entries in
+        // between have been replayed. A snapshot captured then wouldn't match the file, so wait for the replay to
+        // finish.
         guard let first = waiting.first(where: { $0.transaction == nil }), shared.hasReplayed else { return nil }
         switch first.operation {
         case .copy, .hash: return .reader
@@ -157,6 +175,7 @@ struct PageBatches {
         }
     }
 
+    /// Puts a committed batch in flight. It goes to the shell as soon as `release` allows.
     private mutating func issue(
         _ batch: PageBatch, _ why: TraceCommitReason, _ shared: borrowing SharedState, into output: inout Output
     ) {
@@ -172,14 +191,18 @@ struct PageBatches {
         release(upTo: shared.raft.durable, into: &output)
     }
 
-    /// Passes batches to the shell once the log on disk contains their entries (Member-M6).
+    /// Hands the shell, in order, the held batches whose entries are all durable in this member's WAL.
     mutating func release(upTo durableEntry: LogIndex, into output: inout Output) {
+        // An entry is committed once a quorum has it on disk, and that quorum needn't include this member. So we might
+        // apply entry 10 while our own WAL is only fsynced up to 9. If the batch reached the disk first and we crashed,
+        // we'd restart with an applied index past the end of our log. The database on disk must never contain an entry
+        // that the WAL on disk lacks (Member-M6).
         while let first = held.first, first.last <= durableEntry {
             output.effects.append(.pages(held.removeFirst().batch))
         }
     }
 
-    /// The oldest batch in flight is durable. Returns the trace event that reports it.
+    /// Records that the oldest batch in flight is durable, and returns the trace event for that.
     mutating func noteDurable(_ report: PagesDurable, _ shared: inout SharedState) -> EventSequence {
         let event = shared.trace.emit(report, because: events.isEmpty ? .none : events.removeFirst())
         shared.state.backend.becameDurable(report.transaction)

@@ -1,8 +1,9 @@
-// PinnedVersions.swift: reading the database file for minutes while the member continues to write it.
+// PinnedVersions.swift: reading a consistent database file while the member keeps writing to it.
 //
-// A pinned version is the database as of one transaction. Its pages are not reused until `unpin`, so its reader sees
-// none of the later changes. Three operations pin one: a backup by an operator, a hash of the whole file, and a
-// snapshot for a follower.
+// A backup, a whole-file hash or a snapshot for a follower can take minutes, and we can't stop writes for that long.
+// Instead, the reader pins a version: a read-only snapshot of the B+tree as of one transaction, like a read transaction
+// in bbolt. Writes copy pages rather than changing them, and a pinned version's pages aren't reused until `unpin`, so
+// the reader never sees a later change:
 //
 //     transaction 80   pinned by a backup    page 7: a = 1
 //     transaction 81   put a 2               page 9: a = 2, because page 7 must stay as it is
@@ -13,25 +14,29 @@
 import Backend
 import BoltFile
 
+/// Tracks the pinned versions, including those that outlive their database when the leader's snapshot replaces it.
 struct PinnedVersions {
-    /// The transactions of the pinned versions, once for each reader.
+    /// The transaction numbers pinned in the current database, one element per reader.
     private var current: [UInt64] = []
-    /// The same for versions of a database that was replaced while they were pinned.
+    /// The transaction numbers still pinned in databases that have since been replaced.
     private var replaced: [UInt64] = []
 
     /// The number of readers of pinned versions.
     var count: Int { current.count + replaced.count }
 
+    /// Pins the latest durable version. The caller must `unpin` it, or its pages can never be reused.
     mutating func pin(_ backend: inout Backend) -> FrozenVersion {
         let version = backend.pin()
         current.append(version.meta.transaction)
         return version
     }
 
-    /// A version is known only by the number of its transaction. If a replaced database and the current one both have
-    /// a pinned version with this number, either reader may be the one that has finished. Releasing the replaced one
-    /// first is safe: at worst, the current one keeps its pages until the other reader has finished, too.
+    /// Releases one reader's pin, whether it's on the current database or a replaced one.
     mutating func unpin(_ version: FrozenVersion, in backend: inout Backend) {
+        // We identify a version only by its transaction number. If transaction 80 is pinned in both a replaced database
+        // and the current one, we can't tell which reader has finished, so we assume it's the old one. At worst, the
+        // current database keeps its pages until both are done. Guessing the other way could free pages that are still
+        // being read.
         if let position = replaced.firstIndex(of: version.meta.transaction) {
             replaced.remove(at: position)
         } else if let position = current.firstIndex(of: version.meta.transaction) {
@@ -40,6 +45,6 @@ struct PinnedVersions {
         }
     }
 
-    /// Remembers that the pinned versions belong to a database that is replaced.
+    /// Records that the database is being replaced, so the existing pins aren't released on the new backend.
     mutating func noteReplacement() { replaced += exchange(&current, with: []) }
 }

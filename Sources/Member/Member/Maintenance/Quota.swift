@@ -1,26 +1,25 @@
 // Quota.swift: limits the size of the database.
 //
-// A full disk would stop the member at an unpredictable moment. To prevent that, the database has a quota
-// (`--quota-backend-bytes`; the default is 2 GiB, and a negative value means no limit). A write must fit:
+// Running out of disk space would stop a member at an unpredictable moment, so the database has a quota
+// (`--quota-backend-bytes`, 2 GiB by default, or negative for no limit). Before a member proposes a write, it checks
+// that the write fits:
 //
-//     size of the file + cost of the write < quota
+//     file size + cost of the write < quota
 //
 //     cost of a put            256 + key + value       256 bytes is an estimate for the key's metadata
-//     cost of a transaction    the larger sum of the puts in its two branches; one without a put always fits
+//     cost of a transaction    the total for the puts in its costlier branch; with no puts, it always fits
 //     cost of a new lease      64
 //
-// WHEN THE QUOTA IS REACHED, the member raises the alarm NOSPACE, and the client gets the error "database space
-// exceeded". From then on, all members reject puts and new leases until an operator clears the alarm
-// (Alarms/Alarms.swift). Deletions and compactions are still applied, because they free space.
+// If it doesn't, the member raises a NOSPACE alarm and the client gets "database space exceeded". From then on, every
+// member rejects puts and new leases until an operator clears the alarm (Alarms/Alarms.swift). Deletes and compactions
+// still work, since they're how you free up space.
 //
-// COUNTING ONLY THE PAGES IN USE. A compaction frees pages, but the file stays as large as it is, so the database can
-// be full although most of it is free, until an operator defragments it and clears the alarm. With
-// `quotaCountsPagesInUse` (--experimental-quota-counts-pages-in-use), free pages do not count, because new data will
-// use them. Then a compaction is sufficient. Each member clears its own alarm as soon as a tenth of its quota is
-// available again. The leader does this for members that have left, or that were in the cluster from which the database
-// was restored.
+// Compaction frees pages but doesn't shrink the file, so a mostly empty database can stay "full" until an operator
+// defragments it and clears the alarm. With `quotaCountsPagesInUse` (--experimental-quota-counts-pages-in-use), free
+// pages don't count, because new data will reuse them. A compaction is then all it takes, and the alarm is cleared
+// automatically.
 //
-// COST     a put: an addition and a comparison before it is proposed, and one branch when it is applied.
+// COST       An addition and a comparison before a put is proposed, and one branch when it's applied.
 // IN ETCD    server/storage/quota.go: BackendQuota.
 // READ NEXT  Defragmenting.swift
 // SHOWN BY   QuotaTests, ProcessTests
@@ -36,9 +35,9 @@ import RaftMessages
 import StateMachine
 
 struct Quota {
-    /// Whether the database file was larger than its quota at the last page batch.
+    /// Whether the database had reached its quota at the last page batch. `check` resets it.
     private var isExceeded = false
-    /// When this member may next propose to clear its alarm about a full database.
+    /// The earliest time this member can next propose clearing a NOSPACE alarm.
     private var nextClearing: Int64 = 0
 
     /// The estimated size of a put in addition to its key and value.
@@ -48,7 +47,7 @@ struct Quota {
 
     static func cost(_ put: PutRequest.View) -> Int { overheadBytes + put.key.count + put.value.count }
 
-    /// Includes nested transactions.
+    /// The cost of the more expensive branch, since we don't know yet which will run. Includes nested transactions.
     static func cost(_ txn: TxnRequest.View) -> Int { max(cost(txn.success), cost(txn.failure)) }
 
     private static func cost(_ branch: RepeatedView<RequestOp.View>) -> Int {
@@ -68,33 +67,43 @@ struct Quota {
         return cost < shared.options.quotaBytes - used
     }
 
-    /// Whether a transaction fits. `bytes` is the size of its message.
+    /// Whether a transaction fits. `bytes` is its encoded size.
     static func hasSpace(for txn: TxnRequest.View, bytes: Int, _ shared: borrowing SharedState) -> Bool {
-        // An upper bound that needs no decoding: a put inside a transaction takes at least four bytes of the message.
+        // This fast path is an optimization you can skip. Each put takes at least four bytes of the message, which
+        // gives us an upper bound on the cost without decoding anything.
         if hasSpace(for: bytes + overheadBytes * (1 + bytes / 4), shared) { return true }
+
+        // Otherwise work out the real cost. A transaction with no puts is allowed even over quota, so that clients can
+        // still delete keys.
         let cost = cost(txn)
         return hasSpace(for: cost, shared) || cost == 0
     }
 
-    /// Rejects a write that does not fit. If this member has not raised its alarm yet, it proposes the alarm now, and
-    /// the client gets the error when that entry is applied. `denied` is the error of a user who may not write this:
-    /// the alarm would stop the writes of all others.
+    /// Rejects a write that doesn't fit, raising this member's NOSPACE alarm first if necessary. If the user isn't
+    /// allowed to make the write, pass the permission error as `denied`.
     static func reject(
         _ call: Call, unless denied: APIError? = nil, _ proposals: inout Proposals, _ shared: inout SharedState,
         into output: inout Output
     ) {
+        // Fail right away if the member can't take requests or its alarm is already raised. Do the same for a user
+        // without permission, who mustn't be able to trigger an alarm that blocks everyone else's writes.
         if let error = shared.rejection() ?? (shared.state.alarms.contains(.nospace, of: shared.id) ? .noSpace : denied)
         {
             return shared.reject(call, error, into: &output)
         }
+
+        // Propose the alarm in place of the write. The client gets its error when that entry is applied, so by the time
+        // it sees the error, the alarm is in effect.
         let number = shared.numbers.next()
         let entry = Entry(AlarmCalls.command(.activate, .nospace, of: shared.id), number: number)
         proposals.queueEntry(entry.data, number, of: call, for: .outOfSpace, &shared, into: &output)
     }
 
-    /// If the quota counts only the pages in use, proposes to clear an alarm as soon as a tenth of the quota is
-    /// available again.
+    /// Proposes clearing a NOSPACE alarm once there's room again. Does nothing unless `quotaCountsPagesInUse` is set.
     mutating func clearAlarmIfSpaceIsFree(_ proposals: inout Proposals, _ shared: inout SharedState) {
+        // A member only knows its own database's size, so each clears its own alarm. The leader also clears alarms
+        // whose owner is gone, because it was removed or belonged to the cluster this database was restored from.
+        // Waiting until a tenth of the quota is available keeps the alarm from flapping.
         guard shared.options.quotaCountsPagesInUse, shared.state.alarms.contains(.nospace), shared.now >= nextClearing,
             shared.raft.leader != .none,
             let alarm = shared.state.alarms.active.first(where: {
@@ -107,20 +116,21 @@ struct Quota {
         proposals.queueOwnCommand(AlarmCalls.command(.deactivate, .nospace, of: alarm.memberID), &shared)
     }
 
-    /// Compares the size of the file with the quota, once for each page batch.
+    /// Compares the database's size with the quota. Called once per page batch, so that applying a write only has to
+    /// test a flag.
     mutating func noteFileSize(_ shared: borrowing SharedState) { isExceeded = !Self.hasSpace(for: 0, shared) }
 
-    /// Raises the alarm after a write that this member has applied beyond its quota.
-    ///
-    /// Writes from other members must be applied even if they do not fit here, because the others apply them too. This
-    /// member then also raises the alarm, so that no further writes follow. It compares the size of its file with the
-    /// quota once per page batch, and not for each write. (etcd returns an error for such a write, although it has
-    /// applied it.)
+    /// Call this after applying a write. Proposes a NOSPACE alarm if this member's database is over its quota.
     mutating func check(after command: Command, _ proposals: inout Proposals, _ shared: inout SharedState)
         throws(StopReason)
     {
+        // A write that fit on the member that proposed it may not fit here, since file sizes and quotas can differ.
+        // This member still has to apply it, or its data would diverge from the others'. All it can do is raise the
+        // alarm, which stops later writes on every member at the same log index. (etcd also applies such a write, but
+        // returns an error for it.)
         guard isExceeded else { return }
-        // The next page batch sets this again if the file is still too large, which limits the alarms to one per batch.
+
+        // The next batch sets the flag again if we're still over quota, so we propose at most one alarm per batch.
         isExceeded = false
         guard try command.needsSpace(), !shared.state.alarms.contains(.nospace) else { return }
         proposals.queueOwnCommand(AlarmCalls.command(.activate, .nospace, of: shared.id), &shared)

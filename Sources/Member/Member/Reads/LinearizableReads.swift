@@ -1,24 +1,24 @@
-// LinearizableReads.swift: reads that see every acknowledged write, a thousand at a time.
+// LinearizableReads.swift: batching reads that must see every acknowledged write.
 //
-// A member's data may be old, and even a leader may have been replaced without knowing it yet. That is why a
-// linearizable read first asks Raft for the ReadIndex, the index that was committed when the read arrived
-// (Raft/Reads.swift). It waits until this member has applied that index, and then reads locally.
+// A member can't just answer from its own data. A follower may be behind, and even a leader may have been replaced
+// without knowing it yet. So a linearizable read first asks Raft for a ReadIndex, a log index that covers everything
+// committed before the read arrived (Raft/Reads.swift; thesis 6.4). Once this member has applied that index, it's safe
+// to read locally.
 //
-// Getting the ReadIndex costs one round of heartbeats. The member batches the reads, so one round serves all that wait:
+// Getting a ReadIndex costs a round of heartbeats, so we batch reads and let a thousand of them share one round. Each
+// read moves through three queues:
 //
-//     gathering   reads that arrived since the last request was sent           r7 r8 r9
+//     gathering   reads that arrived since the last batch was closed           r7 r8 r9
 //                    | finishTurn, when no request is in flight or the newest is 4 ms old
-//     requested   batches that wait for their ReadIndex                        [r3 r4] [r5 r6]
-//                    | Raft reports the ReadIndex, such as 40
-//     known       reads that wait until entry 40 is applied                    r1 r2
+//     requested   batches waiting for their ReadIndex                          [r3 r4] [r5 r6]
+//                    | Raft reports the ReadIndex, say 40
+//     known       batches waiting for entry 40 to be applied                   [r1 r2]
 //                    | applied >= 40
 //     served
 //
-// A read can't join a request that's already in flight. That ReadIndex only covers the writes that were committed when
-// it was requested, and more may have been acknowledged since.
-//
-// RULES    Member-R1  a read is never served from a state older than its ReadIndex (Member-M3).
-//          Member-R2  a batch never uses the ReadIndex that was requested for an earlier batch.
+// RULES    Member-R1  a read is never served from a state older than its ReadIndex, so it sees every write that was
+//              acknowledged before it arrived (Member-M3).
+//          Member-R2  a batch never uses a ReadIndex that was requested for an earlier batch.
 // IN ETCD    server/etcdserver/read/read.go: LinearizableReadLoop.
 // READ NEXT  LongReads.swift
 
@@ -29,21 +29,24 @@ import Raft
 import Trace
 import Work
 
-/// A read that waits until this member has applied everything that was committed at its arrival.
+/// A read that's waiting for this member to apply everything that was committed before it arrived.
 struct LinearizableRead {
     let method: Member.Method
-    /// A copy, because the network reuses its buffer.
+    /// The encoded request. We keep a copy because the network layer reuses its buffer.
     let message: ByteSlice
-    /// The trace event that reported the wait.
+    /// The trace event emitted when the read was queued.
     let waitEvent: EventSequence
 }
 
+/// Queues linearizable reads until it's safe to serve them. The queues only hold request IDs. The reads themselves are
+/// in the table of waiting requests (WaitingRequests.swift).
 struct LinearizableReads {
-    /// One ReadIndex request and the reads that wait for it.
+    /// A ReadIndex request and the batch of reads waiting for it.
     private struct IndexRequest {
-        /// Its number in traces.
+        /// The batch number shown in traces.
         var batch: UInt64
-        /// The context of its first attempt. Contexts are increasing numbers, which Raft returns with the ReadIndex.
+        /// The context of the first attempt. A context is an increasing number that we attach to each attempt, and that
+        /// Raft echoes back with the ReadIndex.
         var firstContext: UInt64
         /// The time of the first attempt, in milliseconds.
         var since: Int64
@@ -51,16 +54,16 @@ struct LinearizableReads {
         var event: EventSequence
     }
 
-    /// Reads that can be answered when an index is applied.
+    /// A batch that can be answered once `index` has been applied.
     private struct Known {
         var index: LogIndex
         var readers: ArraySlice<RequestID>
         var event: EventSequence
-        /// The answer, if their ReadIndex request has failed.
+        /// If the ReadIndex request failed, the error to send to each read.
         var error: APIError?
     }
 
-    /// These wait for the next ReadIndex request.
+    /// The reads that will form the next batch.
     private var gathering: [RequestID] = []
     private var nextBatch: UInt64 = 1
     /// The ReadIndex requests in flight, oldest first.
@@ -71,24 +74,25 @@ struct LinearizableReads {
     /// We don't pipeline requests to an etcd leader. Each would cause a round of heartbeats, and etcd resends up to a
     /// megabyte of entries for every heartbeat response from a follower that it's probing.
     var isLeaderEtcd = false
-    /// These wait until their index is applied.
+    /// Batches waiting for their index to be applied. Failed batches go at the front.
     private var known: [Known] = []
-    /// For the metrics: how many requests got no ReadIndex, and how many attempts got theirs too late or not at all.
+    /// Metrics. `failed` counts batches that never got a ReadIndex, and `slow` counts late responses and timeouts.
     private(set) var indexCounts = (failed: 0, slow: 0)
-    /// The number of waiting reads, and the size of their messages.
+    /// The number of waiting reads and the total size of their messages.
     private(set) var count = 0
     private(set) var byteCount = 0
 
     private static let byteLimit = threshold(64 << 20, atLeast: 100)
-    /// The time between two attempts.
+    /// How long we wait for a ReadIndex before asking again.
     private static let retryMilliseconds: Int64 = 500
+    /// The most batches that can be in flight at once.
     private static let maxRequests = threshold(32, atLeast: 1)
     /// How long a request in flight may hold up the next batch. On a fast network the response arrives sooner, and
     /// waiting for it makes the batches large, which saves CPU time. On a slow one, we pipeline the requests instead of
     /// waiting up to a round trip. The clock only decides when to ask, so a wrong one can't cause a stale read.
     static let batchMilliseconds: Int64 = 4
 
-    /// Adds a read to those that wait for the next ReadIndex request, unless too many wait, as they may without a leader.
+    /// Adds a read to the next batch. Rejects it if too many are already waiting, as can happen when there's no leader.
     mutating func add(
         _ method: Member.Method, _ message: ByteView, of call: Call, _ shared: inout SharedState,
         into output: inout Output
@@ -101,12 +105,16 @@ struct LinearizableReads {
             because: call.arrival)
         count += 1
         byteCount += message.count
+
+        // The read has to wait for the next ReadIndex request, even if one is already in flight. Suppose the leader has
+        // picked index 40 for that one, and its response is still on the way. Meanwhile a client's write commits at 41
+        // and is acknowledged, and the client sends this read. Serving it at 40 would miss the client's own write.
         gathering.append(call.id)
         let read = LinearizableRead(method: method, message: ByteSlice(copying: message), waitEvent: event)
         shared.wait(call, for: .readIndex(read))
     }
 
-    /// Updates the limits after a read has left the table of waiting requests.
+    /// Stops counting a read against the limits. Call it when the read leaves the table of waiting requests.
     mutating func forget(_ read: LinearizableRead) {
         count -= 1
         byteCount -= read.message.count
@@ -123,23 +131,34 @@ struct LinearizableReads {
     /// When to request a ReadIndex for the gathered reads. Nil if there are none, or they have to wait for a response.
     private func nextBatchTime(_ shared: borrowing SharedState) -> Int64? {
         if gathering.isEmpty { return nil }
+
+        // With nothing in flight, ask right away, so a lone read doesn't pay for batching.
         guard let newest = requested.last?.since else { return .atOnce }
+
+        // The rest is an optimization that you can skip on a first read. It would be correct to always wait for the
+        // response, but if that's slow to arrive, we pipeline another request behind it (see `batchMilliseconds`).
         guard requested.count < Self.maxRequests, shared.raft.leader != .none, !isLeaderEtcd else { return nil }
         return newest + Self.batchMilliseconds
     }
 
-    /// Requests a ReadIndex if a batch or a retry is due.
-    ///
-    /// Requests and responses can get lost, so the member asks again after half a second. One retry serves all batches
-    /// in flight. A late response to an earlier attempt still counts, since the network may simply be that slow.
+    /// Asks Raft for a ReadIndex if a new batch or a retry is due. Called at the end of each turn (event loop
+    /// iteration), so reads that arrive together share a request.
     mutating func requestIndex(_ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output)
     {
+        // The request or its response can get lost, and Raft drops the request if it doesn't know of a leader. So we
+        // ask again after half a second, even if there's no new batch.
         let isBatchDue = shared.now >= nextBatchTime(shared) ?? .max
         guard isBatchDue || !requested.isEmpty && shared.now >= retryAt else { return }
+
+        // Every attempt gets a higher number than the last, which lets `indexKnown` tell which batches were already
+        // closed when we asked. The response will be valid for all of those, so one attempt doubles as a retry for
+        // every batch in flight.
         let number = shared.numbers.next()
         (lastContext, retryAt) = (number, shared.now + Self.retryMilliseconds)
         if isBatchDue { closeBatch(shared) }
 
+        // Hand the request to Raft, with the number as its 8-byte big-endian context. A leader confirms its leadership
+        // with a quorum, and a follower forwards the request to the leader.
         let context = ByteSlice(backward: 8) { bytes in
             for shift in stride(from: 0, to: 64, by: 8) { bytes.prepend(UInt8(truncatingIfNeeded: number >> shift)) }
         }
@@ -166,15 +185,26 @@ struct LinearizableReads {
         nextBatch += 1
     }
 
-    /// Takes a ReadIndex that Raft has reported. Returns false if no batch can use it.
+    /// Assigns a ReadIndex from Raft to every batch that can safely use it. Returns false if there are none.
     mutating func indexKnown(_ index: LogIndex, _ context: ByteSlice, _ shared: borrowing SharedState) -> Bool {
-        // The index is valid for the batches that were already closed when we asked for it (Member-R2).
+        // The index is only valid for batches that were already closed when we asked for it (Member-R2). Say the
+        // batches in flight were first requested with contexts 7, 8 and 9, and this is the response to 8. It covers
+        // batch 7 too, since a newer index than necessary is harmless. But batch 9 has to keep waiting, because its
+        // reads may have arrived after a write that this index doesn't include.
+        //
+        // We compare against each batch's first attempt, so a late response still counts after a retry. Otherwise no
+        // read would ever finish on a network whose round-trip time exceeds the retry interval.
         let number: UInt64 = context.count == 8 ? context.view.bigEndian(at: 0) : 0
         let covered = requested.prefix { $0.firstContext <= number }.count
+
+        // Ignore the response if its batches have already been answered or failed, or if its context is higher than any
+        // we've sent.
         guard covered > 0, number <= lastContext else {
             indexCounts.slow += 1
             return false
         }
+
+        // The index is committed, but this member may not have applied it yet, so the batches move on to wait for that.
         for request in requested[..<covered] {
             let event = shared.trace.emit(
                 ReadIndexKnown(batch: request.batch, index: index, applied: shared.applied), because: request.event)
@@ -184,18 +214,22 @@ struct LinearizableReads {
         return true
     }
 
-    /// Fails the oldest batch in flight, and has the others retry right away. Returns false if there is none.
+    /// Fails the oldest batch in flight and has the others retry right away. Returns false if nothing is in flight.
+    ///
+    /// This happens on a timeout, and also when the leader changes. etcd clients expect that error and will retry.
     mutating func fail(_ error: APIError) -> Bool {
         guard !requested.isEmpty else { return false }
         let request = requested.removeFirst()
         retryAt = .atOnce
         indexCounts.failed += 1
+
+        // The batch may be huge, so let `takeDue` send the errors a few at a time. Putting it at the front with index
+        // zero makes it due immediately.
         known.insert(Known(index: .zero, readers: request.readers[...], event: .none, error: error), at: 0)
         return true
     }
 
-    /// The same after the request timeout. A batch also fails when the leader changes: etcd clients expect that error
-    /// and try again.
+    /// Fails the oldest batch in flight if it has reached the request timeout. Returns whether it did.
     mutating func expire(_ shared: borrowing SharedState) -> Bool {
         guard let since = requested.first?.since, shared.now >= since + shared.options.requestMilliseconds else {
             return false
@@ -206,13 +240,19 @@ struct LinearizableReads {
 
     // MARK: Serving
 
+    /// Whether the batch at the front of the queue is ready to be answered.
     func areDue(_ shared: borrowing SharedState) -> Bool { !known.isEmpty && known[0].index <= shared.applied }
 
-    /// The next read whose index is applied, and the trace event that has reported that index. A hundred thousand
-    /// may wait for one index, so each turn takes only some of them.
+    /// Removes and returns the next read that's safe to serve, along with the trace event that reported its ReadIndex.
+    /// Rejects reads from failed batches along the way. Returns nil if no read is due or this turn's budget is spent.
     mutating func takeDue(_ shared: inout SharedState, into output: inout Output) -> (
         Call, LinearizableRead, EventSequence
     )? {
+        // A read is only released once the applied index has reached its ReadIndex (Member-R1). Any earlier, and the
+        // store could still be missing an acknowledged write.
+        //
+        // A hundred thousand reads may be waiting for the same index, and serving them all at once would hold up
+        // heartbeats. So each one is charged to the turn's budget, and the rest wait for the next turn.
         while areDue(shared), !shared.hasFailed, !shared.turn.dueReads.isSpent {
             let id = known[0].readers.popFirst()
             let event = known[0].event
@@ -220,7 +260,8 @@ struct LinearizableReads {
             if known[0].readers.isEmpty { known.removeFirst() }
             guard let id else { continue }
             shared.turn.dueReads.spend(Cost.request)
-            // The read may have been cancelled.
+
+            // A canceled read leaves its ID behind in the batch, so skip any that are no longer waiting.
             guard let request = shared.waiting.take(id), case .readIndex(let read) = request.work else { continue }
             forget(read)
             guard let error else { return (request.call, read, event) }

@@ -1,23 +1,24 @@
-// LongReads.swift: how reads of any size share the member's thread, and how their bytes reach slow clients.
+// LongReads.swift: scheduling large reads and sending their responses to slow clients.
 //
-// One thread owns the member. If it served a range of a million keys in one go, heartbeats would wait for half a
-// second. Instead, a read works for one slice at a time (MVCC/Ranges/Reader.swift), and after each slice it
+// A member runs on a single thread. If it served a range of a million keys in one go, heartbeats would stall for half a
+// second. So a read runs one slice (a bounded piece of work) at a time, as described in MVCC/Ranges/Reader.swift. What
+// happens next depends on what the slice produced:
 //
-//     has nothing to send yet      it joins the queue, in which connections take turns
-//     has its whole response       the call ends. Most reads do so in their first slice, at their arrival
-//     has a size, or a piece       it is PAUSED until its client has read that, and the shell calls `continueStream`
+//     nothing to send yet         the read joins a queue, which is served round-robin by connection
+//     the whole response          the call ends. Most reads get here in their first slice, as soon as they arrive
+//     the response's size,        the read is paused until the client is ready for more, at which point the shell
+//     or a piece of it            (the I/O code that drives the member) calls `continueStream`
 //
-// MEMORY. If all reads together exceed their limit, the one that has just grown gets `too many requests`. If its
-// connection has only a few short requests, the connections that use the most memory lose their reads instead.
+// An unfinished read ties up two resources, so we limit both. One is memory: if all reads together use too much, some
+// of them fail with `too many requests` (see `freeMemory`). The other is history: compaction can't delete revisions
+// that a read still needs, and the database file grows in the meantime. So we abort a response, and the client has to
+// retry, when:
 //
-// TIME. No compaction can remove what a read still needs, so the file grows meanwhile. A client therefore loses its
-// response, and has to ask again:
+//     the client has read nothing for 70 s (ten request timeouts)
+//     the client has read nothing for 7 s and is blocking a compaction
+//     the read is blocking a compaction that has waited 70 s, or 7 s if the read is a paused RangeStream
 //
-//     if it has read nothing for 70 s (ten request timeouts)
-//     if it has read nothing for 7 s, and a compaction waits for it
-//     if it has delayed a compaction for 70 s; a paused RangeStream, for 7 s
-//
-// IN ETCD    server/etcdserver/v3_server.go: Range. A long read keeps only its own goroutine busy.
+// IN ETCD    server/etcdserver/v3_server.go: Range. A long read only ties up its own goroutine.
 // READ NEXT  ReadKinds.swift
 // SHOWN BY   LongReadTests, StreamTests, ExpensiveRequestTests
 
@@ -30,18 +31,19 @@ import StateMachine
 import Trace
 import Work
 
-/// A read that works in slices.
+/// A read that can be run one slice at a time.
 protocol LongRead: AnyObject {
-    /// Continues until the budget is spent, and appends what is ready to be sent.
+    /// Runs until the read finishes or `budget` is spent, and appends anything that's ready to send to `bytes`.
     func runSlice(_ shared: inout SharedState, _ budget: inout Budget, into bytes: inout ByteBuffer) throws(StoreError)
         -> SliceOutput
-    /// The memory that it keeps until its next slice.
+    /// How much memory the read holds on to between slices.
     var heldBytes: Int { get }
-    /// Releases its revisions and pages, after its last slice or earlier.
+    /// Releases the revisions and pages that the read has pinned. Called whether it finished or was aborted.
     func end(_ shared: inout SharedState)
-    /// Whether it is the response to an entry, which has been executed whatever happens to the read.
+    /// Whether this is the response to a write. If so, the write has already been applied, even if the read fails.
     var isWrite: Bool { get }
-    /// The oldest revision that a compaction must leave to its client. Nil if no client decides how long that takes.
+    /// The oldest revision that the read protects from compaction, and whether it's a RangeStream. Nil if a slow client
+    /// can't make this read hold up a compaction.
     var history: (oldest: Revision, isStream: Bool)? { get }
 }
 
@@ -51,17 +53,18 @@ extension LongRead {
     var history: (oldest: Revision, isStream: Bool)? { nil }
 }
 
+/// Schedules the reads that are in progress, and enforces their memory limit and timeouts.
 struct LongReads {
-    /// A read in the table of waiting requests.
+    /// A read in progress, as stored in the table of waiting requests.
     final class Read {
         fileprivate let operation: any LongRead
-        /// The trace event that caused it.
+        /// The trace event that led to this read.
         fileprivate let cause: EventSequence
         /// Its share of `LongReads.heldBytes`.
         fileprivate var heldBytes = 0
-        /// The size of its response, once the shell knows it.
+        /// The total size of the response, once it's been measured and reported to the shell.
         fileprivate var byteCount: Int?
-        /// Since when it has waited for its client. Nil while it is in the queue.
+        /// When the read started waiting for its client, or nil if it isn't paused.
         fileprivate var pausedSince: Int64?
 
         fileprivate init(_ operation: any LongRead, because cause: EventSequence) {
@@ -70,20 +73,21 @@ struct LongReads {
         }
     }
 
-    /// The reads that have needed more than one slice, and those of them that can continue. The queue may also contain
-    /// some that have been cancelled.
+    /// Every unfinished read, whether it's queued or paused.
     private var all: Set<RequestID> = []
+    /// The reads that are ready for another slice, grouped by connection. It may still list reads that have ended.
     private var queue = FairQueue<UInt64, RequestID>()
+    /// The total memory that reads are holding between slices.
     private(set) var heldBytes = 0
-    /// Since when a compaction has waited for reads.
+    /// When reads started blocking a compaction, or nil if they aren't blocking one.
     private var compactionWaitsSince: Int64?
-    /// There can be thousands of reads, so their times are checked only once per tick.
+    /// When to next look for timeouts. There can be thousands of reads, so we only scan them once per tick.
     private var nextCheck = Int64.min
 
     var count: Int { all.count }
     var hasWork: Bool { !queue.isEmpty }
 
-    /// Runs the first slice.
+    /// Starts a read and runs its first slice immediately, so a short read doesn't have to queue behind long ones.
     mutating func begin(
         _ operation: any LongRead, for call: Call, because cause: EventSequence, _ shared: inout SharedState,
         into output: inout Output
@@ -93,21 +97,28 @@ struct LongReads {
         shared.turn.count(slice)
     }
 
-    /// The same for a read that begins in the queue.
+    /// Like `begin`, but the read waits in the queue for its first slice.
     mutating func enqueue(_ operation: any LongRead, for call: Call, _ shared: inout SharedState) {
         all.insert(call.id)
         shared.wait(call, for: .slices(Read(operation, because: call.arrival)))
         queue.append(call.id, of: call.connection.number)
     }
 
-    /// Runs one slice of each of the next reads, until the turn's budget is spent. A turn thus takes no longer when
-    /// more reads wait.
+    /// Aborts reads that have timed out, then runs slices of queued reads. Call it once per turn (event loop
+    /// iteration).
     mutating func runSlices(_ shared: inout SharedState, into output: inout Output) {
         endSlowReads(&shared, into: &output)
+
+        // All reads share one budget, so the turn doesn't get longer when more of them are waiting. The queue rotates
+        // between connections, so a client with a thousand reads can't starve a client with one.
         var rest = shared.turn.rest
         while !rest.isSpent, !shared.hasFailed, let (_, id) = queue.popFirst() {
             rest.spend()
             guard let request = shared.waiting[id], case .slices(let read) = request.work else { continue }
+
+            // A long response takes two passes: one to measure it, since its length is sent first, and one to send it
+            // (Response.swift). In the second pass each slice produces one piece, so the budget also sets the piece
+            // size.
             var slice = read.byteCount == nil ? shared.turn.slice : shared.options.work.budget(Self.pieceWork(shared))
             runSlice(read, request.call, &slice, &shared, into: &output)
             rest.spend(slice.spent)
@@ -115,9 +126,10 @@ struct LongReads {
         shared.turn.count(rest)
     }
 
-    /// The work for one piece, which limits it to 500 KB and one more pair.
+    /// The budget for one piece of a response, which caps it at 500 KB plus one key-value pair.
     private static func pieceWork(_ shared: borrowing SharedState) -> Int { max(1, shared.options.work.slice / 2) }
 
+    /// Runs one slice of a read and passes its output to the shell. The read ends up queued, paused or ended.
     private mutating func runSlice(
         _ read: Read, _ call: Call, _ slice: inout Budget, _ shared: inout SharedState, into output: inout Output
     ) {
@@ -125,13 +137,22 @@ struct LongReads {
         do throws(StoreError) {
             let result = try read.operation.runSlice(&shared, &slice, into: &output.bytes)
             let count = output.bytes.count - start
+
+            // If there's more to do, keep the read for later. One that produced output is paused until its client is
+            // ready for more. Without this backpressure, a slow client's entire response would pile up in memory. The
+            // read may also be aborted here for exceeding the memory limit, in which case we discard this slice's
+            // bytes.
             guard result.isLast || keep(read, call, isPaused: result != .nothing, &shared, into: &output) else {
                 return output.bytes.truncate(to: start)
             }
+
+            // Tell the shell what the slice produced.
             switch result {
             case .nothing: break
             case .whole: output.reply(call.id, since: start)
             case .size(let byteCount, let excess):
+                // The measuring pass is done. The shell also needs to know how big a piece can get, so it can wait
+                // until it has memory for one. That's a kilobyte per work unit, plus however far a piece can overshoot.
                 read.byteCount = byteCount
                 let pieceBytes = min(byteCount, Self.pieceWork(shared) << 10 + excess)
                 output.effects.append(.measured(call.id, byteCount: byteCount, pieceBytes: pieceBytes))
@@ -144,11 +165,14 @@ struct LongReads {
             output.bytes.truncate(to: start)
             shared.readFailed(error, for: call, into: &output)
         }
+
+        // The read has either finished or failed, so release everything it holds.
         shared.waiting.take(call.id)
         forget(read, of: call.id, &shared)
     }
 
-    /// Lets a read wait for its next slice. Returns false if it was rejected for lack of memory.
+    /// Queues or pauses an unfinished read and accounts for its memory. Returns false if it had to be aborted to stay
+    /// within the memory limit.
     private mutating func keep(
         _ read: Read, _ call: Call, isPaused: Bool, _ shared: inout SharedState, into output: inout Output
     ) -> Bool {
@@ -161,7 +185,7 @@ struct LongReads {
         return all.contains(call.id)
     }
 
-    /// Call this when the client is ready for the next piece or message.
+    /// Puts a paused read back in the queue. Call it when the client is ready for the next piece or stream message.
     mutating func resume(_ id: RequestID, _ shared: borrowing SharedState) {
         guard let request = shared.waiting[id], case .slices(let read) = request.work, read.pausedSince.take() != nil
         else { return }
@@ -170,47 +194,73 @@ struct LongReads {
 
     // MARK: Limits
 
+    /// Aborts one or more reads after `grown` has pushed their total memory over the limit.
     private mutating func freeMemory(
         for grown: Read, _ call: Call, _ shared: inout SharedState, into output: inout Output
     ) {
         let limit = shared.options.readBytes
+
+        // By default, we abort the read that just grew.
         var victims = [(call: call, read: grown)]
+
+        // On its own, that would let one greedy client fill the memory and make everyone else's reads fail. So if this
+        // read's connection has only a few short requests, and the read needs no more than half the limit, we go after
+        // the heaviest users instead. Add up each connection's memory, and put the reads of the largest ones first.
         if call.connection.holdsLittle, grown.heldBytes <= limit / 2 {
             victims = inOrder(shared).filter { $0.read.heldBytes > 0 }
             var bytes: [UInt64: Int] = [:]
             for (call, read) in victims { bytes[call.connection.number, default: 0] += read.heldBytes }
             victims.sort { bytes[$0.call.connection.number, default: 0] > bytes[$1.call.connection.number, default: 0] }
         }
-        // It frees an eighth of the limit, so that the reads need not be sorted again for the next one.
+
+        // Abort victims until an eighth of the limit is free, or we run out of them. If we stopped right at the limit,
+        // the next read to grow would make us sort them all again.
         for (call, read) in victims where heldBytes > limit - limit / 8 {
             end(call.id, &shared)
-            // `too many requests` would claim that a write was not executed.
+
+            // A write has already been applied by now. `too many requests` would tell the client that it wasn't, and a
+            // retry would apply it twice. A timeout says that the outcome is unknown.
             shared.reject(call, read.operation.isWrite ? .timeout : .tooManyRequests, into: &output)
         }
     }
 
-    /// Ends the reads that take too long, by the table above.
+    /// Aborts reads that have exceeded one of the timeouts in the file header.
     private mutating func endSlowReads(_ shared: inout SharedState, into output: inout Output) {
+        // Track how long reads have been blocking a compaction. The timer resets as soon as it's unblocked.
         let isAwaited = shared.state.store.isCompacting && shared.state.store.isCompactionWaiting
         compactionWaitsSince = isAwaited ? compactionWaitsSince ?? shared.now : nil
         guard !all.isEmpty, shared.now >= nextCheck else { return }
         nextCheck = shared.now + shared.options.tickMilliseconds
+
+        // A set's iteration order varies between runs, so sort the expired reads to keep simulations deterministic.
         for id in all.filter({ error(forSlow: $0, shared) != nil }).sorted(by: { $0.rawValue < $1.rawValue }) {
             guard let error = error(forSlow: id, shared), let call = end(id, &shared) else { continue }
             shared.reject(call, error, into: &output)
         }
     }
 
+    /// Returns the error to abort a read with if it has taken too long, or nil if it can continue.
     private func error(forSlow id: RequestID, _ shared: borrowing SharedState) -> APIError? {
         guard case .slices(let read)? = shared.waiting[id]?.work else { return nil }
         let now = shared.now
         let timeout = shared.options.requestMilliseconds
+
+        // A client that has stopped reading can't hold on to its memory forever, even if nothing is waiting for it.
         let paused = now - (read.pausedSince ?? now)
         if paused > 10 * timeout { return .timeout }
+
+        // The stricter timeouts only apply if this read is blocking a compaction, by needing a revision older than the
+        // compaction's target.
         guard let since = compactionWaitsSince, let history = read.operation.history,
             history.oldest < shared.state.store.compacted
         else { return nil }
+
+        // A paused RangeStream gets one request timeout, counted from when it paused or when the compaction started
+        // waiting, whichever was first. Then its client is told that the revision has been compacted.
         if history.isStream, read.pausedSince != nil { return max(paused, now - since) > timeout ? .compacted : nil }
+
+        // Any other read can continue while its client keeps reading, but only for ten timeouts. Otherwise a client
+        // that took one piece every few seconds could stall the compaction for as long as its response lasted.
         return paused > timeout || now - since > 10 * timeout ? .timeout : nil
     }
 
@@ -223,7 +273,7 @@ struct LongReads {
         read.operation.end(&shared)
     }
 
-    /// Rejects all reads, because the database is replaced.
+    /// Aborts every read. Call it when a leader's snapshot replaces the database they were reading.
     mutating func endAll(_ shared: inout SharedState, into output: inout Output) {
         for (call, _) in inOrder(shared) {
             end(call.id, &shared)
@@ -231,6 +281,7 @@ struct LongReads {
         }
     }
 
+    /// Removes a read and releases its resources. Returns its call, which still needs a response.
     @discardableResult
     private mutating func end(_ id: RequestID, _ shared: inout SharedState) -> Call? {
         guard let request = shared.waiting.take(id), case .slices(let read) = request.work else { return nil }
@@ -238,7 +289,7 @@ struct LongReads {
         return request.call
     }
 
-    /// All reads, in an order that is the same in every run of a simulation.
+    /// Returns all reads sorted by request ID, which keeps simulations deterministic.
     private func inOrder(_ shared: borrowing SharedState) -> [(call: Call, read: Read)] {
         var reads: [(call: Call, read: Read)] = []
         for id in all.sorted(by: { $0.rawValue < $1.rawValue }) {

@@ -1,12 +1,17 @@
-// ReadKinds.swift: what can be read in slices.
+// ReadKinds.swift: the kinds of reads that can run in slices.
 //
-//     Response      the pairs of a get, of a transaction or of `prev_kv`, and the comparisons of a read-only transaction
-//     HashCursor    the hash of all keys up to a revision
-//     FileHash      the hash of the whole file
-//     ReplyParts    a long response that is already encoded, such as a role with a million permissions
+// LongReads.swift runs a large read one slice (a bounded piece of work) at a time, without knowing what it's reading.
+// This file adapts four types to its `LongRead` protocol, and LeaseLists.swift adds two more:
 //
-// Each of them sees one state, whatever is written between its slices. The first two read at a revision, which the
-// store keeps for them, and the third reads a pinned version of the file. LeaseLists.swift has two more kinds.
+//     Response      key-value pairs for a range request, a transaction or `prev_kv`, and the comparisons in a
+//                   read-only transaction
+//     HashCursor    a hash of all keys up to a revision
+//     FileHash      a hash of the whole database file
+//     ReplyParts    a long response that's already encoded, such as a role with a million permissions
+//
+// Writes can be applied between slices, but each read still has to see one consistent state. The first two read at a
+// fixed revision, which the store protects from compaction. The third reads a pinned version, which is a read-only
+// snapshot of the B+tree.
 //
 // READ NEXT  Watching.swift
 
@@ -43,6 +48,8 @@ extension HashCursor: LongRead {
             return .nothing
         }
         var hash = response(shared.header)
+
+        // etcd added this field in 3.6, so leave it out when we're acting as an older version.
         if !shared.versions.announced.has(.newReplies) { hash.hashRevision = .zero }
         hash.encode(into: &bytes)
         return .whole
@@ -51,6 +58,7 @@ extension HashCursor: LongRead {
     func end(_ shared: inout SharedState) { shared.state.store.abandon(self) }
 }
 
+/// Hashes a pinned version of the database, and unpins it when the read ends.
 final class FileHash: LongRead {
     private var hash: DatabaseHash
     private let version: FrozenVersion

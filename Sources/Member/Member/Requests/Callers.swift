@@ -1,27 +1,26 @@
-// Callers.swift: which user sends a request, and whether this user may make the call.
+// Callers.swift: authenticating requests and checking who may make each call.
 //
-// While auth is enabled, the shell passes the client's credentials with each request. The table of calls (EtcdAPI) says
-// who may make each call:
+// When auth is enabled, the member has to work out who sent each request and whether they're allowed to. The shell (the
+// I/O code that drives the member) passes in the client's credentials, and `Admission` checks them before the request
+// is even decoded. The call table in EtcdAPI gives each call one of five permission levels:
 //
-//     anyone    Authenticate, health checks, and AuthStatus in a cluster of 3.7
-//     user      every user who has logged in: the list of members, the status, ...
-//     keys      Range, Put, Watch, ...: users with permissions for the keys (StateMachine/AuthRules.swift)
-//     own       UserGet, RoleGet: users may ask about themselves and their own roles, and root about all
-//     root      everything else: users with the role root
+//     anyone    no login needed: Authenticate, health checks, and AuthStatus in a 3.7 cluster
+//     user      any logged-in user: MemberList, Status, ...
+//     keys      users with permission for the keys involved: Range, Put, Watch, ... (StateMachine/AuthRules.swift)
+//     own       UserGet and RoleGet: users can look up themselves and their own roles, and root can look up any
+//     root      users with the root role: everything else
 //
-// `Admission` checks this before anything else happens. A call without a rule in the table needs the role root, so a new
-// call cannot be open to all users by mistake.
+// Checking on arrival isn't enough, because permissions can change while a request waits. So we check a read at the
+// moment it picks the state it will see, and a write when it's applied. A transaction that writes is also checked
+// before it's proposed, because etcd's members disagree about one that contains a forbidden read
+// (StateMachine/AuthRules.swift).
 //
-// PERMISSIONS MAY CHANGE while a request waits. A read is therefore checked when it chooses the state that it reads, and
-// a write when it is applied. Transactions that write are also checked before they are proposed, because etcd's members
-// disagree about a forbidden read in one (StateMachine/AuthRules.swift).
-//
-// RULES    Member-C1  while auth is enabled, every request gets its `Identity` from its credentials.
-//          Member-C2  a request without credentials can only make the calls that anyone may make.
-//          Member-C3  a read never sees a state that is newer than the permissions by which it was checked.
+// RULES    Member-C1  while auth is enabled, every request's `Identity` comes from its credentials.
+//          Member-C2  a request without credentials can only make calls that are open to anyone.
+//          Member-C3  a read never sees state that's newer than the permissions it was checked against.
 // IN ETCD    server/etcdserver/v3_server.go: AuthInfoFromCtx.
 // READ NEXT  Passwords.swift
-// SHOWN BY   CallerTests, which make every call of the table as several users; WaitingReadTests
+// SHOWN BY   CallerTests, which try every call in the table as several different users; WaitingReadTests
 
 import Auth
 package import Bytes
@@ -36,28 +35,28 @@ import Work
 /// How a request proves which user sent it.
 package enum Credentials: Sendable {
     case none
-    /// A simple token (Auth/Tokens.swift).
+    /// A simple token: a random string that the member looks up in its token table (Auth/Tokens.swift).
     case token(ByteSlice)
     /// The name in a client certificate that the shell has verified.
     case certificate(ByteSlice)
-    /// The user and the auth revision in a signed token that the shell has verified.
+    /// The user and auth revision from a signed token (JWT) that the shell has verified.
     case signed(ByteSlice, revision: UInt64)
-    /// A signed token that has expired, or whose signature is wrong.
+    /// A signed token that has expired or has a bad signature, or a simple token whose login we gave up waiting for.
     case invalid
-    /// The server itself sends the request.
+    /// An internal request from the server itself, such as a health check. It runs as root.
     case server
 
     var isServer: Bool { if case .server = self { true } else { false } }
 
-    /// The entry that has created a simple token, as the token itself says.
+    /// The log index of the login that a simple token claims to come from. The client could have made it up.
     var login: LogIndex? { if case .token(let token) = self { Tokens.index(of: token) } else { nil } }
 }
 
-/// The user of a request in progress.
+/// The user a request runs as. The default value is an anonymous client.
 struct Identity {
     var name = ByteSlice()
-    /// The auth revision at which the user was identified; 0 without credentials. A simple token or a certificate is
-    /// valid at any revision: `UInt64.max`.
+    /// The auth revision (a counter of changes to users and roles) at which the user was authenticated, or 0 if there
+    /// were no credentials. Simple tokens and certificates aren't tied to a revision, so they get `UInt64.max`.
     var revision: UInt64 = 0
     /// The simple token, if the request has one.
     var token: ByteSlice?
@@ -66,7 +65,7 @@ struct Identity {
 }
 
 extension Identity {
-    /// Nil if the credentials are not valid, or not yet.
+    /// Returns nil if the credentials are invalid, which includes a token whose login this member hasn't applied yet.
     init?(_ credentials: Credentials, _ tokens: Tokens) {
         switch credentials {
         case .none: self.init()
@@ -80,18 +79,25 @@ extension Identity {
         }
     }
 
-    /// The user and the auth revision for the header of an entry.
+    /// Returns the user and auth revision to record in a log entry's header, so every member can check permissions when
+    /// it applies the entry. Credentials that aren't tied to a revision get the current one.
     func caller(atAuthRevision current: UInt64) -> Caller {
         revision > 0 ? Caller(name: name.view, revision: min(revision, current)) : Caller()
     }
 
-    /// The error if this user may not make the call now. The caller checks its keys.
+    /// Returns the error if this user isn't currently allowed to make the call, or nil. Key permissions have to be
+    /// checked separately.
     ///
-    /// A read is checked again after it has waited (Member-C3). The user's name is not enough then: a token ends with a
-    /// new password, and a deleted user's name may belong to another person by now.
+    /// A read that has waited goes through this again, so it can't see new data under old permissions (Member-C3).
     func rejection(of method: Member.Method, in state: borrowing StateMachine) -> APIError? {
         guard state.auth.isEnabled else { return nil }
+
+        // Make sure the token is still valid, since the user name alone proves nothing after a wait. A password change
+        // revokes the user's tokens, and a deleted user's name may belong to someone else by now.
         if let token, state.auth.tokens.user(of: token) == nil { return .invalidAuthToken }
+
+        // The `keys` and `own` levels depend on what's in the request, so they're checked later. A call with no level
+        // in the table requires root, which means a newly added call can't be left open by accident.
         switch method.permission {
         case .anyone, .keys, .own: return nil
         case .root where method == .command(.authStatus) && state.clusterHas(.openAuthStatus): return nil
@@ -101,13 +107,12 @@ extension Identity {
     }
 }
 
-/// Identifies the users of requests, and keeps those that are too EARLY.
+/// Authenticates incoming requests, and holds on to the ones that arrive early.
 ///
-/// A client may log in at another member, and use its token here before this member has applied the login. The token
-/// contains the index of the login's entry, and the request waits until that entry is applied. After the request
-/// timeout, the token is rejected, because it may be forged.
+/// A request is early if its client logged in at another member and uses the token here before this member has applied
+/// the login entry.
 struct Admission {
-    /// A call or a message of a watch stream, before its user is known.
+    /// A call or watch stream message that hasn't been authenticated yet.
     struct Request {
         enum Kind {
             case call(Member.Method, RequestID)
@@ -119,15 +124,20 @@ struct Admission {
         let connection: ClientConnection
     }
 
+    /// A request that's waiting for this member to apply its login.
     struct Early {
         let request: Request
         /// A copy, because the network reuses its buffer.
         let message: ByteSlice
+        /// The applied index that the request is waiting for.
         fileprivate let login: LogIndex
+        /// When it started waiting, in milliseconds.
         fileprivate let since: Int64
 
-        /// The credentials with which to try the request again. Nil if it continues to wait.
+        /// Returns the credentials to retry the request with, or nil if it should keep waiting.
         func credentialsIfDue(_ shared: borrowing SharedState) -> Credentials? {
+            // A forged token can name an index that the log will never reach, so give up after the request timeout.
+            // Retrying with invalid credentials gets the request rejected in the usual way.
             if shared.now >= since + shared.options.requestMilliseconds { return .invalid }
             return login <= shared.applied ? request.credentials : nil
         }
@@ -136,37 +146,48 @@ struct Admission {
     enum Verdict {
         case admitted(Identity)
         case rejected(APIError)
-        /// The request is early, and waits here.
+        /// The request is early and has been queued. `continueEarlyRequests` will retry it.
         case waits
     }
 
     private static let limit = threshold(1000, atLeast: 1)
 
     private var early: [Early] = []
+    /// The watch streams that have a message in `early`.
     private var streams: Set<WatchStreamID> = []
     private var byteCount = 0
 
-    /// Call this only while auth is enabled.
+    /// Decides whether a request can go ahead, and as which user. Only call this while auth is enabled.
     mutating func admit(_ request: Request, _ message: ByteView, _ shared: inout SharedState) -> Verdict {
-        // A client whose token has expired sends it once more with the login for the next one.
+        // Ignore the credentials on calls that are open to anyone. A client whose token has expired still sends it when
+        // it logs in again, and rejecting that login would keep it from getting a new one.
         if case .call(let method, _) = request.kind, method.permission == .anyone { return .admitted(Identity()) }
+
+        // If we recognize the credentials, check that their user may make this call. A watch message only needs an
+        // identity at this point, because its permissions depend on the keys it watches.
         if let identity = Self.identify(request.credentials, &shared) {
             guard case .call(let method, _) = request.kind, let error = identity.rejection(of: method, in: shared.state)
             else { return .admitted(identity) }
             return .rejected(error)
         }
+
+        // An unknown token isn't necessarily a bad one, because this member may just be behind. Say the token comes
+        // from entry 41. If we've only applied up to 39, we can't tell yet, so the request waits. If we've already
+        // applied 41, waiting won't help.
         guard let login = request.credentials.login, login > shared.applied else { return .rejected(.invalidAuthToken) }
         return postpone(request, message, until: login, &shared) ? .waits : .rejected(.tooManyRequests)
     }
 
-    /// The error unless these are the credentials of root. It does not wait for a login that is not applied yet.
+    /// Returns an error if auth is enabled and the credentials don't belong to a user with the root role. Unlike
+    /// `admit`, this never waits for a login to be applied.
     static func rejectionUnlessRoot(_ credentials: Credentials, _ shared: inout SharedState) -> APIError? {
         guard shared.checksUsers else { return nil }
         guard let identity = identify(credentials, &shared) else { return .invalidAuthToken }
         return shared.state.auth.rejectionUnlessRoot(identity.caller)
     }
 
-    /// Nil if the credentials are not valid, or not yet.
+    /// Returns the user behind the credentials, or nil if they aren't valid (yet). Using a simple token extends its
+    /// lifetime.
     static func identify(_ credentials: Credentials, _ shared: inout SharedState) -> Identity? {
         let identity = Identity(credentials, shared.state.auth.tokens)
         if let token = identity?.token { shared.state.auth.tokens.noteUse(of: token, at: shared.now) }
@@ -175,28 +196,32 @@ struct Admission {
 
     // MARK: Waiting for a login
 
+    /// Whether any of this watch stream's messages are queued here.
     func hasMessages(of stream: WatchStreamID) -> Bool { streams.contains(stream) }
 
+    /// When the oldest early request needs to be retried, or nil if there isn't one.
     func nextWake(_ shared: borrowing SharedState) -> Int64? {
         guard let first = early.first else { return nil }
         if first.login <= shared.applied { return .atOnce }
         return first.since + shared.options.requestMilliseconds
     }
 
-    /// Lets a request wait until this entry is applied. Returns false if too many wait. A client without a user can
-    /// send them, too.
+    /// Queues a request until the entry at `login` has been applied. Returns false if the queue is full.
     mutating func postpone(_ request: Request, _ message: ByteView, until login: LogIndex, _ shared: inout SharedState)
         -> Bool
     {
+        // Anyone can make up a token, so without a limit an unauthenticated client could exhaust our memory.
         guard early.count < request.connection.limit(Self.limit), byteCount < request.connection.limit(16 << 20) else {
             return false
         }
+
+        // A call also goes in the table of waiting requests, which lets its client cancel it.
         if case .call(_, let id) = request.kind { shared.wait(Call(id), for: .login) }
         keep(Early(request: request, message: ByteSlice(copying: message), login: login, since: shared.now))
         return true
     }
 
-    /// Removes all early requests. Pass those that continue to wait to `keep`, in their order.
+    /// Removes and returns all early requests. Pass the ones that still have to wait back to `keep`, in order.
     mutating func takeEarly() -> [Early] { early.isEmpty ? [] : exchange(&self, with: Admission()).early }
 
     mutating func keep(_ waiting: Early) {
@@ -207,7 +232,7 @@ struct Admission {
 }
 
 extension Member.Method {
-    /// Who may make this call, as the table of calls says.
+    /// Who may make this call according to the call table, or nil if the table doesn't say.
     package var permission: CallSchema.Permission? { Self.permissions[self] ?? nil }
 
     private static let permissions: [Self: CallSchema.Permission?] = {
@@ -218,10 +243,9 @@ extension Member.Method {
         return table
     }()
 
-    /// Finds the member's method with the same name as the call: `deleteRange` serves KV/DeleteRange. The other calls
-    /// are found by the command that they propose. It has the name of the call, sometimes with the prefix "auth":
-    /// Auth/UserAdd proposes `authUserAdd`.
+    /// Finds the method that serves a gRPC call, or returns nil if there isn't one.
     package init?(_ call: CallSchema) {
+        // First look for a method with the same name as the call. For example, `deleteRange` serves KV/DeleteRange.
         let name = call.names.method.lowercased()
         let own: [Self] = [
             .range, .rangeStream, .put, .deleteRange, .txn, .compact, .memberList, .memberAdd, .memberRemove,
@@ -233,6 +257,8 @@ extension Member.Method {
         } else if let kind = Command.Kind.allCases.first(where: {
             [name, "auth" + name].contains("\($0)".lowercased())
         }) {
+            // Other calls are matched to the command they propose, whose name may have an "auth" prefix: Auth/UserAdd
+            // proposes `authUserAdd`.
             self = .command(kind)
         } else {
             return nil

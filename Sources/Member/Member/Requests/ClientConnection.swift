@@ -1,22 +1,25 @@
-// ClientConnection.swift: what the member knows about the connection of a request.
+// ClientConnection.swift: keeping one busy client from locking out the others.
 //
-// The member's queues have limits that all clients share: 1,000 logins, 256 backups, 5,000 entries to apply. One client
-// can fill such a queue, and for logins it does not even need a password. If the limit were the same for all, that
-// client would lock the others out. Each queue therefore has a reserve:
+// The member's queues are bounded, and all clients share the limits: 1,000 logins, 256 backups, 5,000 entries waiting
+// to be applied. A single client can fill any of these queues, and for logins it doesn't even need a password. If the
+// same limit applied to everyone, every other client would then be turned away too. So each queue has a reserve that
+// only lightly loaded connections can use:
 //
 //     0            the limit                                         16 times the limit
 //     |----------------|------------------------------------------------------|
-//      any request      only requests of connections with few other requests
+//      any request      only from connections with few requests in flight
 //
-// The reserve has an end, because a client can cancel its requests while their work stays in a queue.
+// The reserve has to be bounded too. A client can look lightly loaded by canceling its requests, even though their work
+// is still queued.
 //
 // SHOWN BY   SharedQueueTests, Tests/Processes/Limits/test_client_memory.py
 // READ NEXT  WaitingRequests.swift
 
+/// What the member knows about the connection a request arrived on.
 package struct ClientConnection: Sendable {
-    /// Any number that differs from those of other clients.
+    /// Identifies the connection. Any number will do, as long as no other client has it.
     package let number: UInt64
-    /// Whether it had only a few short requests in progress when this one arrived.
+    /// Whether the connection had only a few short requests in flight when this one arrived.
     package let holdsLittle: Bool
 
     package init(number: UInt64 = 0, holdsLittle: Bool = false) {
@@ -24,6 +27,6 @@ package struct ClientConnection: Sendable {
         self.holdsLittle = holdsLittle
     }
 
-    /// The limit of a shared queue for this request.
+    /// Returns the limit that applies to this request in a shared queue whose normal limit is `usual`.
     package func limit(_ usual: Int) -> Int { holdsLittle ? 16 * usual : usual }
 }

@@ -1,20 +1,18 @@
-// Passwords.swift: logging in, and passwords of new users.
+// Passwords.swift: logging in and setting passwords without blocking the member.
 //
-// A password is hashed with bcrypt, which takes 50 ms. The member must not wait for that, so the shell does it on
-// another thread:
+// Passwords are hashed with bcrypt, which is deliberately slow and takes 50 ms. Running it on the member's thread would
+// stall heartbeats and every other request. Instead, the member emits a `password` effect, which asks the shell (the
+// I/O code around it) to do the work on another thread and report back. A login goes like this:
 //
-//     client --Authenticate--> member: linearizable read of the user's stored hash, then the effect `password`
-//                              shell:  another thread compares the password with it, then calls `passwordCompared`
-//                              member: proposes the login, without the password
-//            <---- token ----  entry applied: all members know the token (Auth/Tokens.swift)
+//     client --Authenticate--> member: does a linearizable read of the user's stored hash           `logIn`
+//                              shell:  checks the password against it, calls `passwordCompared`
+//                              member: proposes a login entry, without the password                 `compared`
+//            <---- token ----  member: applies the entry and replies                                `finishLogin`
 //
-// Creating a user and changing a password work in the same way: the entry contains the hash instead of the password.
-// Members with etcd 3.4 ignore the hash, and would accept an empty password. If there are any, the entry contains both.
+// Every member learns the token when it applies that entry, so the client can use it anywhere (Auth/Tokens.swift).
 //
-// IF USERS CHANGE DURING A LOGIN, the password may be outdated. It is compared again if the auth revision has increased
-// by the time the login is applied.
-//
-// The number of passwords in progress is limited, because computing a hash costs much more than sending a request.
+// Adding a user or changing a password is similar. The shell hashes the new password, and the member proposes an entry
+// that carries the hash instead (`set`, then `hashed`).
 //
 // READ NEXT  AlarmCalls.swift
 
@@ -34,7 +32,7 @@ package enum PasswordTask: Sendable {
     case compare(ByteSlice, with: ByteSlice)
 }
 
-/// A successful login for which the shell must sign a token. The token contains the user and the auth revision.
+/// A successful login that needs the shell to sign a token (JWT) containing the user and the auth revision.
 package struct LogIn: Sendable {
     package var user: String
     package var revision: UInt64
@@ -51,14 +49,14 @@ struct PasswordCall {
     }
 
     var kind: Kind
-    /// The entry is proposed in the name of its user.
+    /// The client's call. The entry is proposed on behalf of its user.
     var client: Call
-    /// For a login: the auth revision when the user's stored hash was read.
+    /// For a login, the auth revision (a counter of changes to users and roles) at which we read the stored hash.
     var revision: UInt64 = 0
-    /// For a login: whether the shell signs the token.
+    /// For a login, whether the client gets a signed token rather than a simple one.
     var isSigned = false
 
-    /// The size of the texts in the request, in bytes.
+    /// The combined size of the user name and password.
     fileprivate var byteCount: Int {
         switch kind {
         case .logIn(let request): request.name.utf8.count + request.password.utf8.count
@@ -68,14 +66,16 @@ struct PasswordCall {
     }
 }
 
-/// How many passwords are being hashed or compared, and how long they are. A client without a user can send them, too.
+/// Runs the calls that involve a password. The calls themselves wait in `WaitingRequests`, so all this stores is their
+/// number and total size.
 struct Passwords {
     private(set) var count = 0
     private(set) var byteCount = 0
 
     private static let limit = threshold(1000, atLeast: 2)
 
-    /// Begins a call that gives a user a password.
+    /// Starts a UserAdd or UserChangePassword call. If there's a password to hash, it continues in `hashed`. Otherwise
+    /// the request is proposed as it is.
     mutating func set(
         _ kind: Command.Kind, _ message: ByteView, for client: Call, _ proposals: inout Proposals,
         _ shared: inout SharedState, into output: inout Output
@@ -96,20 +96,25 @@ struct Passwords {
         begin(PasswordCall(kind: call, client: client), .hash(ByteSlice(wire: password)), &shared, into: &output)
     }
 
-    /// Begins to compare the password with the user's stored hash.
+    /// Starts a login by asking the shell to compare the password with the user's stored hash. It continues in
+    /// `compared`. The member must be up to date, or it might accept a password that has since been changed.
     mutating func logIn(
         _ request: AuthenticateRequest, for client: Call, _ shared: inout SharedState, into output: inout Output
     ) {
         do throws(APIError) {
+            // Note the auth revision along with the hash, so `finishLogin` can tell whether the hash may be stale.
             let hash = try shared.state.auth.password(of: request.name)
             let call = PasswordCall(kind: .logIn(request), client: client, revision: shared.state.auth.revision)
             begin(call, .compare(ByteSlice(wire: request.password), with: hash), &shared, into: &output)
         } catch { shared.reject(client, error, into: &output) }
     }
 
+    /// Hands a task to the shell and parks the call until the result comes back.
     private mutating func begin(
         _ call: PasswordCall, _ task: PasswordTask, _ shared: inout SharedState, into output: inout Output
     ) {
+        // Hashing a password costs us far more than sending one costs the client, and anyone can try to log in. Without
+        // a limit, an unauthenticated client could build up an unbounded backlog.
         let connection = call.client.connection
         guard count < connection.limit(Self.limit), byteCount < connection.limit(16 << 20) else {
             return shared.reject(call.client, .tooManyRequests, into: &output)
@@ -120,24 +125,30 @@ struct Passwords {
         output.effects.append(.password(call.client.id, task))
     }
 
+    /// Removes and returns the call that's waiting for the shell's result, or nil if it has been canceled.
     private mutating func take(_ id: RequestID, _ shared: inout SharedState) -> PasswordCall? {
         guard let request = shared.waiting.take(id), case .password(let call) = request.work else { return nil }
         forget(call)
         return call
     }
 
-    /// Updates the limits after a password was hashed or compared, or its call was cancelled.
+    /// Stops counting a call against the limits, once its task has finished or it has been canceled.
     mutating func forget(_ call: PasswordCall) {
         count -= 1
         byteCount -= call.byteCount
     }
 
+    /// Proposes the new user or password now that the shell has hashed it. `hash` is nil if hashing failed.
     mutating func hashed(
         _ id: RequestID, _ hash: ByteSlice?, _ proposals: inout Proposals, _ shared: inout SharedState,
         into output: inout Output
     ) {
         guard let call = take(id, &shared) else { return }
         guard let hash else { return shared.reject(call.client, .invalidAuthManagement, into: &output) }
+
+        // Swap the password for its hash, which keeps the plaintext out of the Raft log. The exception is a cluster
+        // that may have etcd 3.4 members. They ignore the hash and would end up accepting an empty password, so there
+        // the entry has to carry both.
         let text = Base64.encode(hash.view)
         switch call.kind {
         case .logIn: preconditionFailure("a login compares a password and never hashes one")
@@ -152,29 +163,39 @@ struct Passwords {
         }
     }
 
+    /// Proposes the login if the password matched, and rejects it otherwise. `token` is the random part of a new simple
+    /// token, or empty if the shell signs tokens.
     mutating func compared(
         _ id: RequestID, isRight: Bool, token: String, _ proposals: inout Proposals, _ shared: inout SharedState,
         into output: inout Output
     ) {
         guard var call = take(id, &shared), case .logIn(let request) = call.kind else { return }
         guard isRight else { return shared.reject(call.client, .authenticationFailed, into: &output) }
+
+        // The other members take our word that the password matched, so the entry holds just the user name and token.
+        // We keep the original call in memory, in case `finishLogin` has to compare the password again.
         call.isSigned = token.isEmpty
         let login = InternalAuthenticateRequest(name: request.name, simpleToken: token)
-        // The entry keeps the call: if users change before it is applied, the password must be compared again.
         proposals.queueRewritten(.authenticate, login, of: call.client, for: .login(call), &shared, into: &output)
     }
 
-    /// Completes a login, unless the password must be compared again. The response is everything in `output.bytes` from
-    /// `start` on.
+    /// Completes a login whose entry has just been applied, or restarts it if users or roles have changed in the
+    /// meantime. The encoded response is in `output.bytes`, from `start` on.
     mutating func finishLogin(
         _ call: PasswordCall, since start: Int, because event: EventSequence, _ shared: inout SharedState,
         into output: inout Output
     ) {
         guard case .logIn(let request) = call.kind else { return output.bytes.truncate(to: start) }
+
+        // Other entries may have been applied since we read the hash. If one of them changed this user's password,
+        // replying now would hand out a fresh token for the old password. The auth revision doesn't tell us what
+        // changed, so on any change we discard the response and compare again.
         guard call.revision == shared.state.auth.revision else {
             output.bytes.truncate(to: start)
             return logIn(request, for: call.client, &shared, into: &output)
         }
+
+        // A simple token is already in the response. A signed one has to be added by the shell.
         guard call.isSigned else { return shared.reply(to: call.client, since: start, because: event, into: &output) }
         let logIn = LogIn(user: request.name, revision: call.revision, response: output.takeBytes(since: start))
         output.effects.append(.signToken(call.client.id, logIn))

@@ -1,22 +1,23 @@
-// RequestDeadlines.swift: when a write times out, and what its client knows then.
+// RequestDeadlines.swift: when a write times out, and what that tells its client.
 //
-// A write that was proposed may be committed later, or may be lost with its leader. The member cannot know which, and a
-// client should not wait forever. As in etcd, the limit is 5 s plus two election timeouts (7 s by default), so that a
-// request survives one election.
+// Once a write has been proposed, it may be committed, or it may be lost when the leader fails. The member can't tell a
+// lost write from a slow one, and the client shouldn't wait forever. As in etcd, a request times out after 5 s plus two
+// election timeouts (7 s by default), which is long enough to ride out one election.
 //
-// IF THE LEADER CRASHES before an entry is committed, the result depends on the log of the next leader:
+// If the leader crashes before the entry is committed, the outcome depends on the next leader's log:
 //
-//     it contains the entry            the entry is committed together with the first entry of the new leader's term
-//     it does not contain the entry    the write is lost when the new leader commits that first entry. The old leader
-//                                      deletes its copy when it follows the new one
+//     it has the entry    The entry is committed along with the first entry of the new term
+//                         (Raft paper, section 5.4.2).
+//     it doesn't          The write is lost for good once the new leader commits that first entry. The old leader
+//                         discards its copy when it rejoins as a follower.
 //
-// A client of the crashed member loses its connection. A client of another member continues to wait, and gets a normal
-// reply if the entry is committed within the limit. After a lost connection or a timeout, a client must assume that its
-// write may have happened (`timeout` has the one exception).
+// The crashed member's clients lose their connections. Clients of other members keep waiting, and get a normal response
+// if the entry is committed in time. So a timeout or a lost connection doesn't mean the write failed, and the client
+// has to assume it may have happened (see `timeout` for the one exception).
 //
-// MAY THE CLIENT REPEAT THE WRITE? The server does not recognise a repeated request. A second put creates another
-// revision, and replaces a value that another client may have written in the meantime. If that matters, the client
-// sends a transaction that writes only if the key still has the revision that the client has read.
+// That makes retries risky, because the server doesn't detect duplicate requests. A repeated put creates another
+// revision, and overwrites anything another client has written to the key in between. If that matters, use a
+// transaction that only writes if the key is still at the revision you read (compare-and-swap).
 //
 // READ NEXT  MemberOutput.swift
 
@@ -26,17 +27,16 @@ import Membership
 import StateMachine
 
 extension WaitingRequests.Request {
-    /// The error names the likely reason, because an operator will read it:
+    /// Returns the error for a request that has timed out. For a write, it names the likely cause to help the operator:
     ///
-    ///     there was no leader, so the entry was never proposed       context deadline exceeded
+    ///     the entry was never proposed, e.g. there was no leader     context deadline exceeded
     ///     this member was elected soon after the request arrived     ... possibly due to previous leader failure
-    ///     the connection to the leader (on the leader: to a quorum)  ... possibly due to connection lost
-    ///       was lost after the request arrived
+    ///     the connection to the leader (or the leader's to a         ... possibly due to connection lost
+    ///       quorum) hasn't stayed up since the request arrived
     ///     none of these                                              request timed out
     ///
-    /// Only the first one means that the write did not happen. After any other, or after a lost connection, the client
-    /// must assume that it may have. But a client whose own time limit expires often reports the first text, too. In
-    /// that case, the write may have happened as well.
+    /// Only the first case (`isNeverApplied`) guarantees that the write didn't happen. Be careful, though: a client
+    /// often reports the same message when its own deadline expires, and then the write may have happened.
     func timeout(isNeverApplied: Bool, _ shared: borrowing SharedState) -> APIError {
         switch work {
         case .entry: return isNeverApplied ? .contextDeadline : timeoutAfterProposal(shared)
@@ -45,12 +45,20 @@ extension WaitingRequests.Request {
         }
     }
 
+    /// Guesses why a proposed entry wasn't applied in time, like etcd's parseProposeCtxErr.
     private func timeoutAfterProposal(_ shared: borrowing SharedState) -> APIError {
         let raft = shared.raft
         let id = shared.id
+
+        // Followers take up to two election timeouts to notice a dead leader. If the request arrived within that window
+        // before this member was elected, it was probably forwarded to a leader that had already failed.
         if let elected = raft.electedAt, since > elected - 2 * shared.options.electionMilliseconds, since < elected {
             return .timeoutLeaderFail
         }
+
+        // Otherwise, see whether the network is to blame. To get an entry committed, a leader has to reach a quorum
+        // (counting itself), and a follower has to reach the leader. A connection only counts if it has been up the
+        // whole time, because messages can be lost during a reconnect.
         let isReached: Bool
         switch raft.leader {
         case .none: return .timeout

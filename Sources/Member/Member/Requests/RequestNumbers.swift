@@ -1,92 +1,102 @@
-// RequestNumbers.swift: how a member finds the request that an applied entry belongs to.
+// RequestNumbers.swift: matching an applied entry to the request that's waiting for it.
 //
-// A client's request becomes a log entry, which is applied once it is committed. That can take a moment or a whole
-// election, and it may never happen. Entries of other members may be applied first. Each request therefore gets a
-// number that is unique in the cluster, and its entry contains it. When the entry is applied, the member that proposed
-// it finds the waiting request by this number.
+// A write becomes a log entry, and its client gets a response when that entry is applied. This can take a moment or a
+// whole election, or it may never happen, and other members' entries can be applied in between. So how does a member
+// recognize its own entry? It gives each request a number that's unique across the cluster, puts the number in the
+// entry, and looks it up when the entry is applied.
 //
 //     63        48 47                               8 7        0
 //     +-----------+----------------------------------+----------+
-//     | member ID,| start of this process, in ms     | counter  |        the next number is this one plus 1
-//     | low 16 bit| since 1970, low 40 bits          | 8 bits   |
+//     | member ID,| process start time, in ms        | counter, |        each number is the previous one plus 1
+//     |low 16 bits| since 1970, low 40 bits          | 8 bits   |
 //     +-----------+----------------------------------+----------+
 //
-// THE TIME is in the number because a crash erases the counter, while old entries with old numbers are still in the
-// log. If a number were used again, the reply for an old request could go to a new client. The counter may overflow
-// into the time. Even then, a new run repeats old numbers only if the run before it used more than 256 numbers per
-// millisecond on average.
+// The start time keeps numbers unique across restarts. A crash resets the counter, but entries with old numbers are
+// still in the log. If we reused one of those numbers, a new client could get the response to an old request.
 //
-// Two members whose IDs agree in the low 16 bits could issue the same numbers if they started in the same millisecond.
-// etcd has the same weakness; we keep its layout because the numbers are part of the log format.
+// The member ID keeps different members' numbers apart, though not perfectly. Two members whose IDs have the same low
+// 16 bits can issue the same numbers, for example if they start in the same millisecond. etcd has the same weakness,
+// and we keep its layout because the numbers are part of the log format.
 //
-// COST     Adding and finding a request: a few nanoseconds, and no allocation unless the ring must grow.
+// COST     Adding or finding a request takes a few nanoseconds, and only allocates if the ring buffer has to grow.
 // IN ETCD    pkg/idutil/id.go: Generator.
 // READ NEXT  ClientConnection.swift
 
 import Identifiers
 import Work
 
-/// Issues the numbers. The serving half and the lessor share it, which needs no lock, because a job proposes nothing.
+/// Generates request numbers. The serving half and the lessor share one counter. It needs no lock, because the serving
+/// half never proposes anything while it's running a background job on another thread.
 final class RequestCounter {
     private let prefix: UInt64
     private var suffix: UInt64
 
-    /// The bits of the counter and the time. The other 16 identify the member.
+    /// Covers the time and counter bits. The remaining 16 identify the member.
     private static let suffixMask: UInt64 = (1 << 48) - 1
 
-    /// The member has no clock, so the shell passes the time once, at the start.
+    /// The member has no clock of its own, so it's given the wall-clock time once, at startup.
     fileprivate init(_ member: MemberID, _ milliseconds: UInt64) {
         prefix = member.rawValue << 48
         suffix = (milliseconds & ((1 << 40) - 1)) << 8
     }
 
-    /// A number that was never returned before.
+    /// Returns a number that hasn't been used before.
     func next() -> UInt64 {
+        // The 8-bit counter is allowed to carry into the time, so every 256 numbers use up one millisecond. A restart
+        // can only repeat numbers if that outran the real clock, which takes an average of more than 256 numbers per
+        // millisecond over the whole previous run.
         suffix = (suffix &+ 1) & Self.suffixMask
         return prefix | suffix
     }
 }
 
-/// Finds the request that waits for the entry with a number.
+/// Maps an entry's request number to the request that's waiting for it.
 ///
-/// The numbers of waiting requests are nearly consecutive, so a ring buffer is enough, and the number gives the
-/// position:
+/// The numbers in use are nearly consecutive, so instead of hashing them we use them to index a ring buffer:
 ///
 ///     numbers      ...41  42  43  44  45  46
-///     ring        [     |   | r | - | r | r |        ]       r: the ID of a request    -: none, or it has its response
+///     ring        [     |   | r | - | r | r |        ]       r: a request ID    -: unused or already answered
 ///                             ^ first         ^ end
-///     position of 45 = 45 - 43 = 2, counted from `first`
+///     45 is at offset 45 - 43 = 2 from `first`
 struct RequestNumbers {
     let counter: RequestCounter
 
-    /// Its length is a power of two, so that masking gives the position.
+    /// The length is always a power of two, so an index can wrap around with a bit mask.
     private var ring = [RequestID?](repeating: nil, count: 1 << threshold(6, atLeast: 0))
+    /// The index in `ring` of the oldest waiting request.
     private var head = 0
     /// The number of positions in use, gaps included.
     private(set) var span = 0
+    /// The request number at `head`.
     private var first: UInt64 = 0
-    /// How many positions have been visited to remove requests (`Member.queueSteps`).
+    /// The total number of positions that `take` has advanced past, as a measure of its work (`Member.queueSteps`).
     private(set) var steps = 0
 
     init(member: MemberID, startedAt milliseconds: UInt64) { counter = RequestCounter(member, milliseconds) }
 
     mutating func next() -> UInt64 { counter.next() }
 
-    /// Remembers which request waits for the entry with this number. It must be larger than all earlier ones.
+    /// Records that `request` is waiting for the entry with this number. Numbers must be added in increasing order.
     mutating func add(_ number: UInt64, for request: RequestID) {
         if span == 0 { first = number }
         precondition(number >= first + UInt64(span), "request numbers must increase")
-        // Some numbers have other purposes, such as ReadIndex requests. They leave gaps.
+
+        // Some numbers are used for other things, such as ReadIndex requests. Leave a gap for each of those, so a
+        // request's offset is always its number minus `first`.
         while first + UInt64(span) < number { push(nil) }
         push(request)
     }
 
-    /// Removes and returns the request that waits for the entry with this number. Nil if another member has proposed
-    /// the entry.
+    /// Removes and returns the request that's waiting for the entry with this number. Returns nil if there isn't one,
+    /// for example because another member proposed the entry or the request has timed out.
     @discardableResult
     mutating func take(_ number: UInt64) -> RequestID? {
         guard let position = position(of: number), let request = ring[position] else { return nil }
         ring[position] = nil
+
+        // Requests can finish out of order, but we can only reclaim space at the front. Advance to the oldest request
+        // that's still waiting: in the diagram above, taking 43 also skips the gap at 44. Each position is passed only
+        // once, so this takes amortized constant time.
         while span > 0, ring[head] == nil {
             head = (head + 1) & (ring.count - 1)
             first += 1
@@ -102,6 +112,8 @@ struct RequestNumbers {
     }
 
     private mutating func push(_ request: RequestID?) {
+        // When the ring is full, double it. Rotate the oldest request to index 0 first, or the new space would land in
+        // the middle of a sequence that wraps around.
         if span == ring.count {
             ring = Array(ring[head...] + ring[..<head]) + [RequestID?](repeating: nil, count: ring.count)
             head = 0

@@ -1,27 +1,27 @@
-// Requests.swift: how a client's call is checked and served.
+// Requests.swift: validating client requests and deciding how to serve them.
 //
-// A request that is wrong in two ways must get the same error from this server as from etcd, so the checks run in
-// etcd's order:
+// This is where requests enter the serving half, the part of a member that holds the data. How we serve one depends on
+// how much it needs from the rest of the cluster:
 //
-//     1  is the cluster version known, so that all members support the call?   not capable
-//     2  is this member a learner? Its data may be old.                        not supported for learner
-//     3  does it fit into the database? (Quota.swift)                          database space exceeded
-//     4  is the request valid?                                                 key is not provided, ...
-//     5  does applying keep up with committing?                                too many requests
-//     6  is the entry small enough?                                            request is too large
-//     7  it is proposed, and may still fail when it is applied                 lease not found, ...
+//     serializable read     Served right away from this member's data, which may be stale.
+//     linearizable read     Must see every acknowledged write, so it waits until this member has applied everything
+//                           that was committed when it arrived (LinearizableReads.swift).
+//     write                 Becomes a Raft log entry (ProposalBatches.swift), and is answered when that's applied.
 //
-// THREE WAYS TO SERVE A CALL
+// First, though, the request has to pass some checks. A request with two things wrong should get the same error from us
+// as it would from etcd, so errors take precedence in etcd's order:
 //
-//     serializable read     at once, from this member's data, which may be old
-//     linearizable read     when this member has applied everything that was committed at its arrival
-//                           (LinearizableReads.swift). A learner serves only the server's own health checks
-//     write                 becomes a log entry (ProposalBatches.swift); the response follows when the entry is applied
+//     1  Is the cluster version known, so we can tell what all members support?   not capable
+//     2  Is this a voting member? A learner's data may be stale.                  not supported for learner
+//     3  Is there room in the database? (Quota.swift)                             database space exceeded
+//     4  Is the request valid?                                                    key is not provided, ...
+//     5  Is the applied index keeping up with the commit index?                   too many requests
+//     6  Is the entry small enough?                                               request is too large
+//     7  Once proposed, the entry can still fail when it's applied.               lease not found, ...
 //
-// A transaction that contains only reads is a read. A transaction that could write becomes an entry, even if the branch
-// that is then taken writes nothing. So does one with a nested transaction, as in etcd (Applying.swift).
+// On a first read, follow `put` and `range`. The other calls are mostly variations on those two.
 //
-// IN ETCD    server/etcdserver/api/v3rpc/key.go checks a request, and server/etcdserver/v3_server.go serves it.
+// IN ETCD    server/etcdserver/api/v3rpc/key.go validates a request, and server/etcdserver/v3_server.go serves it.
 // READ NEXT  DisputedWrites.swift
 
 import Alarms
@@ -36,34 +36,40 @@ import Watch
 import Work
 
 extension Member {
-    /// The calls with one request and one response.
+    /// The calls that a member serves one request message at a time. Watch streams are handled separately.
     package enum Method: Hashable, Sendable {
         case range, rangeStream, put, deleteRange, txn, compact
         case memberList, memberAdd, memberRemove, memberUpdate, memberPromote
         case status, hash, hashKV, alarm
-        /// The effect `.pinned` follows, instead of a response.
+        /// A backup. Instead of a response, it produces a `.pinned` effect with a read-only snapshot of the database.
         case snapshot
         case moveLeader, downgrade, defragment
         case leaseGrant, leaseRevoke, leaseKeepAlive, leaseTimeToLive, leaseLeases
-        /// Any other call whose request is proposed unchanged, as a command of this kind.
+        /// Any other call, identified by the kind of command it proposes.
         case command(Command.Kind)
     }
 }
 
 extension ServingHalf {
+    /// Authenticates a request and starts serving it. The response goes to `output` under `id`, either now or once the
+    /// request has finished waiting. `message` is borrowed, and only has to stay valid until this returns.
     mutating func request(
         _ method: Member.Method, _ message: ByteView, as id: RequestID, from credentials: Credentials,
         over connection: ClientConnection, into output: inout Output
     ) {
         defer { shared.trace.cause = .none }
         var call = Call(id, over: connection)
+
+        // With auth enabled, find out who's calling (Callers.swift). If their token comes from a login we haven't
+        // applied yet, the request is queued, and `continueEarlyRequests` brings it back here later.
         if shared.checksUsers {
             let request = Admission.Request(kind: .call(method, id), credentials: credentials, connection: connection)
             switch admission.admit(request, message, &shared) {
             case .admitted(let identity): call = Call(id, by: identity, over: connection)
             case .waits: return
             case .rejected(let error):
-                // Checks 1 and 2 come before that of the user, except for the four calls that a learner serves.
+                // The cluster version and learner errors (checks 1 and 2) take precedence over an auth error, except
+                // for the four calls that a learner can serve.
                 let first = [.range, .rangeStream, .status, .snapshot].contains(method) ? nil : shared.rejection()
                 shared.recordArrival(of: &call, method.traced, message)
                 return shared.reject(call, first ?? error, into: &output)
@@ -76,6 +82,7 @@ extension ServingHalf {
         }
     }
 
+    /// Routes a request to its handler. `isOwn` is true if it comes from the server itself rather than a client.
     private mutating func dispatch(
         _ method: Member.Method, _ message: ByteView, _ call: inout Call, isOwn: Bool, into output: inout Output
     ) throws(WireError) {
@@ -106,6 +113,7 @@ extension ServingHalf {
         }
     }
 
+    /// Drops a waiting request without responding. A write that has already been proposed may still be committed.
     mutating func cancel(_ id: RequestID) {
         guard let request = shared.waiting.take(id) else { return }
         request.call.reportCancellation(shared.trace)
@@ -114,22 +122,31 @@ extension ServingHalf {
 
     // MARK: Writes
 
+    /// Validates a put and queues it to be proposed. The store doesn't change until the entry is committed and applied.
     private mutating func put(_ message: ByteView, _ call: inout Call, into output: inout Output) throws(WireError) {
         let request = try PutRequest.View(decoding: message)
         let id = call.id.rawValue
         shared.recordArrival(
             of: &call, RequestReceivedOf(method: .put, call: id, key: request.key, sizeBytes: message.count))
+
+        // A put that exceeds the quota raises the NOSPACE alarm, which blocks puts across the whole cluster. A user who
+        // isn't allowed to write the key mustn't be able to trigger that, so they get a permission error instead.
         guard Quota.hasSpace(for: Quota.cost(request), shared) else {
             let denied =
                 shared.checksUsers ? shared.state.auth.rejection(of: call.identity.caller, .write, request.key) : nil
             return Quota.reject(call, unless: denied, &proposals, &shared, into: &output)
         }
+
+        // Reject what we can without looking at the data. Anything else, such as whether the put's lease exists, has to
+        // wait until the entry is applied, because the entries ahead of it can change the answer.
         if let error = shared.rejection() ?? RequestCheck.check(request)
             ?? proposals.backlogRejection(of: .put, call, shared)
         {
             return shared.reject(call, error, into: &output)
         }
-        // `Command.put` is the fastest encoding, but it cannot name a user.
+
+        // Encode the entry with a request number, which lets us find this client again when it's applied. `Command.put`
+        // is the fastest encoder, but it can't record a user, so with auth enabled we take the general path.
         if shared.checksUsers { return try proposals.queueRequest(.put, message, of: call, &shared, into: &output) }
         let number = shared.numbers.next()
         proposals.queueEntry(Command.put(request, number: number), number, of: call, &shared, into: &output)
@@ -148,11 +165,15 @@ extension ServingHalf {
         try proposals.queueRequest(.deleteRange, message, of: call, unless: error, &shared, into: &output)
     }
 
+    /// Validates a transaction, then serves it as a read or queues it to be proposed.
     private mutating func txn(_ message: ByteView, _ call: inout Call, into output: inout Output) throws(WireError) {
         let request = try TxnRequest.View(decoding: message)
         let id = call.id.rawValue
         shared.recordArrival(
             of: &call, RequestReceivedOf(method: .txn, call: id, key: request.firstKey, sizeBytes: message.count))
+
+        // We don't know yet which branch will run, so a write in either one makes the whole transaction a write. As in
+        // etcd, so does a nested transaction (Applying.swift). Only writes are subject to the quota.
         let isRead = RequestCheck.isReadOnly(request)
         guard isRead || Quota.hasSpace(for: request, bytes: message.count, shared) else {
             return Quota.reject(call, unless: denial(of: request, call), &proposals, &shared, into: &output)
@@ -162,18 +183,30 @@ extension ServingHalf {
         {
             return shared.reject(call, error, into: &output)
         }
+
+        // A read-only transaction changes nothing, so it doesn't need a log entry.
         if isRead {
             let isSerializable = RequestCheck.isSerializable(request)
             return try read(.txn, message, call, isSerializable: isSerializable, into: &output)
         }
-        // All members reject a put while the database is full. But etcd before 3.5.33 does not find a nested one.
+
+        // A write gets proposed, unless the etcd members in a mixed cluster might disagree on its outcome, which would
+        // make their data diverge. There are three such cases, and you can skip them on a first read.
+        //
+        // First, every member should reject puts during a NOSPACE alarm, but etcd before 3.5.33 misses nested ones.
         let lacksSpace = shared.state.alarms.contains(.nospace) && request.hasOnlyNestedPuts
-        // See "A forbidden read" in StateMachine/AuthRules.swift.
+
+        // Second, if the transaction has a read that its user isn't allowed to make, etcd only rejects it on the member
+        // that proposed it (StateMachine/AuthRules.swift).
         let error = lacksSpace ? .noSpace : denial(of: request, call)
+
+        // Third, it may read a revision that the store doesn't have (DisputedWrites.swift). This member could just be
+        // behind, so it catches up as it would for a linearizable read, and then `serveRead` decides.
         if error == nil, DisputedWrites.include(request, shared) { return try read(.txn, message, call, into: &output) }
         try proposals.queueRequest(.txn, message, of: call, unless: error, &shared, into: &output)
     }
 
+    /// Returns the error if the call's user lacks permission for the transaction's keys, or nil.
     private func denial(of txn: TxnRequest.View, _ call: Call) -> APIError? {
         shared.checksUsers ? shared.state.auth.rejection(of: call.identity.caller, txn) : nil
     }
@@ -191,7 +224,8 @@ extension ServingHalf {
 
     // MARK: Reads
 
-    /// `isOwn` is true for a health check of this server.
+    /// Validates a range request, then serves it or queues it for a ReadIndex. `isOwn` is true for the server's own
+    /// requests, such as health checks. Those are the only linearizable reads a learner serves.
     private mutating func range(
         _ method: Member.Method, _ message: ByteView, _ call: inout Call, isOwn: Bool, into output: inout Output
     ) throws(WireError) {
@@ -206,17 +240,26 @@ extension ServingHalf {
         if let error = shared.rejection(isSerializable: request.serializable || isOwn) ?? problem {
             return shared.reject(call, error, into: &output)
         }
+
+        // A linearizable read can't trust local data yet. A follower may be behind, and even a leader may have been
+        // replaced without knowing it. So the read waits for a ReadIndex: the leader's commit index, confirmed by a
+        // quorum (Raft thesis, section 6.4). `serveDueReads` resumes it once this member has applied that far.
+        //
+        // There's no need to wait if the client accepts stale data, or if this member is the only voter and is fully
+        // caught up (`isCurrent`).
         guard request.serializable || shared.isCurrent else {
             return reads.add(method, message, of: call, &shared, into: &output)
         }
-        // With this event, a diagram can show why the read did not have to wait.
+
+        // Record this in the trace, so a diagram can show why a linearizable read didn't have to wait.
         if shared.trace.isOn, !request.serializable {
             shared.trace.emit(ReadIndexKnown(batch: 0, index: shared.raft.committed, applied: shared.applied))
         }
         serve(method, request, call, because: .none, into: &output)
     }
 
-    /// Serves a read now if this member's data is new enough. Otherwise it waits for a ReadIndex.
+    /// Serves a read now if it's serializable or this member is known to be up to date. Otherwise, queues it to wait
+    /// for a ReadIndex.
     private mutating func read(
         _ method: Member.Method, _ message: ByteView, _ call: Call, isSerializable: Bool = false,
         into output: inout Output
@@ -227,10 +270,12 @@ extension ServingHalf {
         try serveRead(method, message, call, because: .none, into: &output)
     }
 
-    /// Serves the reads whose ReadIndex is applied now, if their users may still make them (Member-C3).
+    /// Serves the waiting reads whose ReadIndex this member has now applied.
     mutating func serveDueReads(into output: inout Output) {
         let before = shared.trace.cause
         while let (call, read, event) = reads.takeDue(&shared, into: &output) {
+            // The entries applied during the wait may have revoked the user's access. Check again, so the read can't
+            // see new data under old permissions (Member-C3). Key permissions are checked as it's served.
             if let error = call.identity.rejection(of: read.method, in: shared.state) {
                 shared.reject(call, error, into: &output)
                 continue
@@ -240,11 +285,13 @@ extension ServingHalf {
                 try serveRead(read.method, read.message.view, call, because: read.waitEvent, into: &output)
             } catch { preconditionFailure("a request that was decoded before cannot be decoded again: \(error)") }
             shared.trace.cause = before
+
+            // The view we passed above borrows its bytes from `read`, so keep that alive until here.
             withExtendedLifetime(read) {}
         }
     }
 
-    /// Serves a read from this member's data as it is now.
+    /// Serves a read from this member's current data. The caller has made sure that it's fresh enough.
     private mutating func serveRead(
         _ method: Member.Method, _ message: ByteView, _ call: Call, because cause: EventSequence,
         into output: inout Output
@@ -255,6 +302,9 @@ extension ServingHalf {
         case .txn:
             let txn = try TxnRequest.View(decoding: message)
             let denied = denial(of: txn, call)
+
+            // A transaction that writes only gets here if it seemed to read a missing revision (see `txn`). Now that
+            // this member has caught up, we can reject it if it really would fail, and propose it otherwise.
             guard RequestCheck.isReadOnly(txn) else {
                 let error = denied ?? DisputedWrites.rejection(of: txn, &shared)
                 return try proposals.queueRequest(.txn, message, of: call, unless: error, &shared, into: &output)
@@ -272,13 +322,19 @@ extension ServingHalf {
         }
     }
 
+    /// Runs a range request against the store's current state.
     private mutating func serve(
         _ method: Member.Method, _ request: RangeRequest.View, _ call: Call, because cause: EventSequence,
         into output: inout Output
     ) {
+        // Check key permissions now rather than on arrival, so they're as recent as the data we read (Member-C3).
         if shared.checksUsers, let error = shared.state.auth.rejection(of: call.identity.caller, request) {
             return shared.reject(call, error, into: &output)
         }
+
+        // A range can cover one key or millions, and reading millions in one go would hold up heartbeats and other
+        // clients. So the store only gets one slice, a bounded amount of work. A short read finishes within it and is
+        // encoded straight into the output. A longer or streamed one continues slice by slice (LongReads.swift).
         let start = output.bytes.count
         let header = shared.header
         var slice = shared.turn.firstSlice
@@ -298,14 +354,16 @@ extension ServingHalf {
 
     // MARK: Watches
 
+    /// Authenticates a message on a watch stream and passes it to the watchers, preserving the stream's message order.
     mutating func watchRequest(
         _ stream: WatchStreamID, _ message: ByteView, from credentials: Credentials,
         over connection: ClientConnection, into output: inout Output
     ) {
         let request = Admission.Request(kind: .watch(stream), credentials: credentials, connection: connection)
         guard !admission.hasMessages(of: stream) else {
-            // Only the order of the responses tells a client which watcher has which ID. This message therefore waits
-            // after the earlier ones of its stream, and ends the stream if it cannot.
+            // An earlier message on this stream is still waiting for its login, and this one mustn't overtake it. The
+            // order of the responses is all a client has to tell which watcher got which ID. So we queue this message
+            // too, or close the stream if the queue is full.
             if admission.postpone(request, message, until: shared.applied, &shared) { return }
             return output.effects.append(.rejectWatch(stream, .tooManyRequests))
         }
@@ -316,8 +374,10 @@ extension ServingHalf {
         }
     }
 
-    /// Continues the requests whose login is applied, and rejects those that have waited too long.
+    /// Retries the requests whose login has now been applied (Callers.swift), and rejects those that have timed out.
     mutating func continueEarlyRequests(into output: inout Output) {
+        // Empty the queue and go through it in order, putting back whatever isn't ready. One login can release many
+        // requests, so we also put back the rest once we've used up the work budget for this event loop iteration.
         var budget = shared.turn.rest
         for early in admission.takeEarly() {
             guard !budget.isSpent, let credentials = early.credentialsIfDue(shared) else {
@@ -327,6 +387,9 @@ extension ServingHalf {
             budget.spend(Cost.request)
             let message = early.message.view
             let connection = early.request.connection
+
+            // Start the request over as if it had just arrived, unless it's a call that was canceled in the meantime. A
+            // watch message gets queued again if we've put back an earlier one from its stream.
             switch early.request.kind {
             case .call(let method, let id):
                 guard shared.waiting.take(id) != nil else { continue }
@@ -339,6 +402,8 @@ extension ServingHalf {
 
     // MARK: Other calls
 
+    /// Starts a call that proposes a command. Most are proposed as they are, but those that carry a password go through
+    /// Passwords.swift first.
     private mutating func command(
         _ kind: Command.Kind, _ message: ByteView, _ call: Call, into output: inout Output
     ) throws(WireError) {
@@ -349,22 +414,29 @@ extension ServingHalf {
             guard kind == .authenticate else {
                 return try passwords.set(kind, message, for: call, &proposals, &shared, into: &output)
             }
+
+            // A login starts as a linearizable read, or a member that's behind could check against an old password.
+            // Decode it now to catch a malformed message, since `serveDueReads` assumes that decoding can't fail.
             _ = try AuthenticateRequest(decoding: message)
             return try read(.command(kind), message, call, into: &output)
         case .authRoleAdd: error = Auth.check(newName: try AuthRoleAddRequest(decoding: message).name)
-        // Members with etcd 3.4 would panic when they apply this command.
+
+        // Members running etcd 3.4 would panic if they applied this command.
         case .authStatus where shared.hasOlderMembers: error = .notCapable
         default: break
         }
         try proposals.queueRequest(kind, message, of: call, unless: error, &shared, into: &output)
     }
 
+    /// Serves the maintenance calls and MemberList.
     private mutating func maintain(
         _ method: Member.Method, _ message: ByteView, _ call: Call, isOwn: Bool, into output: inout Output
     ) throws(WireError) {
-        // Some of these requests have no fields. They must be valid messages all the same.
+        // Even a request with no fields has to be valid protobuf. Decoding it as an empty message checks that.
         _ = try StatusRequest(decoding: message)
-        // The leader also compares the data of learners.
+
+        // A learner only serves Status and internal HashKV requests. It needs the latter because the leader's
+        // corruption check covers learners too.
         if let error = shared.rejection(isSerializable: method == .status || method == .hashKV && isOwn) {
             return shared.reject(call, error, into: &output)
         }
@@ -398,6 +470,7 @@ extension ServingHalf {
 }
 
 extension TxnRequest.View {
+    /// Whether the transaction contains puts, but only inside nested transactions.
     fileprivate var hasOnlyNestedPuts: Bool {
         let hasOwnPut = [success, failure].contains { branch in
             branch.contains { if case .requestPut = $0.request { true } else { false } }

@@ -1,33 +1,32 @@
-// WaitingRequests.swift: the requests of clients that have no response yet.
+// WaitingRequests.swift: the table of client requests that haven't been answered yet.
 //
-// A request may wait for its log entry, for a leader, for a page batch or for the next slice of its own work. All of
-// them can be cancelled at any time, because clients disconnect, and some have their deadline here. One table holds them
-// all, except those that must continue during a job (LeaseQueue.swift):
+// Most requests have to wait for something: their log entry, a leader, a batch of database pages, or the next slice
+// (bounded piece) of their own work. Meanwhile their client can disconnect at any time, and some can time out. To
+// handle that in one place, we keep them all in one table. The exceptions are the lease calls that have to keep going
+// during a background job (LeaseQueue.swift).
 //
-//     slot    request   since    waits for            the queue of a part of the member
+//     slot    request   since    waiting for          one component's queue
 //     1       #7001     10 ms    its entry
 //     2       #9002     11 ms    the ReadIndex        reads to serve:  #9002  #8003  #6004
 //     3       (free)                                                          |
-//     4       #6004     12 ms    the ReadIndex                                #8003 was cancelled
+//     4       #6004     12 ms    the ReadIndex                                #8003 was canceled
 //
-// A part of the member, such as LinearizableReads.swift, keeps only the numbers of its requests, in the order in which
-// it continues them. What it needs to know about a request is in the table, as a case of `Work`.
+// A component such as LinearizableReads.swift only queues request IDs, in the order it will resume them. Everything
+// else it needs to know about a request is in the table, as a case of `Work`.
 //
-// CANCELLING a request frees its slot. Its number stays in the queue of the part, which later finds no such request and
-// continues with the next one. Nothing has to be searched, even if a client with 100,000 waiting requests disconnects.
+// This makes cancellation cheap: we free the slot and leave the ID in the component's queue. When the component gets to
+// that ID, it finds no such request and moves on. We never have to search a queue, even if a client disconnects with
+// 100,000 requests waiting.
 //
-// DEADLINES. The requests with a deadline form a list, in the order in which they began to wait. They have the same
-// time limit, so the first one expires first (RequestDeadlines.swift).
-//
-// COST     Adding and removing a request are a few array accesses each, however many requests wait.
-// RULES    Member-W1  A request that leaves the table gets exactly one response, unless it was cancelled.
-// IN ETCD    pkg/wait: a map from request numbers to the channels on which goroutines wait.
+// COST     Adding or removing a request takes a few array accesses, no matter how many are waiting.
+// RULES    Member-W1  A request that leaves the table gets exactly one response, unless it was canceled.
+// IN ETCD    pkg/wait: a map from request numbers to the channels that goroutines wait on.
 // READ NEXT  RequestDeadlines.swift
 
 import EtcdAPI
 import Trace
 
-/// A request of a client, from its arrival to its response.
+/// The context that follows a client request from its arrival to its response.
 struct Call {
     let id: RequestID
     /// The trace event that identifies the request.
@@ -45,7 +44,7 @@ struct Call {
         if arrival != .none { trace.emit(RequestCancelled(request: arrival), because: arrival) }
     }
 
-    /// Rejects the call, and reports that in the trace.
+    /// Fails the call with an error and records that in the trace.
     func reject(_ error: APIError, _ trace: Tracer, into output: inout Output) {
         trace.emit(
             RequestRejected(request: arrival, code: UInt64(error.code.rawValue), why: "\(error.text)"), because: arrival
@@ -54,36 +53,38 @@ struct Call {
     }
 }
 
-/// A table of requests. The shell chooses the slots (`RequestID`).
+/// The waiting requests, indexed by the slot in their `RequestID`. The shell (the I/O code that drives the member)
+/// assigns the slots. Requests with a deadline are also on a doubly linked list, oldest first.
 struct WaitingRequests {
     struct Request {
         let call: Call
-        /// When it began to wait for this, in milliseconds.
+        /// When the request started its current wait, in milliseconds.
         let since: Int64
         var work: Work
     }
 
-    /// What a request waits for. There is one case for each part.
+    /// What a request is waiting for, along with the state needed to resume it. Each component has its own case.
     enum Work {
-        /// Its entry is applied (ProposalBatches.swift).
+        /// Waiting for its log entry to be applied (ProposalBatches.swift).
         case entry(ProposedEntry)
-        /// The member has applied everything that was committed at its arrival (LinearizableReads.swift).
+        /// Waiting for the member to apply everything that was committed when it arrived (LinearizableReads.swift).
         case readIndex(LinearizableRead)
-        /// It is executed in slices (LongReads.swift).
+        /// Waiting to run the next slice of a long read (LongReads.swift).
         case slices(LongReads.Read)
-        /// A page batch is durable (PageBatches.swift).
+        /// Waiting for a page batch to become durable (PageBatches.swift).
         case pages
-        /// Old revisions are removed from the file (Compacting.swift).
+        /// Waiting for compacted revisions to be removed from the database file (Compacting.swift).
         indirect case compaction(PhysicalCompaction)
-        /// The file is smaller (Defragmenting.swift).
+        /// Waiting for defragmentation to shrink the database file (Defragmenting.swift).
         case defragmentation
-        /// Another member leads, or a leader promotes a learner (LeaderCalls.swift).
+        /// Waiting for a leadership transfer, or for the leader to promote a learner (LeaderCalls.swift).
         case leader(LeaderCall)
-        /// Another thread has computed the hash of a password (Passwords.swift).
+        /// Waiting for another thread to hash or compare a password (Passwords.swift).
         indirect case password(PasswordCall)
-        /// The login of its token is applied (Callers.swift).
+        /// Waiting for the login that created its token to be applied (Callers.swift).
         case login
 
+        /// Whether this table tracks the request's timeout. Some components, such as `Admission`, track their own.
         fileprivate var hasDeadline: Bool {
             switch self {
             case .entry, .leader: true
@@ -94,7 +95,7 @@ struct WaitingRequests {
 
     private struct Slot {
         var request: Request?
-        /// The neighbours in the list of deadlines, or `end`.
+        /// The neighboring slots in the deadline list, or `end` if there's none on that side.
         var older = end
         var newer = end
         var hasDeadline = false
@@ -106,38 +107,45 @@ struct WaitingRequests {
     private var oldest = end
     private var newest = end
     private(set) var count = 0
-    /// How many requests have left the table.
+    /// The total number of requests that have left the table.
     private(set) var taken = 0
 
-    /// Adds a request, or changes what it waits for from now on.
+    /// Adds a request. If it's already in the table, it starts a new wait and loses its old deadline.
     mutating func add(_ call: Call, at now: Int64, _ work: Work) {
         let slot = call.id.slot
         while slots.count <= slot { slots.append(Slot()) }
+
+        // An occupied slot must hold this same request. Overwriting another one would leave its client without a
+        // response (Member-W1).
         if let other = slots[slot].request?.call.id {
             precondition(other == call.id, "Member-W1: request \(other.rawValue) still waits in this slot")
             unlink(slot)
         } else {
             count += 1
         }
+
+        // Every request has the same timeout (RequestDeadlines.swift), so the one we add last also expires last.
+        // Appending keeps the list sorted by deadline, with no need for a priority queue.
         if work.hasDeadline { link(slot) }
         slots[slot].request = Request(call: call, since: now, work: work)
     }
 
-    /// The request with this number. Nil if it was cancelled or has its response.
+    /// The request with this ID, or nil if it has been canceled or answered.
     subscript(id: RequestID) -> Request? { contains(id) ? slots[id.slot].request : nil }
 
     /// All waiting requests. This visits every slot.
     var all: [Request] { slots.compactMap(\.request) }
 
+    /// Compares the whole ID, because slots are reused and a stale ID mustn't match the slot's next request.
     private func contains(_ id: RequestID) -> Bool { id.slot < slots.count && slots[id.slot].request?.call.id == id }
 
-    /// Replaces `work` while the request continues to wait. Its deadline stays the same.
+    /// Replaces a waiting request's `work` without changing its deadline.
     mutating func update(_ id: RequestID, _ work: Work) {
         precondition(contains(id), "Member-W1: request \(id.rawValue) does not wait")
         slots[id.slot].request?.work = work
     }
 
-    /// Removes and returns the request with this number. Nil if it was cancelled or has its response.
+    /// Removes and returns the request with this ID, or nil if it has been canceled or answered.
     @discardableResult
     mutating func take(_ id: RequestID) -> Request? {
         guard contains(id) else { return nil }
@@ -147,17 +155,18 @@ struct WaitingRequests {
         return slots[id.slot].request.take()
     }
 
-    /// When the oldest request with a deadline began to wait.
+    /// When the oldest request with a deadline started waiting. It's the next one to time out.
     var oldestSince: Int64? { oldest == Self.end ? nil : slots[Int(oldest)].request?.since }
 
-    /// Removes and returns the oldest request with a deadline if it has waited since `limit` or longer.
+    /// Removes and returns the oldest request with a deadline, if it started waiting at or before the time `limit`.
     mutating func takeOldest(since limit: Int64) -> Request? {
         guard let since = oldestSince, since <= limit, let id = slots[Int(oldest)].request?.call.id else { return nil }
         return take(id)
     }
 
-    // MARK: The list of deadlines
+    // MARK: The deadline list
 
+    /// Appends a slot to the list as its newest element.
     private mutating func link(_ slot: Int) {
         slots[slot].hasDeadline = true
         slots[slot].older = newest
@@ -166,6 +175,7 @@ struct WaitingRequests {
         newest = Int32(slot)
     }
 
+    /// Removes a slot from anywhere in the list by joining its neighbors. Does nothing if it isn't on the list.
     private mutating func unlink(_ slot: Int) {
         guard slots[slot].hasDeadline else { return }
         slots[slot].hasDeadline = false

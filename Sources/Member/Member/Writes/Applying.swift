@@ -1,19 +1,18 @@
-// Applying.swift: from a committed entry to its reply.
+// Applying.swift: applying committed entries and replying to the clients that are waiting for them.
 //
-// Raft passes on committed entries in order, and the state machine applies each one. Only the member that proposed an
-// entry has a request waiting for it, and only that member turns the result into a response.
+// Once an entry is committed, a quorum has it on disk and it's safe to execute. Every member feeds the same entries to
+// its state machine in the same order, so they all end up with the same data (Raft paper, section 2). But only the
+// member that proposed an entry has a client waiting for it, so only that member sends a response:
 //
-//     entry 41  put a         revision 7               a request waits for it: the reply goes to its client
-//     entry 42  ConfChange    applied or rejected      Raft is informed; a rejected change has no effect
-//     entry 43  put b         revision 8               no request waits: another member proposed it
+//     entry 41  put a         revision 7               one of our clients is waiting, so we reply
+//     entry 42  ConfChange    applied or rejected      we tell Raft which; a rejected change has no effect
+//     entry 43  put b         revision 8               another member proposed it, so that member replies
 //
-// AN EXPENSIVE ENTRY, such as the deletion of a million keys, is applied on another thread (Job.swift).
+// This file decides when and on which thread an entry is applied, and who hears about it. All of that can vary between
+// members. What the entry does must be the same everywhere (Member-M4), so that's left to StateMachine.swift.
 //
-// BACKPRESSURE. When the database file cannot be written fast enough, applying pauses. The committed entries wait in
-// the log, which is on disk anyway. Once more than `backlogEntries` of them wait, new writes are rejected.
-//
-// Everything that decides what an entry does is in StateMachine.swift, because it must be the same on all members
-// (Member-M4).
+// Most entries are applied directly on the event loop. An expensive one, such as deleting a million keys, is applied in
+// a job on a background thread (Job.swift). You can skip that path on a first read.
 //
 // IN ETCD    server/etcdserver/server.go: apply, applyEntryNormal.
 // READ NEXT  RequestNumbers.swift
@@ -29,41 +28,55 @@ import StateMachine
 import Trace
 import Work
 
-/// An entry that a job has applied.
+/// An entry that a job has applied, with everything the event loop needs to reply to it.
 struct AppliedEntry {
     fileprivate let entry: Entry
-    /// The trace event that has committed it.
+    /// The trace event that caused the entry to be committed.
     let cause: EventSequence
     fileprivate let outcome: Result<StateMachine.Outcome, StopReason>
-    /// What the state machine has encoded.
+    /// The response bytes that the state machine encoded, if any.
     fileprivate let response: ReplyParts
 
-    /// The name of its command, such as `deleteRange`.
+    /// The name of the entry's command, such as `deleteRange`.
     var name: String? { (try? Command(entry)).map { "\($0.kind)" } }
 }
 
 extension ServingHalf {
     /// Whether committed entries can be applied now.
     var mayApply: Bool {
+        // Even with committed entries waiting, we pause for three reasons:
+        //
+        // - A leader's snapshot has replaced the Raft log, and the database that came with it isn't open yet.
+        // - The next entry is waiting for a job, and later ones mustn't overtake it.
+        // - The disk can't keep up with the database's writes, so applying more would pile up dirty pages in memory.
+        //   The entries wait in the Raft log instead. Once there are more than `backlogEntries`, this backpressure
+        //   reaches the clients and new writes are rejected (ProposalBatches.swift).
         shared.raft.lastToApply > shared.applied && !shared.awaitsDatabase && expensiveEntry == nil
             && !shared.state.backend.isCongested
     }
 
-    /// Applies committed entries until the turn's budget is spent, and reports them to Raft. Returns false if there was
-    /// nothing to report.
+    /// Applies as many committed entries as fit in this turn (event loop iteration), and reports the new applied index
+    /// to Raft. Returns false if there was nothing to report.
     mutating func applyCommitted(_ consensus: inout ConsensusHalf, into output: inout Output) -> Bool {
+        // Apply entries strictly in log order, until the turn's budget of work is spent. Raft runs on this thread too,
+        // so working through a long backlog in one go would delay heartbeats and could trigger an election.
         if mayApply {
             while shared.applied < shared.raft.lastToApply, !shared.turn.entries.isSpent, !shared.hasFailed {
                 guard apply(consensus.entry(at: shared.applied.next), &consensus, into: &output) else { break }
             }
         }
+
+        // Tell Raft how far we've come, which lets it deliver more entries. Then serve any linearizable reads that were
+        // waiting for the applied index to reach their ReadIndex.
         guard !shared.hasFailed, consensus.report(applied: shared.applied, into: &output) else { return false }
         serveDueReads(into: &output)
         return true
     }
 
-    /// Applies one entry, and replies to its request. Returns false if it has to wait for a job or for the watchers.
+    /// Applies one entry and replies to its request. Returns false, leaving the entry unapplied, if it has to wait for
+    /// a job or for the watchers. An entry that can't be applied stops the member.
     private mutating func apply(_ entry: Entry, _ consensus: inout ConsensusHalf, into output: inout Output) -> Bool {
+        // The real server doesn't use joint consensus, so you can skip this case.
         if case .confChangeV2 = entry.type, shared.options.appliesJointChanges {
             if MemberChanges.applyJoint(entry, &shared, &consensus, into: &output) { noteMembership(into: &output) }
             return true
@@ -72,8 +85,14 @@ extension ServingHalf {
         defer { withExtendedLifetime(entry) {} }
         do throws(StopReason) {
             let command = try Command(entry)
-            // A compaction removes history, so watchers must receive it first.
+
+            // Watchers get their events from the store's history, which a compaction discards. Notify the synced
+            // watchers first, or they could miss writes that were applied just before it.
             if command.kind == .compaction, watchers.notify(&shared, into: &output) != .finished { return false }
+
+            // Estimate the cost up front, because the state machine can't pause halfway through an entry. If it's too
+            // expensive for the event loop, set it aside for a job that starts at the end of the turn. Otherwise charge
+            // it to this turn's budget.
             var cost = Budget(shared.options.work.expensive)
             try shared.state.estimate(command, &cost)
             guard !cost.isSpent else {
@@ -82,6 +101,13 @@ extension ServingHalf {
             }
             cost.spend(Cost.request, bytes: entry.data.count)
             shared.turn.countEntry(costing: cost.spent)
+
+            // Apply the entry. The state machine can encode its response straight into the output buffer, so remember
+            // where that starts.
+            //
+            // A rejection, such as a put with an unknown lease, is a normal outcome that every member agrees on. A
+            // thrown error means this member couldn't apply the entry at all. Skipping it would make our data diverge
+            // from the others', so the member stops (Member-M5).
             let start = output.bytes.count
             let header = shared.header
             let outcome = try shared.state.apply(command, header: header, into: &output.bytes)
@@ -91,7 +117,7 @@ extension ServingHalf {
         return true
     }
 
-    /// Updates the parts of this member that depend on the replicated state.
+    /// Advances the applied index past `entry`, and updates the parts of the member that track the replicated state.
     @inline(__always)
     private mutating func noteEffects(
         of command: Command, _ entry: borrowing Entry, _ outcome: StateMachine.Outcome,
@@ -102,13 +128,16 @@ extension ServingHalf {
         output.note(command.kind, outcome)
         switch command.kind {
         case .put, .txn:
-            // A rejected write takes no space. Otherwise a client without permission could raise the alarm.
+            // Check the space quota, but only if the write succeeded. A rejected write takes no space, and counting it
+            // would let a client without write permission raise the NOSPACE alarm.
             if case .applied = outcome { try quota.check(after: command, &proposals, &shared) }
         case .deleteRange, .compaction, .leaseCheckpoint: break
         case .alarm: AlarmCalls.reportChange(in: shared.state.alarms, into: &output)
         case let kind where kind.isAuth: break
         case .leaseGrant, .leaseRevoke: try noteLease(in: command, outcome)
         case .memberChange:
+            // As in etcd, a membership change takes effect when it's applied. The state machine may have rejected it,
+            // so Raft needs to hear the outcome before it changes who counts toward a quorum.
             MemberChanges.report(entry, outcome, to: &consensus, into: &output)
             noteMembership(into: &output)
         default:
@@ -117,10 +146,10 @@ extension ServingHalf {
         }
     }
 
-    // MARK: The reply
+    // MARK: Replying
 
-    /// Reports an applied entry, and replies if a request waits for it. If the state machine has encoded a response,
-    /// that is everything in `output.bytes` from `start` on, or `long`.
+    /// Traces an applied entry, and replies if a request is waiting for it. Whatever response the state machine encoded
+    /// is either in `output.bytes` from offset `start`, or in `long` if it's a large one from a job.
     private mutating func reply(
         to command: Command, _ outcome: StateMachine.Outcome, since start: Int, or long: ReplyParts? = nil,
         into output: inout Output
@@ -130,20 +159,33 @@ extension ServingHalf {
         switch outcome {
         case .applied(let done): result = done
         case .rejected(let rejection): error = rejection
+        // The entry is being replayed after a restart, so its client is long gone.
         case .repeated: return
         }
+
+        // The entry carries a request number that's unique across the cluster (RequestNumbers.swift). We find its
+        // client by that number rather than by log index: a follower doesn't know which index its proposal will get,
+        // and a new leader can put a different entry at the same index.
         let waiting = takeRequest(forEntry: command.number)
         let event = shared.trace.emit(
             EntryApplied(
                 index: command.index, term: command.term, id: command.number, method: command.kind.traced,
                 revision: shared.state.store.revision, code: UInt64(error?.code.rawValue ?? 0)),
             because: waiting?.entry.event ?? .none)
+
+        // If nobody's waiting here, discard the response. The entry may still be one that this member proposed for
+        // itself, such as its name and client URLs, in which case it can stop waiting for it.
         guard let (call, entry) = waiting else {
             output.bytes.truncate(to: start)
             return publishing.noteApplied(command.number)
         }
+
+        // The entry is committed, so it's on a quorum's disks and we can acknowledge it (Member-M2). There's no need to
+        // wait for the database file: after a crash, the entry would be applied again from the Raft log.
         switch entry.purpose {
         case .client where error == nil:
+            // A short response goes out right away. One that's large or still has keys to read continues as a long
+            // read, a piece at a time, so it doesn't hold up the next entry (LongReads.swift).
             if let long { return longReads.begin(long, for: call, because: event, &shared, into: &output) }
             switch response(to: command, result, into: &output) {
             case .appended: shared.reply(to: call, since: start, because: event, into: &output)
@@ -155,12 +197,14 @@ extension ServingHalf {
         case .physicalCompaction where error == nil:
             compacting.waitForRemoval(call, since: start, because: event, &shared, in: &output)
         case .client, .login, .physicalCompaction, .outOfSpace:
+            // Either the entry was rejected, or it raised the NOSPACE alarm in place of a write that didn't fit.
             output.bytes.truncate(to: start)
             shared.reject(call, error ?? .noSpace, into: &output)
         }
     }
 
-    /// Nil if another member has proposed the entry, or its request was cancelled or has expired.
+    /// Removes and returns the request that's waiting for an entry. Returns nil if the entry didn't come from one of
+    /// this member's clients, or the request has been canceled or has timed out.
     private mutating func takeRequest(forEntry number: UInt64) -> (call: Call, entry: ProposedEntry)? {
         guard let id = shared.numbers.take(number), let request = shared.waiting.take(id),
             case .entry(let entry) = request.work
@@ -168,22 +212,24 @@ extension ServingHalf {
         return (request.call, entry)
     }
 
-    /// Completes the response in `output.bytes`, or returns one that has to read keys first.
-    ///
-    /// A transaction without writes has no result yet. Nothing depends on its comparisons but this response, so the
-    /// other members skip them, and this one evaluates them like those of any other read.
+    /// Finishes encoding the response in `output.bytes`, or returns an incremental one if it still has keys to read.
     private func response(to command: Command, _ result: OperationResult?, into output: inout Output)
         -> ResponseEncoding
     {
         if let result { return result.respond(shared.header, into: &output.bytes) }
+
+        // A read-only transaction has no result yet. Its comparisons affect nothing but this response, so the state
+        // machine skipped them on every member. We evaluate them here, like any other read.
         guard command.kind == .txn, let txn = try? ReadOnlyTxn(command.body, in: shared.state.store) else {
             return .appended
         }
         return .incremental(Response(to: txn, shared.header))
     }
 
-    // MARK: In a job
+    // MARK: Applying in a background job
 
+    /// Applies the entry that `apply` set aside, if there is one. This runs on the job's thread, which has no access to
+    /// Raft or the output, so the outcome and response are saved for `finish`.
     mutating func applyExpensiveEntry() -> AppliedEntry? {
         guard let (entry, cause) = expensiveEntry.take() else { return nil }
         let header = shared.header
@@ -194,11 +240,14 @@ extension ServingHalf {
         return AppliedEntry(entry: entry, cause: cause, outcome: outcome, response: ReplyParts(copying: response.view))
     }
 
-    /// Continues with such an entry on the event loop.
+    /// Back on the event loop, does the rest of what `apply` would have done for an entry that a job has applied.
     mutating func finish(_ done: AppliedEntry, _ consensus: inout ConsensusHalf, into output: inout Output) {
         do throws(StopReason) {
             let command = try Command(done.entry)
             let outcome = try done.outcome.get()
+
+            // Move a short response into the output, where `reply` expects it. A long one stays in parts, since copying
+            // it all at once would stall the event loop.
             let start = output.bytes.count
             let long = done.response.isShort ? nil : done.response
             if long == nil { done.response.takeAll(into: &output.bytes) }

@@ -1,15 +1,19 @@
-// DisputedWrites.swift: transactions on whose result the versions of etcd do not agree.
+// DisputedWrites.swift: transactions whose outcome depends on the etcd version.
+//
+// This is a compatibility corner case that you can skip on a first read. Consider a transaction that writes one key and
+// reads another at a revision that no longer exists:
 //
 //     txn  then  put a 1,  get b at revision 5         the store has been compacted at revision 9
 //
-// etcd 3.7 and this server reject this entry. In etcd 3.5 and 3.6, only the member with the waiting client does: the
-// others skip the get, and execute the put. The data of the members then differs, and no error says so. No rule for
-// applying the entry can agree with both, so it is best kept out of the log.
+// etcd 3.7 and this server reject the entry. In etcd 3.5 and 3.6, only the member with the waiting client rejects it,
+// while the others skip the range request and execute the put. The members' data silently diverges. However we applied
+// the entry, we'd disagree with some of them, so we try to keep it out of the Raft log:
 //
-// This member's store may lag, so a revision that it lacks proves nothing yet. The transaction first waits like a
-// linearizable read, and then the member evaluates its comparisons. If they choose the get, the client receives the
-// error, and no entry is written. Otherwise the member proposes the transaction. One gap remains: a compaction that
-// enters the log just before it.
+//     1  `include` spots a transaction that asks for a revision this member doesn't have.
+//     2  That proves nothing yet, since the member may just be behind. So it catches up, as for a linearizable read.
+//     3  `rejection` does a dry run. If that fails, the client gets the error. Otherwise we propose the transaction.
+//
+// This isn't airtight. For example, a compaction can still enter the log between the check and the transaction.
 //
 // READ NEXT  ProposalBatches.swift
 // SHOWN BY   VersionTests, Tests/Processes/Cluster/mixed_verdicts.py
@@ -23,20 +27,25 @@ import StateMachine
 import Work
 
 enum DisputedWrites {
-    /// Whether a transaction that writes may read a revision that the store does not have.
+    /// Whether a write transaction needs a dry run, because one of its branches reads a compacted or future revision.
     static func include(_ txn: TxnRequest.View, _ shared: borrowing SharedState) -> Bool {
-        // A member of 3.5 that is alone cannot disagree with another. It proposes the transaction as etcd does, so that
-        // both write the same log.
+        // The only member of a 3.5 cluster has nobody to disagree with. It proposes the transaction just as etcd does,
+        // so the two produce the same Raft log.
         guard shared.state.membership.peers.count > 1 || shared.versions.cluster != .v3_5 else { return false }
         return shared.state.store.readsMissingRevision(txn)
     }
 
-    /// The error that the transaction would have if it were the next entry. The member must be up to date.
+    /// Returns the error the transaction would get if it were the next entry, or nil if it should be proposed. The
+    /// member must have caught up first.
     static func rejection(of txn: TxnRequest.View, _ shared: inout SharedState) -> APIError? {
-        // All versions report an alarm first, and agree on it.
+        // Every version checks alarms before running a transaction, so there's no dispute if an alarm will reject it.
         let alarms = shared.state.alarms
         let leases = shared.state.leases
         if alarms.contains(.corrupt) || alarms.contains(.nospace) && RequestCheck.hasPut(txn) { return nil }
+
+        // Evaluate the comparisons and check the branch they choose. A bad revision in the other branch is harmless.
+        // This runs on the event loop, so the work is capped by a budget. If that runs out, we let the transaction
+        // through.
         var budget = Budget(shared.options.work.expensive)
         defer { shared.turn.count(budget) }
         return shared.state.store.rejection(of: txn, in: shared.state.backend, &budget) { leases.contains($0) }

@@ -1,28 +1,22 @@
-// ProposalBatches.swift: how the writes of many clients become one Raft proposal.
+// ProposalBatches.swift: batching many clients' writes into one Raft proposal.
 //
-// One pass of the event loop reads whatever has arrived on all sockets. Sixteen clients with sixteen requests each make
-// 256 writes at once. A Raft step costs about a microsecond however many entries it carries, and each log write is a
-// call to another thread. The member therefore collects the entries of a turn and proposes them together at the end:
-// one step, one log write, and one message to each follower. If this member is a follower, Raft sends the batch to the
-// leader.
+// Each turn (one event loop iteration) reads whatever has arrived on all sockets, so sixteen clients with sixteen
+// requests each can deliver 256 writes at once. Proposing them one by one would be wasteful: a Raft step costs about a
+// microsecond however many entries it carries, and every WAL write is a handoff to another thread.
+//
+// So the member queues the turn's entries and proposes them together at the end. That takes one step, one WAL write and
+// one message to each follower. If this member is a follower, Raft forwards the batch to the leader.
 //
 //     turn    put a   put b   txn c   get d   put e   | finishTurn
 //     pending [ a     a b     a b c   a b c   a b c e ]----> Raft.propose([a, b, c, e])
 //
-// IN A CLUSTER, a batch also costs each follower a message, a sync and a reply. While 8 or more entries are not
-// committed yet, the leader collects new ones over several turns, for at most 10 ms:
+// Entries also wait in this queue, in order, while there's no leader or the connection to it is congested. If a request
+// is canceled or times out (RequestDeadlines.swift) while its entry is pending, we drop the entry. Once it has been
+// proposed there's no taking it back, and it may be committed whatever the client does.
 //
-//     turn 1, 20 puts    turn 2, 15 puts    turn 3, 12 puts    turn 4, the first 20 are committed
-//     propose 20 -----------------------------------------------> propose 27
+// To follow a write, read `queueRequest`, `queueEntry` and then `proposePending`.
 //
-// With a hundred clients, this saves a tenth of the CPU time of all members. The writes of a few clients never wait.
-//
-// Pending entries also wait, in order, while there's no leader or the connection to it is congested. An entry is dropped
-// when its request times out (RequestDeadlines.swift) or is canceled, but only until it's proposed: after that, it may be
-// committed whatever the client does. When the queue is full, or applying lags too far behind committing, new writes
-// fail with "too many requests". They never left this member, so they're safe to retry.
-//
-// IN ETCD    processInternalRaftRequestOnce in server/etcdserver/v3_server.go proposes each request by itself.
+// IN ETCD    processInternalRaftRequestOnce in server/etcdserver/v3_server.go proposes each request separately.
 // READ NEXT  ConsensusHalf.swift
 
 import Auth
@@ -35,19 +29,21 @@ import StateMachine
 import Trace
 import Work
 
-/// A client's entry, from the moment when the request is accepted until the entry is applied.
+/// What we remember about a client's entry, from accepting the request until the entry is applied.
 struct ProposedEntry {
+    /// How to answer the client once the entry has been applied.
     enum Purpose {
-        /// Its client gets the response.
+        /// The usual case: send the response right away.
         case client
-        /// The client gets it once the history that its compaction removes is gone from the database file.
+        /// Hold the response until the compacted history has actually been removed from the database file.
         case physicalCompaction
-        /// The entry raises the alarm NOSPACE, because the client's write did not fit. The client gets that error.
+        /// The client's write didn't fit, so the entry raises the NOSPACE alarm instead and the client gets that error.
         case outOfSpace
-        /// The entry creates a token for a client (Passwords.swift).
+        /// Finish a login with the auth token that the entry creates (Passwords.swift).
         indirect case login(PasswordCall)
     }
 
+    /// The request number, which is also encoded in the entry (RequestNumbers.swift).
     let number: UInt64
     let purpose: Purpose
     let byteCount: Int
@@ -55,22 +51,26 @@ struct ProposedEntry {
     var event = EventSequence.none
 }
 
-/// Entries that were not proposed yet.
+/// The queue of entries that haven't been proposed yet.
+///
+/// Entries are deleted lazily. Removing each canceled one from the middle of an array would take quadratic time when
+/// thousands time out together. So `drop` only updates the counts, and `pack` later removes them all in one pass.
 private struct PendingEntries {
     struct Origin {
         let number: UInt64
-        /// The request that waits for the entry. Nil for a command of the member itself.
+        /// The request that's waiting for the entry, or nil for one of the member's own commands.
         let request: RequestID?
     }
 
-    /// Ordered by request number.
+    /// The entries, ordered by request number. `origins` is a parallel array.
     private(set) var entries: [Entry] = []
     private(set) var origins: [Origin] = []
-    /// The entries whose requests have been cancelled or have expired. They stay here until `pack`.
+    /// How many entries have been dropped but are still in the arrays, waiting for `pack`.
     private(set) var droppedCount = 0
+    /// The total size of the entries that haven't been dropped.
     private(set) var byteCount = 0
 
-    /// How many entries have been visited to remove dropped ones.
+    /// How many entries `pack` has visited in total, so tests can check its cost.
     private(set) var steps = 0
 
     private static let byteLimit = threshold(128 << 20, atLeast: 500)
@@ -87,7 +87,7 @@ private struct PendingEntries {
         origins.append(Origin(number: number, request: request))
     }
 
-    /// The oldest entries, up to and including the one that reaches `bytes`.
+    /// Returns the oldest entries, up to and including the one that brings their size to `bytes`. Call `pack` first.
     func first(bytes: Int) -> [Entry] {
         if byteCount <= bytes { return entries }
         var total = 0
@@ -98,33 +98,39 @@ private struct PendingEntries {
         return Array(prefix)
     }
 
-    /// Removes the oldest entries, which have been proposed. Call `pack` first.
+    /// Removes the oldest `count` entries once they've been proposed. Call `pack` first.
     mutating func removeFirst(_ count: Int) {
         for position in 0..<count { byteCount -= entries[position].data.count }
         entries.removeFirst(count)
         origins.removeFirst(count)
     }
 
-    /// Drops the entry of a request that has left the table. Returns false if the entry is not here: then it was
-    /// proposed, and may be committed.
+    /// Drops an entry whose request has been removed from `WaitingRequests`. Returns false if it's too late because the
+    /// entry has already been proposed.
     mutating func drop(_ entry: ProposedEntry) -> Bool {
+        // There's no need to search. Entries are queued in request number order and proposed from the front, so this
+        // one is still here unless its number is lower than the first one's.
         guard let first = origins.first, entry.number >= first.number else { return false }
         byteCount -= entry.byteCount
         droppedCount += 1
         return true
     }
 
-    /// Removes a command of the member itself, if it is still here.
+    /// Removes one of the member's own commands, if it's still pending.
     mutating func withdraw(_ number: UInt64) {
         guard let position = origins.firstIndex(where: { $0.number == number }) else { return }
         byteCount -= entries.remove(at: position).data.count
         origins.remove(at: position)
     }
 
-    /// Removes the dropped entries.
+    /// Removes the dropped entries, keeping the others in order.
     mutating func pack(_ waiting: borrowing WaitingRequests) {
         guard droppedCount > 0 else { return }
         steps += entries.count
+
+        // `drop` didn't mark anything, so we recognize a dropped entry by the fact that no request is waiting for its
+        // number anymore. The member's own commands have no request and always stay. Survivors slide forward over the
+        // gaps.
         var kept = 0
         for position in entries.indices {
             if let request = origins[position].request {
@@ -145,8 +151,8 @@ private struct PendingEntries {
 }
 
 extension Entry {
-    /// The entry for a command of the member itself. Revoking a lease deletes its keys, which needs permission to write
-    /// them. While auth is enabled, the command is therefore one of the user root, at this auth revision.
+    /// Creates the entry for a command that the member issues itself. Pass `authRevision` to run it as root. That's
+    /// needed to revoke a lease while auth is enabled, since deleting the lease's keys requires write permission.
     init(_ command: InternalRaftRequest.Command, number: UInt64, byRootAt authRevision: UInt64? = nil) {
         var header = RequestHeader(id: number)
         if let authRevision {
@@ -157,9 +163,9 @@ extension Entry {
     }
 }
 
-/// The entries of this member on their way to Raft.
+/// Queues this member's new entries and proposes them to Raft in batches.
 struct Proposals {
-    /// With so many entries that are not committed, a leader collects the next ones.
+    /// With at least this many uncommitted entries, the leader holds back new ones to build a larger batch.
     private static let busyEntries = threshold(8, atLeast: 1)
     /// About how much a follower forwards in one message. Its heartbeat responses and acknowledgments share the
     /// connection, and mustn't be stuck behind many megabytes of proposals.
@@ -170,24 +176,29 @@ struct Proposals {
     var isLeaderCongested = false
     /// Whether this follower has just forwarded a batch and has more entries for the next turn.
     private var hasMoreToForward = false
-    /// Until when a leader may collect entries for the next proposal.
+    /// The latest time until which the leader may hold back the next batch.
     private var collectsUntil: Int64 = 0
 
     var count: Int { pending.origins.count }
     var byteCount: Int { pending.byteCount }
     var steps: Int { pending.steps }
 
-    // MARK: Requests of clients
+    // MARK: Client requests
 
-    /// The error for new writes while applying lags too far behind committing or too many entries are pending.
+    /// Returns "too many requests" if the member is too overloaded to accept a write, or nil otherwise. A write that's
+    /// rejected this way never left the member, so it's safe to retry.
     func backlogRejection(of kind: Command.Kind, _ call: Call, _ shared: borrowing SharedState) -> APIError? {
+        // Writes can pile up at two points: before they're proposed, and between being committed and applied. We can't
+        // refuse a committed entry, so backpressure for both has to happen here. Connections with few requests get a
+        // higher limit, which stops one busy client from locking out the rest (ClientConnection.swift).
         let backlog = shared.raft.committed > shared.applied ? shared.raft.committed - shared.applied : 0
         let isFull = pending.isFull(limit: shared.options.waitingRequests, for: call.connection)
         let limit = shared.options.backlogEntries * (shared.options.prefersRevocations && kind == .leaseRevoke ? 2 : 1)
         return backlog > call.connection.limit(limit) || isFull ? .tooManyRequests : nil
     }
 
-    /// Turns a client's request into a command and adds it to the batch, unless a check rejects it.
+    /// Turns a client's request into an entry and queues it, or rejects the call. `error` is the result of any checks
+    /// that the caller has already made.
     mutating func queueRequest(
         _ kind: Command.Kind, _ request: ByteView, of call: Call, unless error: APIError? = nil,
         for purpose: ProposedEntry.Purpose = .client, _ shared: inout SharedState, into output: inout Output
@@ -195,6 +206,9 @@ struct Proposals {
         if let error = shared.rejection() ?? error ?? backlogRejection(of: kind, call, shared) {
             return shared.reject(call, error, into: &output)
         }
+
+        // Wrap the request with a unique number, so we can find its client again when the entry is applied. Include the
+        // user too: every member checks permissions when it applies the entry, but only this one knows who sent it.
         let number = shared.numbers.next()
         let caller = call.identity.caller(atAuthRevision: shared.state.auth.revision)
         let data =
@@ -204,7 +218,7 @@ struct Proposals {
         queueEntry(data, number, of: call, for: purpose, &shared, into: &output)
     }
 
-    /// The same for a request that this member has changed.
+    /// Like `queueRequest`, but for a request that this member has modified and has to encode again.
     mutating func queueRewritten(
         _ kind: Command.Kind, _ request: some WireMessage, of call: Call, for purpose: ProposedEntry.Purpose = .client,
         _ shared: inout SharedState, into output: inout Output
@@ -216,7 +230,7 @@ struct Proposals {
         withExtendedLifetime(message) {}
     }
 
-    /// Adds a client's entry to the batch that `finishTurn` proposes.
+    /// Adds a client's entry to the next batch, unless it's too large. The call then waits for the entry to be applied.
     mutating func queueEntry(
         _ data: ByteSlice, _ number: UInt64, of call: Call, for purpose: ProposedEntry.Purpose = .client,
         as type: EntryType = .normal, _ shared: inout SharedState, into output: inout Output
@@ -229,20 +243,21 @@ struct Proposals {
         pending.add(Entry(type: type, data: data), number, for: call.id)
     }
 
-    /// Forgets the entry of a request that was cancelled or has expired. Returns false if the entry was proposed, and
-    /// may still be committed.
+    /// Forgets the entry for a request that was canceled or timed out. Returns true if the write definitely won't
+    /// happen, or false if it has already been proposed and may still be committed.
     mutating func drop(_ entry: ProposedEntry, _ shared: inout SharedState) -> Bool {
         shared.numbers.take(entry.number)
         guard pending.drop(entry) else { return false }
-        // Packing when half of the entries are dropped makes a drop cheap on average, and limits the memory while there
-        // is no leader.
+
+        // Without a leader, nothing gets proposed and dropped entries would pile up in memory. Sweeping them out once
+        // they make up half the queue prevents that, at a constant amortized cost per drop.
         if pending.droppedCount * 2 >= pending.entries.count { pending.pack(shared.waiting) }
         return true
     }
 
-    // MARK: Commands of this member
+    // MARK: The member's own commands
 
-    /// Adds a command of this member itself, which no request waits for.
+    /// Queues a command that the member issues itself, such as raising an alarm. No client waits for it.
     mutating func queueOwnCommand(_ command: InternalRaftRequest.Command, _ shared: inout SharedState) {
         let number = shared.numbers.next()
         pending.add(Entry(command, number: number), number, for: nil)
@@ -252,15 +267,26 @@ struct Proposals {
         pending.add(Entry(data: data), number, for: nil)
     }
 
-    /// Makes sure that such a command is not forwarded to another leader.
+    /// Takes back one of the member's own commands if it's still pending, so it won't be forwarded to a new leader.
     mutating func withdraw(_ number: UInt64) { pending.withdraw(number) }
 
     // MARK: Proposing
 
+    /// When `proposePending` should run again even if no input arrives, or nil if there's no need.
     func nextWake(_ shared: borrowing SharedState) -> Int64? { hasMoreToForward ? .atOnce : batchDeadline(shared) }
 
-    /// When the collected entries are proposed at the latest. Nil unless this leader waits for more entries.
+    /// When the leader has to propose the entries it's holding back, or nil if it isn't holding any back. This is an
+    /// optimization that you can skip on a first read.
     private func batchDeadline(_ shared: borrowing SharedState) -> Int64? {
+        // Every batch costs each follower a message, an fsync and a reply, so under load it pays to send fewer, larger
+        // ones. While 8 or more entries are uncommitted, the leader collects new ones over several turns, until at most
+        // 10 ms after its previous batch:
+        //
+        //     turn 1, 20 puts    turn 2, 15 puts    turn 3, 12 puts    turn 4, the first 20 are committed
+        //     propose 20 -----------------------------------------------> propose 27
+        //
+        // With a hundred clients, this saves a tenth of the CPU time across all members. A few clients writing one key
+        // at a time never reach the threshold, so their latency is unaffected.
         guard !pending.isEmpty, shared.isLeader, !shared.raft.isOnlyVoter, shared.now < collectsUntil else {
             return nil
         }
@@ -272,11 +298,18 @@ struct Proposals {
         _ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output
     ) {
         hasMoreToForward = false
+
+        // Raft rejects proposals when there's no leader. By holding on to them, we turn a short election into a delay
+        // for clients rather than an error. A follower also waits while its connection to the leader is congested.
         guard !pending.isEmpty, shared.raft.leader != .none, batchDeadline(shared) == nil else { return }
         guard shared.isLeader || !isLeaderCongested else { return }
         collectsUntil = shared.now + 10
+
+        // Remove the dropped entries, so we don't propose a write that we've already given up on.
         pending.pack(shared.waiting)
 
+        // The leader appends everything to its Raft log in one step. A follower forwards a limited amount per turn, so
+        // its other messages to the leader can get through in between.
         let last = consensus.status.last
         let batch = pending.first(bytes: shared.isLeader ? .max : Self.forwardedBytes)
         let count = batch.count
@@ -285,11 +318,16 @@ struct Proposals {
 
         // Raft rejects proposals during a leadership transfer, for example. They stay pending for the next leader.
         guard isAccepted else { return }
+
+        // Accepted doesn't mean committed. A forwarded batch can get lost, and a new leader can overwrite the entries.
+        // But we never propose them again, because the first attempt may have survived and the writes would then be
+        // applied twice. If an entry is lost, its request times out.
         pending.removeFirst(count)
         hasMoreToForward = !pending.isEmpty
     }
 
-    /// Reports each proposed entry: with its index if this member leads, and without one if it was sent to the leader.
+    /// Emits a trace event for each entry in the batch. It only includes the log index if this member appended the
+    /// entry as leader, since a follower doesn't know where its entries will end up.
     private func reportProposed(_ count: Int, after last: LogIndex, _ raft: RaftStatus, _ shared: inout SharedState) {
         let isOurs = raft.isLeader && raft.last >= last + count
         for (position, origin) in pending.origins.prefix(count).enumerated() {
