@@ -1,16 +1,16 @@
-// Calls.swift: finds the call that a reply belongs to.
+// Calls.swift: matches the member's replies to the calls waiting for them.
 //
-// The member knows nothing about connections. The shell gives each request a number, and the member returns that number
-// with the reply, in the same turn or seconds later. By then the client may have disconnected, and its slot in our
-// table may hold another call. The number therefore contains a generation:
+// The member knows nothing about connections. We give each request an ID, and the member returns that ID with the
+// reply, either right away or seconds later. An index into a table of calls would be the cheapest ID. But by the time
+// the reply arrives, the client may have disconnected and another call may be using its slot. That call would get
+// someone else's reply. So the ID also includes a generation, which changes each time the slot is freed:
 //
-//     number = generation << 32 | slot          slots    0: free   1: call A, generation 7   2: call B, generation 3
+//     ID = generation << 32 | slot          slots    0: free   1: call A, generation 7   2: call B, generation 3
 //
-// The generation of a slot increases with each reuse, so a reply to a call that has ended finds no call.
+// One table covers gRPC clients, the JSON gateway and our own HTTP endpoints, because all of them make their requests
+// through a `GRPCServerCall` (see LocalCall.swift in the GRPC module).
 //
-// Every client is a GRPCServerCall: gRPC clients, the JSON gateway and our own HTTP pages (GRPC, LocalCall.swift).
-//
-// COST     an array element of two words for each call; no dictionary and no allocation.
+// COST     One two-word array element per call, with no dictionary and no per-call allocation.
 // READ NEXT  Services/Handlers.swift
 
 internal import GRPC
@@ -20,23 +20,26 @@ internal import Member
 struct Calls {
     private struct Slot {
         var generation: UInt32
+        /// Nil if the slot is free or reserved for an internal call.
         var call: GRPCServerCall?
     }
 
     private var slots: [Slot] = []
+    /// The indexes of the free slots.
     private var free: [UInt32] = []
 
     var count: Int { slots.count - free.count }
 
-    /// Returns the request number for this call, which is never zero. The call's `tag` has the same value until `take`.
+    /// Registers a call and returns its request ID, which is never zero. The call's `tag` holds the ID until `take`.
     mutating func add(_ call: GRPCServerCall) -> RequestID {
         call.tag = occupySlot(with: call)
         return RequestID(rawValue: call.tag)
     }
 
-    /// Returns a number for a request of the server itself (InternalCalls.swift). `take` frees it, and returns nil.
+    /// Reserves an ID for one of the server's own requests (InternalCalls.swift). `take` frees it and returns nil.
     mutating func reserve() -> RequestID { RequestID(rawValue: occupySlot(with: nil)) }
 
+    /// Stores the call in a free slot, growing the table if there is none, and returns the raw request ID.
     private mutating func occupySlot(with call: GRPCServerCall?) -> UInt64 {
         let position: UInt32
         if let unused = free.popLast() {
@@ -49,19 +52,23 @@ struct Calls {
         return UInt64(slots[Int(position)].generation) << 32 | UInt64(position)
     }
 
-    /// The position of the call with this number; nil if the call has ended.
+    /// The slot index for this ID, or nil if the call has ended.
     private func position(of id: RequestID) -> Int? {
         let position = Int(UInt32(truncatingIfNeeded: id.rawValue))
         return position < slots.count && slots[position].generation == UInt32(id.rawValue >> 32) ? position : nil
     }
 
-    /// The call with this number; nil if the call has ended.
+    /// The call with this ID, or nil if it has ended.
     subscript(id: RequestID) -> GRPCServerCall? { position(of: id).flatMap { slots[$0].call } }
 
-    /// Removes and returns the call with this number; nil if the call has ended.
+    /// Removes and returns the call with this ID, or returns nil if it has already ended.
     mutating func take(_ id: RequestID) -> GRPCServerCall? {
         guard let position = position(of: id) else { return nil }
         let call = slots[position].call.take()
+
+        // Bump the generation before the slot is reused. A late or duplicate reply for generation 7 now finds 8 and is
+        // dropped, so it can't reach the wrong call (EtcdServer-E3). We skip zero on wraparound, because a zero tag
+        // means that a call has no pending request.
         slots[position].generation = max(1, slots[position].generation &+ 1)
         free.append(UInt32(position))
         call?.tag = 0

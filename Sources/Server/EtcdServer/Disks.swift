@@ -1,9 +1,13 @@
-// Disks.swift: the server's files, and the two threads that write them.
+// Disks.swift: the server's files and the two threads that write them.
+//
+// An fsync can take milliseconds or much longer, and the event loop can't stop serving while it waits. So the log
+// thread writes the WAL and the snapshot files, and the page thread writes the database. Each one posts a report to the
+// loop's mailbox once its writes are durable:
 //
 //     effects of a turn --> logWrites --> LogThread  ==> wal/, snap/*.snap --+
 //                       ---------------> PageThread ==> snap/db -------------+--> mailbox --> `take` (Turn.swift)
 //
-// No function here waits for a disk, except `stop`. The threads report through the mailbox what has become durable.
+// Only `stop` blocks on the disk. Everything else here queues its work and returns.
 //
 // READ NEXT  Timers.swift
 
@@ -16,20 +20,22 @@ internal import RaftMessages
 internal import ServerSettings
 internal import StorageThreads
 
+/// The event loop's interface to the storage threads.
 final class Disks {
     let directory: DataDirectory<FileSystem>
     /// Replaced when the member adopts a leader's snapshot.
     var database: DatabaseFile<FileSystem>
+    /// Database files and in-memory states that a leader's snapshot made obsolete, waiting to be freed.
     var replacedFiles = Disposal<MappedFile>()
     var replacedStates = Disposal<RestoredState>()
     let pageThread: PageThread
-    /// What the log thread has not received yet.
+    /// WAL records that haven't been handed to the log thread yet.
     var logWrites = LogWrites()
 
     private let logThread: LogThread
-    /// Retained for the threads, which post their reports to it.
+    /// Kept alive for the storage threads, which post their reports to it.
     private let reports: Mailbox<StorageReport>
-    /// One closure for each database that another member has sent and the page thread is still storing, oldest first.
+    /// The callbacks of pending `keepDatabase` calls, oldest first. The page thread finishes them in the same order.
     private var awaitedDatabases: [(_ failure: String?) -> Void] = []
 
     init(
@@ -43,31 +49,33 @@ final class Disks {
         self.reports = reports
     }
 
-    /// Call this at the end of a turn. If `logWrites` contains only a new commit index, it waits for the next write or
-    /// tick.
+    /// Hands the collected WAL records to the log thread. Call it at the end of a turn.
+    ///
+    /// A new commit index on its own waits for the next write or tick. It's safe to lose in a crash, because a
+    /// restarted member learns it again from the leader.
     func submitLogWrites() {
         if logWrites.isDue { logThread.submit(&logWrites) }
     }
 
-    /// Deletes log files and snapshot files that a start does not need. The newest ones are kept, as many as
-    /// `--max-wals` and `--max-snapshots` say. `applied` is the last entry that the database on disk contains.
+    /// Purges WAL segments and snapshot files that a restart no longer needs, keeping the newest `--max-wals` and
+    /// `--max-snapshots` of them. `applied` is the applied index of the database on disk.
     func removeOldFiles(_ settings: Settings, applied: LogIndex) {
         logThread.purge(keepingLogs: Int(settings.maxLogs), snapshots: Int(settings.maxSnapshots), applied: applied)
     }
 
-    /// Syncs and renames the database that came with a leader's snapshot, and then calls `done`.
+    /// Has the page thread validate, fsync and rename the database from a leader's snapshot, then calls `done`.
     func keepDatabase(at path: String, of message: Message, then done: @escaping (_ failure: String?) -> Void) {
         awaitedDatabases.append(done)
         pageThread.submit(.keep(path, message))
     }
 
-    /// Call this when the page thread reports the result of the oldest `keepDatabase`.
+    /// Completes the oldest pending `keepDatabase`. Call it when the page thread reports the result.
     func databaseKept(failure: String?) {
         let done = awaitedDatabases.removeFirst()
         done(failure)
     }
 
-    /// Waits until both threads have finished their work.
+    /// Submits any remaining WAL records and blocks until both threads have finished their work.
     func stop() {
         if !logWrites.isEmpty { logThread.submit(&logWrites) }
         logThread.stop()

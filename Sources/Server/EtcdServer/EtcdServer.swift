@@ -1,30 +1,30 @@
 // EtcdServer.swift: connects the member to sockets, disks and timers. START HERE.
 //
-// The member (Sources/Member/Member) is a value that only computes: requests, timer ticks and reports from the disks go
-// in, and effects come out, such as "append these entries" or "send this reply". This module is the shell around it.
-// One event loop owns the member. It receives requests, passes them to the member and executes the effects. Two threads
-// write and sync the files, and an expensive entry gets a thread of its own, so the loop waits for neither:
+// The member (Sources/Member/Member) does no I/O. It takes requests, timer ticks and disk reports, and returns effects:
+// instructions such as "append these entries" or "send this reply". This module is the shell, the I/O code that feeds
+// the member and executes its effects. A single event loop owns the member, so that loop must never block. Two storage
+// threads write and fsync the write-ahead log (WAL) and the database, and a third thread applies expensive entries:
 //
 //     clients ==> HTTP/2 ==> gRPC --request--> +---------+ --persist--> LogThread  ==> wal/
 //     clock   ==> timer  --------tick------->  |  Member | --pages----> PageThread ==> snap/db
 //     disks   ==> mailbox -----durable------>  |         | --reply----> gRPC ==> HTTP/2 ==> clients
 //     members ==> Peers   -----received----->  +---------+ --send-----> Peers ==> other members
 //
-// IN ONE TURN, the loop passes all input that has arrived to the member, which proposes the writes to Raft as one
-// batch. The shell then executes the effects and flushes each connection once. Sixteen writes that arrive together
-// share one append and one sync of the log.
+// The server works in turns, or event loop iterations. Each turn passes the input that has arrived to the member, which
+// proposes the writes to Raft as one batch. The shell then executes the effects and flushes each connection once. This
+// gives us group commit: sixteen writes that arrive together share one WAL append and one fsync.
 //
-// DURABILITY. The member emits the reply to a write only after the log thread has reported that the entry is synced,
-// even in a cluster of one. Every acknowledged write therefore survives a crash or a fatal error (Shutdown.swift).
+// A write is acknowledged only after a quorum has fsynced its entry, even in a single-member cluster (Member-M2). Every
+// acknowledged write therefore survives a crash or a fatal error (Shutdown.swift).
 //
-// RULES    EtcdServer-E1  effects are executed in order, in the turn that produced them or in the next.
-//          EtcdServer-E2  bytes read from the mapped database file are not sent if the file has been truncated.
-//          EtcdServer-E3  a reply is delivered at most once, and only to the call that it belongs to.
-//          EtcdServer-E4  client connections are served only after the member has reported that it is ready.
-// COST     a serializable read needs no task and no lock. Its encoded reply is copied once, into the HTTP/2 frame.
+// RULES    EtcdServer-E1  effects are executed in order, in the turn that produced them or the next one.
+//          EtcdServer-E2  bytes read from the memory-mapped database are never sent if the file has been truncated.
+//          EtcdServer-E3  a reply is delivered at most once, and only to the call it belongs to.
+//          EtcdServer-E4  client connections aren't served until the member reports that it's ready.
+// COST     A serializable read needs no task or lock. Its encoded reply is copied once, into the HTTP/2 frame.
 // IN ETCD    server/embed/etcd.go: Etcd.
-// READ NEXT  Services/Services.swift, where the path of a put begins.
-// SHOWN BY   ProcessTests; Tests/Processes/API (the same random calls to this server and to etcd)
+// READ NEXT  Services/Services.swift, where a put enters the server.
+// SHOWN BY   ProcessTests; Tests/Processes/API (sends the same random calls to this server and to etcd)
 
 internal import EtcdAPI
 package import EventLoop
@@ -37,10 +37,10 @@ internal import Membership
 package import Peers
 package import ServerSettings
 
-/// One member of a cluster with its disks and sockets. Use it only on the thread of its event loop.
+/// A cluster member together with its disks and sockets. Use it only on its event loop's thread.
 ///
-/// The class itself has the member and the state of a turn (Turn.swift). All other state belongs to one of its parts. A
-/// part that has input for the member calls `enter`, and then passes `output` to the member with that input.
+/// This class holds the member and the per-turn state (Turn.swift), and leaves everything else to its components. A
+/// component with input for the member calls `enter` first, then calls the member with `output` to collect the effects.
 package final class EtcdServer {
     package let settings: Settings
     package let log: ServerLog
@@ -53,16 +53,16 @@ package final class EtcdServer {
     package var member: Member
     /// The effects that the member has produced since the last turn ended.
     package var output = Member.Output()
-    /// The effects that are being executed. They are separate from `output` because executing one can produce new ones.
+    /// The effects being executed. They're kept apart from `output` because executing one can produce more.
     var inFlight = Member.Output()
     /// When the current turn began, on the monotonic clock.
     var turnBegan: UInt64 = 0
-    /// The loop's time at the last input for the member. Nil unless the loop is going to call `finishTurn`.
+    /// The loop's time at the latest `enter`, or nil if no call to `finishTurn` is scheduled.
     var enteredAt: UInt64?
     /// Replies sent in this turn, for the trace.
     var replied = (count: 0, bytes: 0)
 
-    // MARK: Parts
+    // MARK: Components
 
     let disks: Disks
     let listeners: Listeners
@@ -70,25 +70,26 @@ package final class EtcdServer {
     let grpc: GRPCServer
     /// Calls that are waiting for a reply from the member.
     var calls = Calls()
-    /// The same for requests that the server makes itself (InternalCalls.swift).
+    /// Pending requests that the server made itself (InternalCalls.swift).
     var ownCalls: [RequestID: InternalCall] = [:]
-    /// The objects that serve streams, backups and large replies.
+    /// The handlers for streams, backups and large replies.
     package let handlers: Handlers
+    /// Starts the v2 API, which lives in another module.
     let compatibility: Compatibility
     /// Nil until the member is ready.
     var v2Service: (any V2Service)?
 
-    // These parts refer to the server, so `init` can create them only after everything else.
+    // These components refer back to the server, so `init` has to create them last.
 
     package private(set) var logIns: LogIns!
-    /// All traffic with other members: messages, snapshots and the pages of the peer port.
+    /// Handles all peer traffic: Raft messages, snapshots and the peer port's HTTP endpoints.
     private(set) var peerMessages: PeerMessages!
     private(set) var longReplies: LongReplies!
     private(set) var timers: Timers!
     private(set) var jobs: Jobs!
     private(set) var slowRequests: SlowRequests!
     package private(set) var shutdown: Shutdown!
-    /// Nil without the flag `--enable-fault-injection`.
+    /// Nil unless the server was started with `--enable-fault-injection`.
     private(set) var faultPage: FaultPage?
 
     init(
@@ -117,19 +118,19 @@ package final class EtcdServer {
         faultPage = peers.faults.map { FaultPage($0, of: self) }
     }
 
-    /// Serves until the process receives a signal to stop, then waits until all data is on disk. Returns that signal.
+    /// Serves until a signal stops the server, waits for pending disk writes, and returns that signal.
     package func run() -> Signal {
         loop.run()
         return shutdown.finish()
     }
 
-    /// The budget of all clients.
+    /// The memory budget that all clients share.
     package var clientMemory: ClientMemory { listeners.memory }
 
-    /// Milliseconds of the loop's monotonic clock.
+    /// The loop's monotonic time, in milliseconds.
     package var now: Int64 { Int64(loop.now / 1_000_000) }
 
-    /// Whether an injected fault prevents the member from doing anything.
+    /// Whether fault injection has paused the member.
     var isPaused: Bool { faultPage?.isPaused ?? false }
 
     /// The name of a member, or its ID if it has no name yet.

@@ -1,8 +1,8 @@
-// InternalCalls.swift: requests that the server itself makes to its member.
+// InternalCalls.swift: requests that the server makes to its own member.
 //
-// A LocalCall belongs to the connection of a client. The v2 API also has work without a connection, such as following
-// the changes of its keys. These requests have a number from the same table as all calls (Calls.swift), and a closure
-// receives the reply. The member checks their credentials like any others.
+// A LocalCall is tied to a client connection, but some of the v2 API's work has no connection, such as following
+// changes to its keys. An internal call delivers its reply to a closure instead. To the member it's an ordinary
+// request: its ID comes from the same table (Calls.swift), and its credentials are checked as usual.
 //
 // READ NEXT  Metrics.swift
 
@@ -15,17 +15,17 @@ package import MVCC
 package import Member
 package import Protobuf
 
-/// An encoded message of the member. A long one stays in the member's buffers until another thread reads it.
+/// An encoded reply from the member. A large one stays in the member's buffers until another thread reads it.
 package enum InternalReply: Sendable {
     case whole(ByteSlice)
     case parts(Handover<ReplyParts>)
 
-    /// More bytes than this are converted on another thread.
+    /// Messages larger than this are converted on another thread.
     package static var longBytes: Int { GatewayCall.longBytes }
 
     package var isLong: Bool { if case .whole(let bytes) = self { bytes.count > GatewayCall.longBytes } else { true } }
 
-    /// Call this only once.
+    /// Decodes the reply. Call it only once, because it consumes the buffers of a large reply.
     package func decoded<Message: WireMessage>(as _: Message.Type) -> Message {
         do throws(WireError) {
             switch self {
@@ -39,14 +39,18 @@ package enum InternalReply: Sendable {
     }
 }
 
+/// An internal request that's waiting for its reply.
 struct InternalCall {
-    /// The request on whose account a long reply is collected.
+    /// The HTTP request that's charged for the memory while a large reply is being collected.
     let exchange: HTTPExchange?
     fileprivate let done: (Result<InternalReply, GRPCStatus>) -> Void
 }
 
 extension EtcdServer {
-    /// Calls `done` once, after this function has returned, unless the request is cancelled.
+    /// Sends a request to the member. Unless it's canceled, `done` is called exactly once, after this function returns.
+    ///
+    /// `owner` identifies the client, so the member can share its queues fairly. It's the client's connection if there
+    /// is one, or any object that stands in for it.
     @discardableResult
     package func ask(
         _ method: Member.Method, _ request: some WireMessage, as credentials: Credentials, for owner: AnyObject,
@@ -64,6 +68,7 @@ extension EtcdServer {
         return id
     }
 
+    /// Cancels a pending internal call without calling its closure.
     package func cancelOwnCall(_ id: RequestID) {
         guard ownCalls.removeValue(forKey: id) != nil else { return }
         _ = calls.take(id)
@@ -71,12 +76,12 @@ extension EtcdServer {
         member.cancel(id)
     }
 
-    /// Does nothing if the number belongs to the call of a client that has disconnected.
+    /// Completes an internal call. Does nothing for any other ID, such as that of a client that has disconnected.
     func finishOwnCall(_ id: RequestID, _ result: @autoclosure () -> Result<InternalReply, GRPCStatus>) {
         ownCalls.removeValue(forKey: id)?.done(result())
     }
 
-    /// Does long work on another thread, and short work at once.
+    /// Runs `work` and passes its result to `done`. Long work goes to another thread, and short work runs inline.
     package func convert<Value: Sendable>(
         isLong: Bool, for owner: AnyObject, _ work: @escaping @Sendable () -> Value,
         then done: @escaping (Value) -> Void

@@ -1,8 +1,11 @@
 // Jobs.swift: runs the member's expensive work on another thread.
 //
-// The member hands over its serving half as a `Job` (Member/Writes/Job.swift), at most one at a time. Jobs have a thread
-// of their own. In the event loop's pool, one could have to wait for a thousand passwords, and so would all requests for
-// data.
+// Some writes, such as deleting a million keys, would block the event loop long enough for a leader to miss its
+// heartbeats. For those, the member hands us a `Job` (Member/Writes/Job.swift) containing its serving half, the part
+// that owns the data. We run the job in the background while Raft carries on, and then give it back.
+//
+// Jobs get a dedicated thread. In the event loop's thread pool, a job could be stuck behind a thousand password checks,
+// and so would every request that needs the data.
 //
 // READ NEXT  Disposal.swift
 
@@ -11,18 +14,22 @@ internal import Files
 internal import Member
 internal import Synchronization
 
+/// The background thread that runs the member's jobs, one at a time.
 final class Jobs {
+    /// Passes a job to the thread. One slot is enough, because the member has only one serving half to hand over.
     private final class Next: Sendable {
         let job = Mutex<Handover<Job>?>(nil)
-        /// A signal without a job ends the thread.
+        /// Wakes the thread, which exits if it finds no job.
         let semaphore = BinarySemaphore()
     }
 
     private let next = Next()
+    /// When the current job was submitted, for the slow request log.
     private var began: UInt64 = 0
     private var thread: WorkerThread?
 
     init(of server: EtcdServer) {
+        // The member may only be used on the event loop, so a finished job returns there through a mailbox.
         let finished = Mailbox<Handover<Job>>(on: server.loop) { [unowned self, unowned server] jobs in
             for job in jobs.compactMap({ $0.take() }) {
                 server.enter()
@@ -40,6 +47,7 @@ final class Jobs {
         }
     }
 
+    /// Starts a job and returns immediately. The previous job must have finished.
     func run(_ job: Job) {
         began = EventLoop.preciseNow
         let outbound = Handover(job)
@@ -47,7 +55,7 @@ final class Jobs {
         next.semaphore.signal()
     }
 
-    /// Call this while no job is in progress.
+    /// Stops the thread and waits for it to exit. Don't call it while a job is running.
     func stop() {
         next.semaphore.signal()
         thread.take()?.join()

@@ -1,8 +1,11 @@
-// Timers.swift: what the server does because time has passed.
+// Timers.swift: the timers that drive Raft's clock, deadlines and cleanup.
 //
-//     tick     once per heartbeat interval: Raft's clock, the checks that count ticks, and freeing replaced databases
-//     purge    every 30 seconds: deletes old files
-//     wake     begins a turn when the member has a deadline, or work left from the last turn
+// The member has no clock of its own and only runs when we call it. But even an idle server has to send heartbeats,
+// expire leases and clean up, so we keep three timers:
+//
+//     tick     Every heartbeat interval. Advances Raft's clock, runs periodic checks and frees replaced databases.
+//     purge    Every 30 seconds. Deletes old WAL segments and snapshot files.
+//     wake     On demand. Starts a turn (an event loop iteration) when the member has a deadline or leftover work.
 //
 // READ NEXT  Jobs.swift
 
@@ -15,12 +18,12 @@ internal import ServerSettings
 
 final class Timers {
     private unowned let server: EtcdServer
-    /// How many ticks have passed without a leader.
+    /// The number of consecutive ticks without a leader.
     private(set) var leaderlessTicks = 0
     private lazy var tickTimer = Timer(on: server.loop) { [unowned self] in tick() }
     private lazy var purgeTimer = Timer(on: server.loop) { [unowned self] in server.removeOldFiles() }
     private lazy var wakeTimer = Timer(on: server.loop) { [unowned self] in wake() }
-    /// When `wakeTimer` fires, in milliseconds of `EtcdServer.now`; nil while it is not running.
+    /// When `wakeTimer` will fire, in `EtcdServer.now` milliseconds, or nil if it isn't running.
     private var wakesAt: Int64?
 
     init(of server: EtcdServer) { self.server = server }
@@ -37,24 +40,34 @@ final class Timers {
         server.slowRequests.reportLateHeartbeat()
         server.peerMessages.firstContact.askPeers()
         server.peerMessages.versions.reportPossibleUpgrade()
+
+        // Raft measures time in ticks. This is what makes a leader send heartbeats, and what eventually makes a
+        // follower that hears none start an election.
         server.member.tick(into: &server.output)
+
+        // Catch up on deferred work: write a commit index that no entry has carried to the WAL yet, and free whatever a
+        // leader's snapshot has replaced.
         server.disks.logWrites.tick()
         server.disks.replacedStates.freeUnused(on: server.loop)
         server.disks.replacedFiles.freeUnused(on: server.loop)
+
+        // A member without a leader gets no new writes, so its watches go silent. Track how long that has lasted, so we
+        // can warn the operator and let clients fail over.
         leaderlessTicks = server.member.leader == .none ? leaderlessTicks + 1 : 0
         server.slowRequests.reportMissingLeader()
         endStreamsWithoutLeader()
         DebugAccess(server: server).endForbiddenTraces()
     }
 
-    /// Services/OpenStream.swift explains why. Clients can open further streams later, so this is repeated.
+    /// Ends the streams that require a leader after three election timeouts without one (Services/OpenStream.swift).
+    /// This repeats at the same interval, because clients can open more streams later.
     private func endStreamsWithoutLeader() {
         guard leaderlessTicks > 0, leaderlessTicks % (3 * server.settings.electionTicks) == 0 else { return }
         server.handlers.endStreams(with: .noLeader) { [unowned server] in server.lacksLeader($0) }
     }
 
-    /// Makes sure that a turn begins at this time or earlier. A timer that would fire earlier is left unchanged: that
-    /// costs at most one turn without work.
+    /// Makes sure a turn starts no later than `time`. If the timer is already set to fire earlier, we leave it alone,
+    /// which costs at most one idle turn.
     func scheduleTurn(at time: Int64) {
         if let wakesAt, wakesAt <= time { return }
         wakesAt = time
@@ -63,6 +76,9 @@ final class Timers {
 
     private func wake() {
         wakesAt = nil
+
+        // There's no input to pass. Entering updates the member's clock and schedules `finishTurn`, which is enough for
+        // it to do whatever is due.
         server.enter()
     }
 }

@@ -1,21 +1,19 @@
-// Turn.swift: one turn of the event loop, which passes input to the member and executes its effects.
+// Turn.swift: one event loop iteration, which passes input to the member and executes its effects.
+//
+// Handling each request on its own would cost a socket write per reply and an fsync per put. Instead, we batch by turn,
+// meaning one iteration of the event loop. The member takes the turn's input first, and then we execute all of its
+// effects (the I/O it has asked for) together:
 //
 //     input ---> enter() ---> member.received, request, ...                    any number of times
 //     end of the turn ---> member.finishTurn ---> effects ---> flush           once
 //
-// Call `enter` before passing input to the member. It tells the member the time, and asks the event loop to call
-// `finishTurn` at the end of the turn. A turn without input for the member costs nothing.
+// The loop never waits for the disk or the network, so a put takes at least two turns on the leader:
 //
-// Executing an effect can cause new input. For example, sending an error ends a stream, and the member must close its
-// watchers. The effects of such input are collected in a second output, and the loop calls `finishTurn` again before
-// the turn ends, unless the turn has done enough work.
+//     first turn      The request arrives. Its entry goes to the log thread, which writes the WAL, and to followers.
+//     a later turn    The log thread reports its fsync, or a follower acknowledges the entry. Once a quorum has the
+//                     entry on disk, the leader commits it, applies it and replies.
 //
-// LOG WRITES are collected while the effects are executed, and then passed to the log thread together
-// (MemberStorage/LogWriter.swift).
-//
-// REPLIES ARE SENT BEFORE THAT, which is safe because they belong to other requests. A put needs at least two turns.
-// The first one passes its entry to the log thread. A later one begins with the report that the entry is durable, or
-// with a follower's acknowledgement. Only then can the member commit and apply the entry, and return the reply.
+// A turn with no input for the member skips all of this and costs nothing.
 //
 // READ NEXT  Calls.swift
 
@@ -42,10 +40,13 @@ internal import Trace
 internal import Watch
 
 extension EtcdServer: TurnParticipant {
-    /// Call this before passing input to the member.
+    /// Updates the member's clock and schedules `finishTurn`. Call it before passing any input to the member.
     package func enter() {
-        // The time advances within a turn, and the member must not judge an input by an earlier one (EventLoop-L6).
+        // The clock can advance during a turn, so telling the member the time once per turn isn't enough. It must never
+        // handle an input using a time from before that input arrived (EventLoop-L6).
         guard enteredAt != loop.now else { return }
+
+        // Only the first input schedules `finishTurn`. Later ones join the same batch.
         if exchange(&enteredAt, with: loop.now) == nil {
             turnBegan = EventLoop.preciseNow
             loop.atEndOfTurn(self)
@@ -53,27 +54,43 @@ extension EtcdServer: TurnParticipant {
         member.advance(toMilliseconds: now, into: &output)
     }
 
-    /// Called by the event loop at the end of a turn with input. Executes the member's effects.
+    /// Executes the member's effects. The event loop calls this at the end of any turn that called `enter`.
     func finishTurn() {
         enteredAt = nil
         if isPaused { return }
+
+        // Let the member act on the input it has collected, for example by proposing this turn's writes as one batch.
         peerMessages.describeLeaderConnection()
         member.finishTurn(into: &output)
-        // The member has new budgets for each call, so the loop must know when its own turn has had enough.
+
+        // Account for the work and memory it used. The member gets a fresh work budget on every call, and a turn can
+        // make several calls, so it's up to the loop to keep the total and decide when the turn has done enough.
         loop.count(work: member.lastTurnWork)
         if let bytes = member.bytesForClients { clientMemory.sharedBytes = bytes }
         clientMemory.eventsLackMemory = member.watchersLackMemory
+
+        // Execute the effects in order (EtcdServer-E1). An effect can cause new input: sending an error ends a stream,
+        // for example, and the member then has to close its watchers. The swap gives that input an empty `output` to
+        // write to. The loop will call us again for it, in this turn if there's budget left, or else in the next.
         swap(&output, &inFlight)
         for effect in inFlight.effects { execute(effect) }
         slowRequests.reportTurn(applying: inFlight.applied, compacting: inFlight.hasCompacted, since: turnBegan)
         inFlight.removeAll()
+
+        // Hand the collected WAL records to the log thread together, so they share an fsync (LogWriter.swift). It's
+        // safe to have queued replies before this, because the member only acknowledges writes that a quorum already
+        // has on disk (Member-M2).
         disks.submitLogWrites()
+
+        // The loop flushes the sockets after we return, so this is the last chance to hold back a reply. If another
+        // process has truncated the database, we may have read zeros instead of data and must exit (EtcdServer-E2).
         shutdown.stopIfFileWasTruncated()
         reportReplies()
         scheduleNextTurn()
         shutdown.endIfClosed()
     }
 
+    /// Routes an effect to the component that carries it out. MemberOutput.swift describes each effect.
     private func execute(_ effect: Member.Output.Effect) {
         switch effect {
         case .reply(let id, let from, let count): reply(id, inFlight.bytes.view[from..<(from + count)])
@@ -116,6 +133,7 @@ extension EtcdServer: TurnParticipant {
         }
     }
 
+    /// Sends a watch response to the stream's owner, which is either a gRPC call or the v2 API.
     private func send(_ message: WatchReply.Message, on stream: WatchStreamID) {
         switch message {
         case .short(let bytes):
@@ -141,7 +159,8 @@ extension EtcdServer: TurnParticipant {
             $0.text("leader", "\(leadership.leader)")
             $0.number("term", leadership.term.rawValue)
         }
-        // Scripts wait for this line of etcd's log.
+
+        // Keep etcd's wording here, because scripts wait for this line.
         if leadership.role == .leader {
             log.info("\(leadership.leader) became leader at term \(leadership.term.rawValue)")
         }
@@ -168,6 +187,7 @@ extension EtcdServer: TurnParticipant {
 
     // MARK: Replies
 
+    /// Delivers a reply to the client call or internal call that's waiting for it. Drops it if the call has ended.
     private func reply(_ id: RequestID, _ message: ByteView) {
         countReply(message.count)
         guard let call = calls.take(id) else { return finishOwnCall(id, .success(.whole(ByteSlice(copying: message)))) }
@@ -180,7 +200,8 @@ extension EtcdServer: TurnParticipant {
         }
     }
 
-    /// Whether there is no memory for a response. Only a range can still be refused, because it has changed nothing.
+    /// Whether to refuse a response because its connection holds too much memory. Only a range request can be refused
+    /// this late, because it hasn't changed anything.
     private func isRefused(_ call: GRPCServerCall) -> Bool {
         call.method.path.view.equals("/etcdserverpb.KV/Range") && call.exchange.isRefusedMemory()
     }
@@ -191,7 +212,7 @@ extension EtcdServer: TurnParticipant {
         member.continueStream(id)
     }
 
-    /// Rejects a call. The trace counts rejections as replies, because they are sent together.
+    /// Fails a call with an error. The trace counts errors as replies, since they go out in the same batch.
     func fail(_ id: RequestID, _ status: GRPCStatus) {
         countReply(status.message.utf8.count)
         if status.code == .unavailable { metrics.failedProposals += 1 }
@@ -204,6 +225,7 @@ extension EtcdServer: TurnParticipant {
         replied.bytes += bytes
     }
 
+    /// Emits a single trace event for all of this turn's replies.
     private func reportReplies() {
         guard replied.count > 0 else { return }
         if member.trace.isOn {
@@ -215,6 +237,7 @@ extension EtcdServer: TurnParticipant {
 
     // MARK: Disks
 
+    /// Queues the member's own snapshot for the log thread.
     private func save(_ snapshot: Snapshot) {
         log.info("saving a snapshot") {
             $0.number("snapshot-index", snapshot.metadata.index.rawValue)
@@ -226,7 +249,7 @@ extension EtcdServer: TurnParticipant {
 
     func removeOldFiles() { disks.removeOldFiles(settings, applied: member.durableApplied) }
 
-    /// Passes a report of a storage thread to the member.
+    /// Handles a report from a storage thread. This is how the member learns that its writes are durable.
     func take(_ report: StorageReport) {
         enter()
         switch report {
@@ -234,7 +257,9 @@ extension EtcdServer: TurnParticipant {
         case .pagesDurable(let transaction, let bytes, let nanoseconds):
             metrics.commits.add(nanoseconds)
             member.pagesDurable(transaction, bytes: bytes, nanoseconds: nanoseconds, into: &output)
-        // `Peers` now passes the message to the member, unless there is a failure, and responds to the leader.
+
+        // The page thread is done with a database that the leader sent. If it was stored, `Peers` now passes the
+        // snapshot message to the member. Either way, the leader gets a response.
         case .databaseReceived(let nanoseconds, let failure):
             metrics.receivedDatabaseSyncs.add(nanoseconds)
             if let failure { log.warn("rejected a database snapshot") { $0.text("error", failure) } }
@@ -245,12 +270,16 @@ extension EtcdServer: TurnParticipant {
         }
     }
 
+    /// Tells the member what a WAL fsync has made durable.
     private func take(_ writes: DurableWrites, _ times: LogTimes) {
         metrics.logBytes += writes.bytes
         metrics.logWrites.add(times.writing)
         metrics.logSyncs.add(times.syncing)
         if times.snapshotFiles > 0 { metrics.snapshotFiles.add(times.snapshotFiles) }
         slowRequests.reportSync(times.syncing)
+
+        // A ticket is a WAL write's sequence number, and reporting one covers all earlier writes too. Raft can now send
+        // the messages it deferred until this fsync, such as votes and append acknowledgments.
         if let ticket = writes.ticket {
             member.logDurable(
                 ticket, last: writes.last, bytes: writes.bytes, records: writes.records, nanoseconds: times.syncing,
@@ -263,8 +292,8 @@ extension EtcdServer: TurnParticipant {
         }
     }
 
-    /// Restores the state from the database that came with a leader's snapshot, and then continues with it. With
-    /// millions of keys, this takes seconds.
+    /// Rebuilds the in-memory state from the database in a leader's snapshot, then switches the member over to it. With
+    /// millions of keys the rebuild takes seconds, so it runs on a pool thread.
     private func restore(_ new: DatabaseFile<FileSystem>, _ snapshot: Snapshot) {
         let (restorer, limits) = (member.restorer, settings.backendLimits)
         loop.offload {
@@ -281,10 +310,20 @@ extension EtcdServer: TurnParticipant {
         }
     }
 
+    /// Switches the member to a restored state and its database, unless a newer snapshot has superseded them.
     private func adopt(_ restored: Handover<RestoredState>, _ new: DatabaseFile<FileSystem>, _ snapshot: Snapshot) {
         guard let state = restored.take() else { return }
+
+        // Adopting is a swap, so `state` ends up holding whichever state we no longer need. Freeing that is too slow
+        // for the event loop, and so is closing the unneeded file (Disposal.swift).
         disks.replacedStates.add(state)
+
+        // Raft kept running during the rebuild and may have accepted a newer snapshot. The Raft log then no longer
+        // continues from this one, so we discard it.
         guard member.needs(snapshot) else { return disks.replacedFiles.add(new.mapping) }
+
+        // If a background job is running, the member can't switch until it finishes. The job is still reading the old
+        // database, so the member gets a reference that keeps it open.
         disks.replacedFiles.add(disks.database.mapping)
         member.adopt(state, keeping: Retained(exchange(&disks.database, with: new)), into: &output)
         log.info("applied the leader's snapshot") { $0.number("snapshot-index", snapshot.metadata.index.rawValue) }
@@ -292,6 +331,7 @@ extension EtcdServer: TurnParticipant {
 
     // MARK: The next turn
 
+    /// Makes sure the member gets a turn for its next deadline or leftover work, even if no input arrives.
     private func scheduleNextTurn() {
         if let next = member.nextWakeMilliseconds { timers.scheduleTurn(at: max(now, next)) }
     }

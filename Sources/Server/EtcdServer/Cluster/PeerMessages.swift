@@ -1,7 +1,8 @@
-// PeerMessages.swift: connects the member with the other members of its cluster.
+// PeerMessages.swift: connects the member to the rest of its cluster.
 //
-// The member decides what to send, and `Peers` (Sources/Net/Peers) delivers it. This file passes messages and reports
-// between the two, on the event loop that owns both:
+// The member decides what to send but does no I/O, while `Peers` (Sources/Net/Peers) manages the connections but
+// doesn't run Raft. This file is the glue between them, and runs on the event loop that owns both. The member's effects
+// (its requests for I/O) go one way, and incoming messages and connection reports go the other:
 //
 //                  effects of a turn                                   streams and requests
 //     +--------+ --- send --------------------------> +-------+ ======> messages
@@ -12,11 +13,10 @@
 //     |        | <-- peer, unreachable -------------- |       |         a connection was opened or lost
 //     +--------+                                      +-------+ <====== other requests (PeerPages)
 //
-// A MESSAGE IS SENT in the turn that produced it, before the log thread receives the entries of that turn, so that the
-// followers write an entry at the same time as their leader. Messages that must wait for a log write, such as votes,
-// appear only after that write (Member/MemberOutput.swift).
+// A few things bypass Raft and use plain HTTP requests to a peer: collecting versions and hashes, and forwarding lease
+// requests and learner promotions to the leader.
 //
-// A CLUSTER OF ONE has no peers, so nothing here runs for its requests.
+// A single-member cluster has no peers, so its requests don't involve any of this.
 //
 // READ NEXT  FirstContact.swift
 // SHOWN BY  Tests/Processes/Cluster/test_mixed_crashes.py
@@ -41,7 +41,7 @@ final class PeerMessages: PeersDelegate {
     let firstContact: FirstContact
     let versions: PeerVersions
     let snapshots: PeerSnapshots
-    /// The names of other members that the trace contains already.
+    /// The peer names that we've already recorded in the trace.
     private var reportedNames: [MemberID: String] = [:]
 
     init(of server: EtcdServer) {
@@ -54,7 +54,7 @@ final class PeerMessages: PeersDelegate {
         snapshots = PeerSnapshots(of: server)
     }
 
-    /// Begins to exchange messages. The member must have started.
+    /// Starts exchanging messages with the peers. The member must already have started.
     func connect() {
         firstContact.prepare()
         peers.identity.member = server.member.id
@@ -65,7 +65,7 @@ final class PeerMessages: PeersDelegate {
         firstContact.askPeers()
     }
 
-    /// Connects to new members, and disconnects removed ones.
+    /// Connects to new members and disconnects from removed ones.
     func updatePeers() {
         versions.update()
         for id in server.member.membership.removed { peers.remove(id) }
@@ -73,12 +73,17 @@ final class PeerMessages: PeersDelegate {
         if server.member.trace.isOn { reportNames() }
     }
 
+    /// Sends a Raft message. `event` is the trace event that Raft emitted for it.
     func send(_ message: Message, reportedBy event: EventSequence) {
+        // We don't wait for this turn's WAL write, so followers write an entry in parallel with their leader (Raft
+        // thesis, section 10.2.1). That's safe because a message that does depend on an fsync, such as a vote, is
+        // deferred and only reaches us afterward (Member/MemberOutput.swift).
         reportTransmission(peers.send(message, reportedBy: event), event)
         if message.type == .app { server.v2Service?.count(.sentAppend(to: message.to)) }
     }
 
-    /// Call this before the member finishes a turn, since that's when it forwards proposals and reads.
+    /// Tells the member whether its connection to the leader is congested, and whether the leader runs etcd. Call it
+    /// before the member finishes a turn, since that's when it forwards proposals and reads.
     func describeLeaderConnection() {
         let leader = server.member.leader
         let isToEtcd = if case .etcd? = peers.program(of: leader) { true } else { false }
@@ -88,6 +93,8 @@ final class PeerMessages: PeersDelegate {
     // MARK: From the peers
 
     func peers(_ peers: Peers, received message: Message, as name: MessageName?) {
+        // Drop the message if a new member hasn't finished checking this peer (FirstContact.swift), or if it could lead
+        // us to send entries that the peer's etcd version can't read (PeerVersions.swift). Raft tolerates message loss.
         if firstContact.ignores(message.from) || versions.refuses(message) { return }
         if message.type == .app { server.v2Service?.count(.receivedAppend) }
         server.enter()
@@ -102,19 +109,19 @@ final class PeerMessages: PeersDelegate {
 
     // MARK: Traces
 
-    /// A name for a message that an etcd member sent with a POST request. In traces, a name connects the sending of
-    /// a message with its receipt. etcd records no trace, so this name only has to be unique.
+    /// Makes up a trace name for a message that an etcd member sent by POST. A name normally links a message's send and
+    /// receive events, but etcd records no trace, so this one only has to be unique.
     private func unnamed() -> MessageName? {
         server.member.trace.isOn ? MessageName(ConnectionID(rawValue: .random(in: 1 ... .max)), 1) : nil
     }
 
-    /// Reports that a message was written to a connection. `sent` is the event with which Raft reported the message.
+    /// Records in the trace that a message was written to a connection. `sent` is Raft's event for that message.
     func reportTransmission(_ name: MessageName?, _ sent: EventSequence) {
         guard let name, sent != .none else { return }
         server.member.trace.emit(RaftMessageTransmitted(sent: sent), message: name)
     }
 
-    /// Reports the names of members that were not reported yet.
+    /// Records any new or changed peer names in the trace.
     private func reportNames() {
         for peer in server.member.membership.peers where peer.id != server.member.id && !peer.name.isEmpty {
             if reportedNames.updateValue(peer.name, forKey: peer.id)?.exact == peer.name.exact { continue }
@@ -122,6 +129,7 @@ final class PeerMessages: PeersDelegate {
         }
     }
 
+    /// Handles a transport event, such as a lost connection or a finished snapshot transfer.
     func peers(_ peers: Peers, reports report: PeerReport) {
         server.enter()
         switch report {
@@ -133,7 +141,9 @@ final class PeerMessages: PeersDelegate {
             if firstContact.ignores(id) { break }
             log.warn("peer became inactive (message send to peer failed)") { $0.text("peer-id", "\(id)") }
         case .unreachable(let id): server.member.unreachable(id, into: &server.output)
-        // Entering the turn is enough: the member forwards its waiting proposals when the turn ends.
+
+        // The congestion has cleared. Calling `enter` was enough, because the member forwards its waiting proposals at
+        // the end of the turn.
         case .drained: break
         case .snapshotSent(let id, let isDelivered):
             log.info(isDelivered ? "sent database snapshot" : "failed to send database snapshot") {
@@ -160,7 +170,7 @@ final class PeerMessages: PeersDelegate {
 
     // MARK: Requests to other members
 
-    /// Requests the server versions of the other members, from which the leader computes the cluster version.
+    /// Asks the other members for their server versions, which the leader uses to decide the cluster version.
     func requestVersions() {
         askOthers("/version", timeout: 5_000) {
             Self.serverVersion(in: $0)
@@ -169,7 +179,7 @@ final class PeerMessages: PeersDelegate {
         }
     }
 
-    /// Requests the hashes of the other members at the same revision, to find damaged data.
+    /// Asks the other members for their keyspace hashes at the same revision as ours, to detect corruption.
     func compare(_ own: KeyspaceHash) {
         askOthers(KeyspaceHash.page, body: own.request, timeout: server.settings.requestMilliseconds) { body in
             KeyspaceHash(body, at: own.revision)
@@ -178,8 +188,10 @@ final class PeerMessages: PeersDelegate {
         }
     }
 
-    /// Sends a request to all other members. Passes what `read` has found in their replies to `done`, which runs in a
-    /// turn of the member. The timeout is in milliseconds.
+    /// Sends a GET request to all other members in parallel and parses each response with `read`. Once every request
+    /// has finished or failed, calls `enter` and then `done` with the usable results. `timeout` is in milliseconds.
+    ///
+    /// If there are no other members, `done` is never called.
     private func askOthers<Found>(
         _ target: String, body: ByteSlice? = nil, timeout: UInt64, _ read: @escaping (ByteSlice) -> Found?,
         then done: @escaping ([MemberID: Found]) -> Void
@@ -189,6 +201,8 @@ final class PeerMessages: PeersDelegate {
         var missing = others.count
         for id in others {
             peers.fetch("GET", target, from: id, body: body, timeout: timeout * 1_000_000) { [unowned self] reply in
+                // Check the cluster ID too. While one cluster is replacing another, a member of the other cluster may
+                // be answering at this peer URL.
                 if case .reply(200, let fields, let body) = reply, fields.isFromCluster(of: server.member) {
                     found[id] = read(body)
                 }
@@ -200,8 +214,8 @@ final class PeerMessages: PeersDelegate {
         }
     }
 
-    /// Passes a client's request to the leader, because only the leader knows how much of its log a learner has.
-    /// The leader checks the user again, so it gets the client's token.
+    /// Forwards a learner promotion to the leader, since only the leader knows whether the learner has caught up. We
+    /// include the client's token because the leader checks the user's permissions again.
     func forwardPromotion(_ request: RequestID, of learner: MemberID) {
         let token = server.calls[request].flatMap { $0.token?.lossyText }
         let (page, fields) = ("/members/promote/\(learner.rawValue)", token.map { [("authorization", $0)] } ?? [])
@@ -215,7 +229,7 @@ final class PeerMessages: PeersDelegate {
         }
     }
 
-    /// Passes a client's request about a lease to the leader, because only the leader measures the time of leases.
+    /// Forwards a lease keepalive or time-to-live request to the leader, since only the leader tracks lease expiry.
     func forwardLease(_ request: RequestID, _ isRenewal: Bool, _ body: ByteSlice) {
         let page = isRenewal ? "/leases" : "/leases/internal"
         peers.fetch("POST", page, from: server.member.leader, body: body) { [unowned self] reply in
@@ -228,7 +242,7 @@ final class PeerMessages: PeersDelegate {
         }
     }
 
-    /// Reads `{"etcdserver":"3.5.1","etcdcluster":"3.5.0"}`.
+    /// Extracts the server version from a response like `{"etcdserver":"3.5.1","etcdcluster":"3.5.0"}`.
     private static func serverVersion(in body: ByteSlice) -> String? {
         (try? JSONValue(parsing: body.view))?["etcdserver"]?.string
     }

@@ -1,18 +1,19 @@
-// PeerSnapshots.swift: sends the database to a follower, and stores the one that a leader sends.
+// PeerSnapshots.swift: streams a database snapshot from the leader to a follower.
 //
-// A follower that lags far behind needs entries that the leader has already deleted, and receives the whole database
-// instead. This can take minutes, and both members continue to work in the meantime:
+// A follower that falls far behind may need entries that the leader has already compacted out of its Raft log. The
+// leader then sends its whole database instead (Raft paper, section 7). That can take minutes, and both members keep
+// working in the meantime. To get a consistent copy, the leader pins a version, a read-only snapshot of its B+tree:
 //
-//     leader      member pins a state ---> OutgoingDatabase --256 KiB at a time--> Peers ===> follower
-//                 member unpins it    <--- released after the transfer
+//     leader      member pins a version ---> OutgoingDatabase --256 KiB at a time--> Peers ===> follower
+//                 member unpins it      <--- released after the transfer
 //
-//     follower    Peers ---> IncomingDatabase ---> snap/tmp...      each part is written on a pool thread
-//                 the file is complete ---> page thread: sync it, rename it to INDEX.snap.db
-//                 member receives the message ---> Raft accepts the snapshot, or ignores it if it is too old
-//                 effect `restore` ---> page thread: replace snap/db ---> member continues with the new database
+//     follower    Peers ---> IncomingDatabase ---> snap/tmp...      each chunk is written on a pool thread
+//                 the file is complete ---> page thread: fsync it, rename it to INDEX.snap.db
+//                 member receives the message ---> Raft accepts the snapshot, or ignores it if it's too old
+//                 effect `restore` ---> page thread: replace snap/db ---> member switches to the new database
 //
-// BACKPRESSURE. The follower does not read from the connection while a part is being written, so a slow disk makes the
-// leader wait, and no more than a few hundred kilobytes are in memory on either side.
+// The follower applies backpressure by not reading from the connection while it writes a chunk. A slow disk therefore
+// slows down the transfer, and neither side holds more than a few hundred kilobytes in memory.
 //
 // READ NEXT  AskingMembers.swift
 
@@ -32,11 +33,12 @@ internal import Work
 
 final class PeerSnapshots {
     private unowned let server: EtcdServer
-    /// How many databases other members have begun to send.
+    /// Counts incoming transfers, so that each one gets its own temporary file.
     private var lastTransfer: UInt64 = 0
 
     init(of server: EtcdServer) { self.server = server }
 
+    /// Starts sending a snapshot to a follower. `Peers` reports whether it was delivered.
     func send(_ offer: Member.Output.Offer) {
         server.log.info("sending database snapshot") {
             $0.number("snapshot-index", offer.message.snapshot?.metadata.index.rawValue ?? 0)
@@ -46,13 +48,16 @@ final class PeerSnapshots {
         server.peerMessages.reportTransmission(name, offer.event)
     }
 
-    /// Returns what stores the database that follows this message; nil if the snapshot is rejected.
+    /// Returns a sink for the database that follows this snapshot message, or nil to reject the snapshot.
     func receive(_ message: Message) -> (any SnapshotSink)? {
         guard !server.shutdown.isClosing else { return nil }
         server.log.info("receiving database snapshot") {
             $0.number("snapshot-index", message.snapshot?.metadata.index.rawValue ?? 0)
             $0.text("remote-peer-id", "\(message.from)")
         }
+
+        // The message carries the cluster's membership. Check that it parses now, while the follower can still refuse
+        // the snapshot and before anything is on disk.
         let members = message.snapshot?.data ?? ByteSlice()
         do throws(MembershipError) {
             _ = try Membership(clusterID: server.member.cluster, ownID: server.member.id, snapshot: members.view)
@@ -65,7 +70,7 @@ final class PeerSnapshots {
     }
 }
 
-/// Reads a pinned state of the database, and unpins it when it is released.
+/// The leader's side of a transfer. Reads a pinned version of the database and unpins it on deinit.
 private final class OutgoingDatabase: SnapshotSource {
     private static let partBytes = threshold(256 * 1024, atLeast: 4096)
 
@@ -80,15 +85,19 @@ private final class OutgoingDatabase: SnapshotSource {
         copy = DatabaseCopy(of: version, in: server.disks.database.mapping)
     }
 
-    /// While a pool thread reads, the closure retains this object, so the state stays pinned.
+    /// Reads the next chunk on a pool thread, then calls `done` on the event loop.
     func readNext(_ done: @escaping (ByteSlice?) -> Void) {
+        // The pool thread advances its own copy of the cursor, so the threads share no mutable state. The completion
+        // closure retains `self`, which keeps the version pinned even if the transfer is aborted. Otherwise the leader
+        // could reuse its pages in the middle of the read.
         let current = copy
         server.loop.offload {
             var copy = current
             let part = copy.read(upTo: Self.partBytes)
             return (copy, part)
         } then: { [self] read in
-            // At the end of this turn, the server exits if the file was truncated meanwhile (EtcdServer-E2).
+            // If the file was truncated during the read, this chunk may contain zeros. Calling `enter` makes the server
+            // check for that at the end of the turn, and exit rather than send it (EtcdServer-E2).
             server.enter()
             copy = read.0
             done(read.1)
@@ -102,7 +111,7 @@ private final class OutgoingDatabase: SnapshotSource {
     }
 }
 
-/// Writes a received database to a file.
+/// The follower's side of a transfer. Writes the incoming database to a temporary file.
 private final class IncomingDatabase: SnapshotSink {
     private unowned let server: EtcdServer
     private let message: Message
@@ -117,6 +126,7 @@ private final class IncomingDatabase: SnapshotSink {
         self.server = server
     }
 
+    /// Appends a chunk on a pool thread. The first chunk creates the file.
     func write(_ part: ByteSlice, done: @escaping (_ failure: String?) -> Void) {
         let (opened, path, offset) = (file, path, size)
         server.loop.offload {
@@ -138,17 +148,22 @@ private final class IncomingDatabase: SnapshotSink {
 
     func finish(done: @escaping (_ failure: String?) -> Void) {
         file = nil
+
+        // The database must be durable before Raft sees the snapshot message, which happens when we call `done`. Once
+        // the follower records the snapshot in its WAL, its Raft log starts there. If a crash then lost this file, it
+        // would have neither the earlier entries nor the state they produced.
         server.disks.keepDatabase(at: path, of: message) { [server, began] failure in
             if failure == nil { server.metrics.receivedDatabases.add(EventLoop.preciseNow &- began) }
             done(failure)
         }
     }
 
+    /// Deletes the temporary file after a failed transfer.
     func abandon() {
         file = nil
         let path = path
         server.loop.offload {
-            // If this fails, the next start deletes the file.
+            // It's fine if this fails, because the next startup deletes the file.
             try? FileSystem().remove(path)
         } then: {
         }

@@ -1,15 +1,15 @@
-// GatewayCall.swift: makes the gRPC calls available to clients that use HTTP and JSON.
+// GatewayCall.swift: the JSON gateway, which lets plain HTTP clients such as curl use the gRPC API.
 //
 //     POST /v3/kv/range  {"key":"Zm9v"}        --> /etcdserverpb.KV/Range --> {"header":{...},"kvs":[...],"count":"1"}
 //     POST /v3/watch     {"create_request":..} --> /etcdserverpb.Watch/Watch --> {"result":{...}}
 //                                                                                {"result":{...}}  one line each
 //
-// The table of calls maps each path to a gRPC method. The JSON body is converted to Protobuf messages (EtcdAPI,
-// GatewayJSON.swift), which are sent as a LocalCall, that is, a gRPC call from within this process. Nothing here
-// depends on a particular method, so the gateway offers every gRPC method that has an HTTP path in the table.
+// The gateway is only a translator. It looks up the gRPC method for the path, converts the JSON body to Protobuf
+// (GatewayJSON.swift), and makes an in-process gRPC call (`LocalCall`). The responses are converted back to JSON. All
+// of this is driven by the API's schema, so every method that has an HTTP path there works without code of its own.
 //
-// DIFFERENCE FROM etcd: the messages of a client stream are processed when the whole body has arrived, not one by one.
-// A client that wants to send more of them later uses a WebSocket.
+// Unlike etcd, we wait for the whole body of a streaming request instead of handling its messages as they arrive. A
+// client that wants to send more messages later has to use a WebSocket.
 //
 // READ NEXT  GatewayOutput.swift
 // SHOWN BY GatewayTests
@@ -26,6 +26,7 @@ internal import Protobuf
 internal import ServerSettings
 internal import Work
 
+/// One HTTP request to the gateway, and the gRPC call we make to answer it.
 final class GatewayCall: HTTPReceiver {
     private static let calls = Dictionary(
         uniqueKeysWithValues: EtcdAPISchema.calls.flatMap { call in call.gateway.map { ($0, call) } })
@@ -41,8 +42,9 @@ final class GatewayCall: HTTPReceiver {
         "/etcdserverpb.Watch/Watch",
     ]
 
-    /// A larger request or response is converted on another thread. On the event loop, 20 MB would take a second: all
-    /// clients would wait, and the other members could elect a new leader.
+    /// Requests and responses above this size are converted on a background thread. Converting 20 MB would block the
+    /// event loop for a second, which stalls every client and is long enough for the other members to elect a new
+    /// leader.
     static let longBytes = threshold(64 * 1024, atLeast: 64)
 
     private let schema: CallSchema
@@ -50,19 +52,19 @@ final class GatewayCall: HTTPReceiver {
     private let server: EtcdServer
     private let fields: [(String, String)]
     private var body = ByteBuffer()
-    /// The response of a unary call.
+    /// A unary call's response, held until we know that the call succeeded.
     private var reply = ByteSlice()
-    /// Takes the place of `reply`, if the response is long.
+    /// Used instead of `reply` for a large response that arrives in parts.
     private var longReply: (parts: Handover<ReplyParts>, bytes: Int)?
     private var output: GatewayOutput!
     private var call: LocalCall?
-    /// Its position in `Handlers.gatewayCalls`.
+    /// Our key in `Handlers.gatewayCalls`, while we're registered there.
     private var handlerKey: ObjectIdentifier?
-    /// Whether further messages of a WebSocket are ignored.
+    /// Whether a WebSocket's request stream has ended, so any further messages are ignored.
     private var hasAllMessages = false
     var isStream: Bool { schema.kind != .unary }
 
-    /// `fields` are added to the headers of the response.
+    /// `fields` are extra response headers.
     init(
         _ schema: CallSchema, _ exchange: HTTPExchange, of server: EtcdServer, fields: [(String, String)],
         isSocket: Bool = false
@@ -81,11 +83,13 @@ final class GatewayCall: HTTPReceiver {
     func exchange(_ exchange: HTTPExchange, receivedBody bytes: ByteView) {
         guard !exchange.hasStarted else { return }
         body.append(bytes)
-        // The body is copied once, and then converted.
+
+        // Charge the client's connection for three times the body, since we'll copy it once and then convert it.
         exchange.hold(3 * body.count, for: .requests)
         if exchange.isRefusedMemory() { return exchange.refuse() }
-        // JSON is larger than Protobuf: it contains field names, and Base64 turns three bytes into four. The exact
-        // limit is checked later, by gRPC.
+
+        // This limit is generous because JSON is larger than Protobuf: it spells out field names, and Base64 turns
+        // three bytes into four. The gRPC layer enforces the exact limit after the conversion.
         if body.count > 2 * Int(server.settings.maxRequestBytes) + 1 << 20 {
             fail(GatewayError(code: 8, message: "the request's body is too large"), asLine: false)
         }
@@ -93,6 +97,9 @@ final class GatewayCall: HTTPReceiver {
 
     func exchangeReceivedEnd(_ exchange: HTTPExchange, trailers: HeaderList?) {
         guard !exchange.hasStarted else { return }
+
+        // We have the whole body, so convert it and start the call. A large body takes a detour through a background
+        // thread to keep the event loop responsive.
         let (schema, values) = (self.schema, GatewayStream(body.slice()))
         guard body.count > Self.longBytes else { return begin(Batch(from: values, schema)) }
         server.loop.offloadConversion(of: exchange.connection) {
@@ -103,14 +110,16 @@ final class GatewayCall: HTTPReceiver {
         }
     }
 
-    /// Processes a message of a WebSocket, which has one JSON value or a few of them.
+    /// Forwards a WebSocket message, which holds one JSON request or a few. The first request starts the gRPC call.
     func take(message: ByteSlice) {
         guard !hasAllMessages, !exchange.isEnded else { return }
         let batch = Batch(from: GatewayStream(message), schema)
         if batch.rest != nil {
             return fail(GatewayError(code: 8, message: "too many values in one message"), asLine: false)
         }
-        // As in etcd, a malformed value after others only ends the stream of requests.
+
+        // Only a bidirectional stream takes more than one request. As in etcd, a malformed request that follows valid
+        // ones just ends the request stream, and the client gets no error.
         hasAllMessages = schema.kind != .bidirectional || batch.error != nil
         if batch.messages.isEmpty, batch.error == nil { return }
         guard let call = call ?? open(for: batch) else { return }
@@ -120,8 +129,11 @@ final class GatewayCall: HTTPReceiver {
 
     private func begin(_ batch: Batch) { if let call = open(for: batch) { send(batch, on: call) } }
 
-    /// Begins the gRPC call for which these are the first messages. Returns nil if the request is malformed.
+    /// Starts the gRPC call, leaving it to the caller to send `batch`. If the timeout header or the first message is
+    /// malformed, responds with an error and returns nil.
     private func open(for batch: Batch) -> LocalCall? {
+        // Translate the HTTP headers into gRPC metadata. The first entry marks this as a gateway call, which is
+        // authenticated by its token and never by a client certificate (Credentials.swift).
         var metadata = [("grpcgateway-accept", "application/json")]
         if let timeout = exchange.head["grpc-timeout"], !timeout.isEmpty {
             guard let time = GRPCTimeout.parse(timeout) else {
@@ -143,10 +155,14 @@ final class GatewayCall: HTTPReceiver {
         } ended: { [self] in
             end($0)
         }
-        // The call may have failed immediately and ended the exchange. Then do not store it: `exchangeEnded`, which
-        // would release it, has already run.
+
+        // The call may have failed immediately and ended the exchange. Storing it now would leak it, because
+        // `exchangeEnded`, which breaks the reference cycle, has already run.
         guard !exchange.isEnded else { return call }
         self.call = call
+
+        // An optimization: register with the server, so services can hand us large responses directly instead of
+        // copying them through gRPC's framing on the event loop.
         if let inner = call.exchange {
             handlerKey = ObjectIdentifier(inner)
             server.handlers.gatewayCalls[ObjectIdentifier(inner)] = self
@@ -154,7 +170,8 @@ final class GatewayCall: HTTPReceiver {
         return call
     }
 
-    /// Sends the messages in the batch, and then those in the rest of the body. In between, other clients are served.
+    /// Sends `batch` and then the rest of the body. Each further batch is converted on a background thread, and the
+    /// event loop serves other clients in between.
     private func send(_ batch: Batch, on call: LocalCall) {
         for message in batch.messages { call.send(message.view) }
         guard let rest = batch.rest, !exchange.isEnded else { return call.finishSending() }
@@ -167,12 +184,14 @@ final class GatewayCall: HTTPReceiver {
     }
 
     func exchangeDrained(_ exchange: HTTPExchange) {
+        // The connection has room again. Send our own backlog first, and only ask the service for more once that's
+        // gone. This is how backpressure from a slow client reaches the service.
         output.sendMore()
         if output.isIdle { call?.drained() }
     }
 
-    /// A client that gives up closes its connection. Without this, it could still get the lock for which it has waited,
-    /// and the other clients would wait for it.
+    /// Cancels a blocking call when the client gives up and closes its connection. Otherwise a client that's gone could
+    /// still acquire the lock it was waiting for, and hold up everyone behind it.
     func exchangeClientClosed(_ exchange: HTTPExchange) {
         if Self.waitingCalls.contains(schema.path) { exchange.reset(.cancel) }
     }
@@ -186,6 +205,8 @@ final class GatewayCall: HTTPReceiver {
 
     // MARK: The response
 
+    /// Handles a response from the service. A stream forwards it as a line of JSON, while a unary call holds it until
+    /// the gRPC status arrives, since that determines the HTTP status.
     private func receive(_ message: ByteSlice) {
         if message.count <= Self.longBytes { server.loop.count(work: Cost.parsing(bytes: message.count)) }
         guard isStream else { return reply = message }
@@ -193,7 +214,7 @@ final class GatewayCall: HTTPReceiver {
         output.send(bytes: message.count, converting(message))
     }
 
-    /// Sends a long message without copying it on the event loop.
+    /// Accepts a large response straight from the service, without copying it on the event loop.
     func receive(_ parts: ReplyParts) {
         let (parts, bytes) = (Handover(parts), parts.byteCount)
         guard isStream else { return longReply = (parts, bytes) }
@@ -218,12 +239,14 @@ final class GatewayCall: HTTPReceiver {
         json { (text) throws(WireError) in try GatewayJSON.api.write(result: message, as: type, into: &text) }
     }
 
-    /// Call this when the gRPC call ends, because another one may get the address of its exchange.
+    /// Removes us from `Handlers.gatewayCalls`. Call this as soon as the gRPC call ends: the key is its exchange's
+    /// memory address, which another call may reuse.
     private func leaveServer() {
         if let handlerKey { server.handlers.gatewayCalls[handlerKey] = nil }
         handlerKey = nil
     }
 
+    /// Completes the HTTP response with the gRPC call's status, after any messages that are still queued.
     private func end(_ status: GRPCStatus) {
         leaveServer()
         guard status.code == .ok else {
@@ -251,13 +274,13 @@ final class GatewayCall: HTTPReceiver {
 
     private func start() { if !exchange.hasStarted { exchange.start(HeaderList([(":status", "200")] + fields)) } }
 
-    /// Reports an error. If a stream has already started, its status can no longer change, so the error is sent as a
-    /// line.
+    /// Ends the response with an error. If a stream has already sent its HTTP status, the error can only go at the end
+    /// of the body. `asLine` formats it as a line of a stream.
     private func fail(_ error: GatewayError, asLine: Bool) {
         var text = ByteBuffer()
         if asLine { error.writeLine(into: &text) } else { error.write(into: &text) }
         guard exchange.hasStarted else {
-            // As in etcd, an error has no field about the gRPC call.
+            // As in etcd, error responses omit the gRPC metadata header.
             let plain = fields.filter { $0.0 != "grpc-metadata-content-type" }
             return exchange.respond(error.status, plain, body: text.view)
         }
@@ -266,15 +289,15 @@ final class GatewayCall: HTTPReceiver {
     }
 }
 
-/// The next messages in the body of a request.
+/// The next messages of a request body, converted to Protobuf: up to `limit` for a bidirectional stream, otherwise one.
 private struct Batch: Sendable {
     private static let limit = 500
 
     private(set) var messages: [ByteSlice] = []
-    /// The rest of the body. Nil if no message follows.
+    /// The unparsed remainder of the body, if we stopped because we reached `limit`.
     private(set) var rest: GatewayStream?
-    /// Why the value after the last message cannot be read. If that is the first one, the client receives the error. As
-    /// in etcd, a later one only ends the stream of requests.
+    /// Why the value after `messages` couldn't be parsed. The client only sees this error if it's about the call's
+    /// first message. As in etcd, a later one just ends the request stream.
     private(set) var error: GatewayRejection?
 
     init(from stream: GatewayStream, _ schema: CallSchema) {
@@ -283,7 +306,7 @@ private struct Batch: Sendable {
         do throws(GatewayRejection) {
             while messages.count < (isStream ? Self.limit : 1) {
                 guard let next = try GatewayJSON.api.read(from: &values, as: schema.request) else {
-                    // For a unary call, an empty body represents a message without fields.
+                    // If the call takes a single request, an empty body means a request with no fields set.
                     if !isStream { messages = [ByteSlice()] }
                     return
                 }

@@ -1,7 +1,8 @@
-// GatewayOutput.swift: sends the responses of a gateway call as JSON.
+// GatewayOutput.swift: sends a gateway call's responses as JSON, in order and without blocking the event loop.
 //
-// Because a watch event can have hundreds of megabytes, a long message is converted on another thread, and its text is
-// sent in parts, as fast as the client reads. Later messages wait, to keep the order:
+// A watch response can run to hundreds of megabytes, far too much to convert on the event loop. So we convert a large
+// message on a background thread and send its JSON in parts, only as fast as the client reads. Later messages queue up
+// behind it, even small ones, or the client would see events out of order:
 //
 //     messages   m1 (short)   m2 (long)                      m3 (short)      end
 //     sent       m1           ...... m2 m2 m2 m2 m2 ......   m3              end
@@ -16,22 +17,24 @@ package import HTTP
 internal import HTTP2Session
 internal import Work
 
+/// The outgoing message queue for one HTTP response.
 package final class GatewayOutput {
-    /// Returns the text of a message.
+    /// Produces a message's JSON text. It may run on any thread.
     package typealias Conversion = @Sendable () -> ByteSlice
 
-    /// No more text is added while this much is waiting to be sent.
+    /// We stop sending parts while the send buffer holds at least this many bytes.
     private static let waitingBytes = threshold(1 << 20, atLeast: 100)
 
     private unowned let exchange: HTTPExchange
     private let loop: EventLoop
-    /// The size of one part. On a WebSocket, each part would be a message of its own, so a text is sent at once.
+    /// The size of one part. It's unlimited on a WebSocket, where each part would turn into a separate message.
     private let partBytes: Int
+    /// The messages waiting to be converted, oldest first.
     private var messages = Queue<(bytes: Int, convert: Conversion)>()
-    /// The size of those messages, and of the one that is being converted.
+    /// The total size of `messages`, plus the one being converted.
     private var unconvertedBytes = 0
     private var isConverting = false
-    /// The text that is being sent, and how much of it was sent.
+    /// The JSON we're currently sending, and how many of its bytes have been sent.
     private var text = ByteSlice()
     private var sent = 0
     /// What to do after the last message.
@@ -43,11 +46,12 @@ package final class GatewayOutput {
         partBytes = sendsParts ? 256 << 10 : .max
     }
 
-    /// Whether everything was sent.
+    /// Whether every message so far has been handed to the connection.
     var isIdle: Bool { !isConverting && sent == text.count && messages.isEmpty }
 
-    /// Sends a message of a stream. `bytes` is its size before the conversion.
+    /// Sends the next message of a stream. `bytes` is its size before conversion.
     func send(bytes: Int, _ convert: @escaping Conversion) {
+        // In the common case the message is small and has nothing to overtake, so it can skip the queue.
         if isIdle, bytes <= GatewayCall.longBytes {
             let text = convert()
             return exchange.send(text.view)
@@ -58,12 +62,15 @@ package final class GatewayOutput {
         convertNext()
     }
 
-    /// Sends the only message of a call, and ends the response.
+    /// Sends a unary call's only message and ends the response.
     package func respond(bytes: Int, _ fields: [(String, String)], _ convert: @escaping Conversion) {
         guard bytes > GatewayCall.longBytes else {
             let text = convert()
             return exchange.respond(200, fields, body: text.view)
         }
+
+        // Convert a large message in the background. The headers have to wait for that, because we don't know the
+        // content length until we have the JSON.
         unconvertedBytes += bytes
         countMemory()
         convertElsewhere(bytes, convert) { [self] in
@@ -76,20 +83,22 @@ package final class GatewayOutput {
         }
     }
 
-    /// Calls `body` when everything was sent.
+    /// Calls `body` once all queued messages have been sent.
     func finish(_ body: @escaping () -> Void) {
         if isIdle { return body() }
         finished = body
     }
 
-    /// Forgets everything, because the client has disconnected.
+    /// Discards everything that hasn't been sent. Call this when the client disconnects.
     package func cancel() {
         (messages, finished) = (Queue(), nil)
         (text, sent) = (ByteSlice(), 0)
     }
 
-    /// Call this when the connection has sent everything it had.
+    /// Resumes sending. Call this whenever the connection's send buffer drains.
     package func sendMore() {
+        // Top up the send buffer one part at a time, and pause when it's full. Sending everything at once would make a
+        // second copy of the whole text, on the event loop.
         while sent < text.count {
             guard exchange.outgoingBytes < Self.waitingBytes else { return }
             let end = partBytes < text.count - sent ? sent + partBytes : text.count
@@ -99,7 +108,10 @@ package final class GatewayOutput {
         if !isConverting { convertNext() }
     }
 
+    /// Starts converting the next queued message, or calls `finished` if there are none left.
     private func convertNext() {
+        // Wait until the previous message has been both converted and sent. Handling one at a time keeps them in order,
+        // however long each conversion takes.
         guard !isConverting, sent == text.count else { return }
         (text, sent) = (ByteSlice(), 0)
         countMemory()
@@ -109,10 +121,12 @@ package final class GatewayOutput {
         finished()
     }
 
+    /// Charges the client's connection for the JSON we hold and the memory that the pending conversions will need.
     private func countMemory() {
         exchange.hold(LongReplies.conversionFactor * unconvertedBytes + text.count, for: .conversions)
     }
 
+    /// Runs `convert` on a background thread. Back on the event loop, calls `begin` and starts sending the result.
     private func convertElsewhere(_ bytes: Int, _ convert: @escaping Conversion, then begin: @escaping () -> Void) {
         isConverting = true
         let exchange = self.exchange

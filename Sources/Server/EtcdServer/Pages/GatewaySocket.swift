@@ -1,23 +1,21 @@
-// GatewaySocket.swift: calls of the JSON gateway over a WebSocket, for scripts on web pages.
+// GatewaySocket.swift: the JSON gateway over a WebSocket, for scripts running in a browser.
 //
 //     new WebSocket("ws://127.0.0.1:2379/v3/watch")
-//     client --> {"create_request":{"key":"YQ=="}}                     one message with each request
-//     client <-- {"result":{"created":true,...}}                       one message with each response
+//     client --> {"create_request":{"key":"YQ=="}}                     one message per request
+//     client <-- {"result":{"created":true,...}}                       one message per response
 //     client <-- {"result":{"events":[...],...}}
 //
-// With a normal request, the gateway reads the body only when it is complete. A WebSocket has no such end, so a client
-// can add and cancel watchers for as long as it wants. GatewayCall does not notice the difference when it responds:
+// Over plain HTTP, the gateway waits for the whole request body, so a client can't add or cancel watchers later. Over a
+// WebSocket it can. This class is an adapter: it deals with the frames, and gives `GatewayCall` what looks like an
+// ordinary HTTP exchange (a request and its response) to write to:
 //
 //     HTTPExchange of the connection <-- frames --> GatewaySocket <-- messages --> HTTPExchange --> GatewayCall
 //
-// LOGIN. The only header field that a script can set for a WebSocket is a list of protocols, so this list carries the
-// token: `new WebSocket(url, ["Bearer", token])`. (etcd 3.5 accepts the list but rejects the token.)
+// The only header a script can set on a WebSocket is the list of subprotocols, so that's where the auth token goes:
+// `new WebSocket(url, ["Bearer", token])`. (etcd 3.5 accepts the list but rejects the token.)
 //
-// OTHER WEB SITES. A browser lets a script from one site open a WebSocket to any other. If `--cors` names the allowed
-// origins, the server has to check them itself.
-//
-// UNREAD RESPONSES. While more than 1 MiB waits to be sent, no requests are read. The watchers of such a client are
-// limited in the same way as for gRPC (WatchService.swift).
+// Browsers let a script from any site open a WebSocket to any other. So if `--cors` restricts the allowed origins, the
+// server has to enforce that itself, which ClientPages.swift does before it accepts the connection.
 //
 // READ NEXT  DebugAccess.swift
 // SHOWN BY   Tests/Processes/API/test_gateway_websocket.py
@@ -31,39 +29,44 @@ internal import Protobuf
 internal import TLS
 internal import Work
 
+/// One WebSocket connection, which carries a single gateway call.
 final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
-    /// The maximum size of a message from a client. Larger ones would have to be converted on another thread.
+    /// The largest message a client may send. Anything larger would have to be converted on a background thread.
     private static let messageBytes = 64 * 1024
-    /// While more than this is waiting to be sent, no further requests are read.
+    /// We stop reading requests while more than this many bytes are waiting to be sent.
     private static let holdAboveBytes = threshold(1 << 20, atLeast: 100)
-    /// How many frames are processed in one turn of the event loop. The others wait until the next one.
+    /// The most frames we process in one turn (one iteration of the event loop).
     private static let framesPerTurn = threshold(100, atLeast: 1)
 
     /// The request that opened the WebSocket. It carries the frames in both directions.
     private let connection: HTTPExchange
-    /// The request and response that GatewayCall sees.
+    /// The stand-in exchange that `GatewayCall` sees. What it writes there comes back to us to be framed.
     private var request: HTTPExchange!
     private var call: GatewayCall!
     private var input = ByteBuffer()
     private var reader = WebSocketReader(limit: messageBytes)
-    /// Bytes in `input` for which the client has not been allowed to send others.
+    /// Bytes we've received but haven't yet reported as consumed. Holding them back is what slows the client down.
     private var heldBytes = 0
+    /// Armed when we've yielded to other clients and need to resume in the next turn.
     private let nextTurn = Deadline()
     private var hasEnded = false
 
-    /// Whether a client wants to use a WebSocket.
+    /// Whether the request asks to upgrade to a WebSocket.
     static func isRequested(by exchange: HTTPExchange) -> Bool {
         exchange.version == .http11 && exchange.method.equals("GET")
             && exchange.head["upgrade"]?.equalsIgnoringCase("websocket") == true
             && exchange.head["connection"]?.lossyText.lowercased().contains("upgrade") == true
     }
 
-    /// The response header for a correct request. It proves to the client that the server understands WebSockets.
+    /// Returns the response headers that complete the WebSocket handshake, or nil if the request is invalid.
     static func acceptance(of exchange: HTTPExchange) -> HeaderList? {
         guard exchange.head["sec-websocket-version"]?.equals("13") == true,
             let key = exchange.head["sec-websocket-key"],
             (try? Base64.decode(ByteSlice(copying: key)))?.count == 16
         else { return nil }
+
+        // Hash the client's random key together with a constant from RFC 6455 (section 4.2.2). There's no secret
+        // involved. It only proves that we understand WebSockets and are answering this particular request.
         let text = ByteSlice(utf8: key.lossyText + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11")
         let proof = Digest.sha1.of(text.view)
         let headers = HeaderList([
@@ -74,7 +77,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
         return headers
     }
 
-    /// The second element of the list `Bearer, TOKEN`.
+    /// Extracts the auth token from the subprotocol list `Bearer, TOKEN`.
     private static func token(in exchange: HTTPExchange) -> String? {
         let list = exchange.head["sec-websocket-protocol"]?.lossyText.split(separator: ",") ?? []
         return list.count > 1 && list[0] == "Bearer" ? String(list[1].drop { $0 == " " }) : nil
@@ -99,11 +102,14 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
         if !nextTurn.isArmed { work() }
     }
 
-    /// Processes the frames that have arrived.
+    /// Processes buffered frames until we need more input, the client falls behind, or it's time to yield.
     private func work() {
         do throws(WebSocketEnd) {
             let loop = connection.connection.loop
             for _ in 0..<Self.framesPerTurn where loop.admitsInput {
+                // Apply backpressure if more than 1 MiB is waiting to be sent. Otherwise a client that keeps sending
+                // requests but never reads could fill our memory with responses. `exchangeDrained` resumes from here.
+                // Its watchers are throttled separately, just as they are over gRPC (WatchService.swift).
                 if hasEnded || connection.outgoingBytes > Self.holdAboveBytes { return }
                 guard let event = try reader.next(from: &input) else { return readMore() }
                 loop.count(input: Cost.request)
@@ -113,12 +119,16 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
                 case .close(let payload): end(with: payload.view)
                 }
             }
+
+            // We've had our share of this turn. Let other clients run, and pick up any remaining frames in the next
+            // one.
             if !hasEnded { loop.deadlines.arm(nextTurn, after: 0) }
         } catch {
             end(because: error)
         }
     }
 
+    /// Lets the client send more, now that we've processed every complete frame.
     private func readMore() {
         input.shrink(to: 0)
         let count = heldBytes
@@ -158,7 +168,8 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
         connection.finish()
     }
 
-    /// The client already has the head of the response. The status is part of the JSON text.
+    /// Drops the headers, since the client already got its HTTP response in the handshake. It learns about errors from
+    /// the JSON instead.
     func start(_ exchange: HTTPExchange, _ headers: HeaderList, isEnd: Bool) {
         if isEnd { finish(exchange, trailers: nil) }
     }
@@ -166,7 +177,8 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
     func send(_ exchange: HTTPExchange, _ write: (inout ByteBuffer) -> Void) {
         var text = ByteBuffer()
         write(&text)
-        // In a normal response, each message of a stream is a line.
+
+        // Over plain HTTP, newlines separate a stream's messages. Here the frames do that, so strip the newline.
         if text.count > 0, text.view[text.count - 1] == UInt8(ascii: "\n") { text.truncate(to: text.count - 1) }
         send(.text, text.view)
     }

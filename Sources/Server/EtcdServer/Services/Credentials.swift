@@ -1,20 +1,17 @@
-// Credentials.swift: finds out which user sends a request, while auth is enabled.
+// Credentials.swift: works out which user sent a request, and does the cryptography for logins.
 //
-// There are three ways, in this order:
+// When auth is enabled, the member needs to know who is asking before it can check permissions. We look for credentials
+// in this order:
 //
-//     metadata `token` or `authorization`     a token from `Authenticate`, sometimes after the word "Bearer"
-//     client certificate                      its common name is the user's name (--client-cert-auth)
-//     neither                                 the request has no user
+//     `token` or `authorization` metadata     a token from `Authenticate`, optionally prefixed with "Bearer"
+//     a client certificate                    its common name is the username (--client-cert-auth)
+//     neither                                 the request is anonymous
 //
-// A SIMPLE token is a random text, which the member looks up (Auth/Tokens.swift). A SIGNED token contains the user's
-// name, and its signature is checked here (SignedTokens.swift).
+// There are two kinds of token. A simple token is a random string that the member looks up (Auth/Tokens.swift). A
+// signed token (a JWT) carries the username itself, and we verify its signature here (SignedTokens.swift).
 //
-// CALLS FROM WITHIN THIS PROCESS (GRPC/LocalCall.swift). The JSON gateway passes on the header `authorization`, but not
-// the client's certificate, as in etcd. Health checks, and lease requests that another member forwards, have no user.
-// For these, the server sends a token that only this process knows.
-//
-// PASSWORDS are hashed and compared on the threads of the event loop's pool, at most two at once, so that the other
-// work of these threads does not wait for many logins. The connections take turns.
+// To get a token, a client logs in with a password. Passwords are hashed with bcrypt, which is slow by design and would
+// stall the event loop. So the member hands that work to us, and we run it on the loop's thread pool.
 //
 // READ NEXT  SignedTokens.swift
 // SHOWN BY   test_users_and_tokens.py, etcdctl_output.txt, client_tls.txt
@@ -32,22 +29,24 @@ internal import Protobuf
 internal import ServerSettings
 internal import TLS
 
-/// How clients log in.
+/// Extracts credentials from calls, hashes and checks passwords, and issues tokens.
 package final class LogIns {
-    /// How a token is made (`--auth-token`).
+    /// The kind of token this server issues (`--auth-token`).
     enum Kind {
         case simple
         case signed(SignedTokens)
-        /// No token is valid. Users can only use certificates.
+        /// No token is valid, so users can only authenticate with certificates.
         case none
     }
 
     private unowned let server: EtcdServer
     private let kind: Kind
-    /// The token for calls of the server itself.
+    /// A secret token that only this process knows. The server attaches it to in-process calls (GRPC/LocalCall.swift)
+    /// that have no user, such as health checks and lease requests forwarded by another member.
     let ownToken = LogIns.randomText(32)
-    /// Password tasks that no pool thread has started yet, and their order for each connection.
+    /// Password tasks that haven't started yet.
     private var tasks: [RequestID: PasswordTask] = [:]
+    /// The order to start them in, with one queue per connection. It may still list tasks that have been dropped.
     private var waiting = FairQueue<Int, RequestID>()
     private var running = 0
 
@@ -56,12 +55,13 @@ package final class LogIns {
         self.server = server
     }
 
-    /// Random letters, as etcd chooses them.
+    /// Returns a string of random letters, from the same alphabet as etcd's simple tokens.
     static func randomText(_ length: Int) -> String {
         let letters = Array("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ".utf8)
         var text: [UInt8] = []
         while text.count < length {
-            // Larger bytes would make some letters more likely than others.
+            // Avoid modulo bias. There are 52 letters, so the 208 values below 4 * 52 map to them evenly. Using the
+            // remaining byte values would make some letters more likely than others.
             for byte in Randomness.bytes(2 * length).array where byte < 208 && text.count < length {
                 text.append(letters[Int(byte) % letters.count])
             }
@@ -69,14 +69,18 @@ package final class LogIns {
         return String(decoding: text, as: UTF8.self)
     }
 
-    // MARK: Users of requests
+    // MARK: Identifying the user
 
-    /// The credentials of a call. Needed only while auth is enabled, and on a learner.
+    /// Returns a call's credentials. They only matter while auth is enabled, or on a learner.
     func credentials(of call: GRPCServerCall) -> Credentials {
+        // As in etcd, a request that came through the JSON gateway can authenticate with its `authorization` header,
+        // but never with a client certificate. The gateway marks its calls with this metadata.
         credentials(
             token: call.token, commonName: call.metadata["grpcgateway-accept"] == nil ? call.clientCommonName : nil)
     }
 
+    /// Returns the credentials for a token or, if there's no token, for a client certificate's common name. An invalid
+    /// token doesn't fall back to the certificate.
     package func credentials(token: ByteView?, commonName: @autoclosure () -> ByteSlice?) -> Credentials {
         guard var token else {
             guard server.settings.clientCertAuth, let name = commonName() else { return .none }
@@ -86,7 +90,8 @@ package final class LogIns {
         let text = ByteSlice(copying: token)
         if text == ByteSlice(utf8: ownToken) { return .server }
         switch kind {
-        // A request keeps its token while it waits, and a real one has fewer than 40 bytes.
+        // A request holds on to its token while it's queued, so reject oversized ones now. Real ones are under 40
+        // bytes.
         case .simple: return text.count <= 100 ? .token(text) : .invalid
         case .signed(let tokens): return tokens.verify(text)
         case .none: return .invalid
@@ -95,7 +100,8 @@ package final class LogIns {
 
     // MARK: Passwords
 
-    /// Executes the effect `password`.
+    /// Queues a password to be hashed or checked, which the member asks for with a `password` effect. The member gets
+    /// the result later.
     func execute(_ task: PasswordTask, for request: RequestID) {
         guard let call = server.calls[request] else { return }
         tasks[request] = task
@@ -103,11 +109,15 @@ package final class LogIns {
         startPasswordWork()
     }
 
-    /// Drops the task of a client that has given up. Otherwise, if so many log in that the last ones give up and try
-    /// again, the work for abandoned requests would keep all clients out.
+    /// Drops a queued task whose client has given up.
+    ///
+    /// In a burst of logins, clients at the back of the queue time out and retry. If we kept their old tasks, we could
+    /// end up working only on abandoned requests, and nobody would be able to log in.
     func forget(_ request: RequestID) { if !tasks.isEmpty { tasks[request] = nil } }
 
     private func startPasswordWork() {
+        // Run at most two tasks at once, so a burst of logins can't crowd out the pool's other work. The queue serves
+        // connections round-robin, so one with many logins can't starve the rest.
         while running < 2, let (_, request) = waiting.popFirst() {
             if let task = tasks.removeValue(forKey: request) { start(task, for: request) }
         }
@@ -129,6 +139,9 @@ package final class LogIns {
                 Bcrypt.matches(password.view, stored: hash.lossyText)
             } then: { [unowned self] isRight in
                 finishPasswordWork()
+
+                // The member is deterministic, so we supply the random part of a simple token. A signed token is
+                // created later, in `reply`.
                 var token = ""
                 if case .simple = kind { token = LogIns.randomText(16) }
                 server.member.passwordCompared(request, isRight: isRight, token: token, into: &server.output)
@@ -136,6 +149,7 @@ package final class LogIns {
         }
     }
 
+    /// Starts the next queued task and prepares the member to receive the result of the one that just finished.
     private func finishPasswordWork() {
         running -= 1
         startPasswordWork()
@@ -144,7 +158,8 @@ package final class LogIns {
 
     // MARK: Signed tokens
 
-    /// Completes a login with a token that this member signs. `response` is a response without a token.
+    /// Completes a login by signing a token on the thread pool and adding it to `login.response`, which the member
+    /// built without one. If this server doesn't sign tokens, the token is left empty.
     func reply(to request: RequestID, signing login: LogIn) {
         let response = login.response
         guard case .signed(let tokens) = kind else {
@@ -173,7 +188,7 @@ package final class LogIns {
 }
 
 extension Bcrypt {
-    /// The hash of a password with a new salt. Nil if the password cannot be hashed.
+    /// Hashes a password with a fresh random salt. Returns nil if the password can't be hashed.
     package static func hash(_ password: ByteSlice, cost: Int) -> String? {
         let salt = Randomness.bytes(16)
         return hash(password.view, cost: cost, salt: salt.view)

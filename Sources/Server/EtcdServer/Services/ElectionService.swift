@@ -1,11 +1,14 @@
 // ElectionService.swift: leader election for applications.
 //
-// An election is a lock whose owner is called the leader (RecipeCall.swift). The value of the owner's key is what the
-// leader wants to tell the others, such as its address. They can read it once, or receive every new leader and value:
+// This has nothing to do with Raft's elections. It's for applications that run several replicas and want just one of
+// them in charge. An election is a lock whose holder is called the leader: each candidate adds a key to a queue, and
+// the oldest key wins (RecipeCall.swift). Its value is whatever the leader wants to publish, such as its address.
 //
-//     Observe   first key of the queue? --none--> watch the queue until a key is put, and begin again
-//                        |
-//                        +---> send it, and watch that key: send each new value, and begin again when it is deleted
+//     Campaign   Join the queue and wait to reach the front.
+//     Proclaim   Publish a new value without another election.
+//     Resign     Leave the queue, so the next candidate takes over.
+//     Leader     Read the current leader's key and value.
+//     Observe    Stream the leader and its value as they change.
 //
 // READ NEXT  SnapshotService.swift
 
@@ -16,13 +19,18 @@ internal import Identifiers
 internal import Protobuf
 
 extension RecipeCall {
+    /// Enters the client as a candidate, and replies once no other candidate is ahead of it.
     func campaign(_ message: ByteView) throws(WireError) {
         let request = try CampaignRequest(decoding: message)
         enqueue(request.name, request.lease, request.value) { [self] own, stored, header in
+            // Unlike `lock`, we don't check that the key still exists after waiting. If the candidate's lease expired
+            // in the meantime, it still gets a successful reply, but its next Proclaim will fail.
             let wait = { [self] in
                 waitForTurn(own) { [self] _ in reply(CampaignResponse(header: header, leader: own)) }
             }
-            // If the client has campaigned before with another value, its key gets the new value first.
+
+            // If the client has already campaigned with this lease, it keeps its old key and its position in the queue.
+            // Update the value first if it differs, or the client would be elected with the old one.
             if stored == request.value { wait() } else { proclaim(request.value, by: own) { _ in wait() } }
         }
     }
@@ -33,8 +41,10 @@ extension RecipeCall {
         proclaim(request.value, by: leader) { [self] in reply(ProclaimResponse(header: $0)) }
     }
 
-    /// If the client does not name its lease, its key gets a new one of 60 seconds. Otherwise it would exist forever.
+    /// Sets the value of the key that `leader` names. Fails the call if that key has been deleted since it campaigned.
     private func proclaim(_ value: ByteSlice, by leader: LeaderKey, then done: @escaping (ResponseHeader?) -> Void) {
+        // A put without a lease would detach the key from its current one, and a crashed leader would then lead
+        // forever. So if the client didn't name a lease, grant a new one for 60 seconds.
         guard leader.lease != .none else {
             return ask(LeaseGrantRequest(ttl: 60)) { [self] in
                 var leader = leader
@@ -42,19 +52,26 @@ extension RecipeCall {
                 proclaim(value, by: leader, then: done)
             }
         }
+
+        // Write in a transaction that checks the key's create revision. A leader may not know that its lease has
+        // expired, and a plain put would recreate the key if given a live lease, at the back of the queue.
         let put = PutRequest(key: leader.key, value: value, lease: leader.lease)
         ask(leader.ifUnchanged(.requestPut(put))) { [self] response in
             if response.succeeded { done(response.header) } else { fail("election: not leader") }
         }
     }
 
+    /// Deletes the leader's key, which hands over to the next candidate. Succeeds even if the key is already gone.
     func resign(_ message: ByteView) throws(WireError) {
         guard let leader = named(try ResignRequest(decoding: message).leader) else { return }
+
+        // Check the create revision, so a delayed Resign can't delete the key of a later campaign with the same lease.
         ask(leader.ifUnchanged(.requestDeleteRange(DeleteRangeRequest(key: leader.key)))) { [self] in
             reply(ResignResponse(header: $0.header))
         }
     }
 
+    /// Returns `leader`, failing the call if the request left it out.
     private func named(_ leader: LeaderKey?) -> LeaderKey? {
         if leader == nil { fail("\"leader\" field must be provided") }
         return leader
@@ -71,9 +88,15 @@ extension RecipeCall {
         observe(KeyRange(queue: try LeaderRequest(decoding: message).name))
     }
 
+    /// Streams the current leader and its values, then the next leader's, and so on until the call ends. A leader that
+    /// comes and goes between two of our reads isn't reported.
     private func observe(_ queue: KeyRange) {
         first(of: queue) { [self] response in
+            // We've read the front of the queue. Both watches below start at the revision right after that read, so
+            // they also see anything that happens before they're set up.
             let next = response.header?.revision.next ?? .zero
+
+            // If there's no leader, wait for a candidate to join and then start over.
             guard let leader = response.kvs.first else {
                 return watch(queue, from: next) {
                     $1.type == .put
@@ -81,6 +104,9 @@ extension RecipeCall {
                     observe(queue)
                 }
             }
+
+            // Report the leader, and follow its key. A put is a newly proclaimed value. A delete means that it resigned
+            // or its lease ended, so we start over to find its successor.
             call.send(LeaderResponse(header: response.header, kv: leader))
             watch(KeyRange(key: leader.key), from: next) { [self] header, event in
                 if event.type == .put { call.send(LeaderResponse(header: header, kv: event.kv)) }
@@ -91,7 +117,7 @@ extension RecipeCall {
         }
     }
 
-    /// Reads the key that was created first.
+    /// Reads the leader's key, which is the one with the lowest create revision.
     private func first(of queue: KeyRange, then done: @escaping (RangeResponse) -> Void) {
         ask(
             RangeRequest(key: queue.key, rangeEnd: queue.end, limit: 1, sortOrder: .ascend, sortTarget: .create),

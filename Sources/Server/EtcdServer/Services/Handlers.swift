@@ -1,8 +1,9 @@
-// Handlers.swift: finds the objects that serve long calls.
+// Handlers.swift: lookup tables for the objects that serve long-running calls.
 //
-// A short call needs only its number (Calls.swift). A stream, a backup or a large reply lasts many turns, and has an
-// object that records its progress. Each of these objects adds itself to a table here, and removes itself when
-// its call ends, so an effect of the member or an event of the connection can reach it.
+// A short call needs nothing but a request ID (Calls.swift). A stream, a backup or a large reply spans many turns
+// (event loop iterations), so it needs an object to track its progress, and we have to find that object whenever the
+// member or the connection has something for it. Each object registers itself in a table here, and removes itself when
+// its call ends.
 //
 // READ NEXT  LongReplies.swift
 
@@ -13,14 +14,15 @@ internal import GRPC
 internal import Identifiers
 package import Watch
 
-/// The keys of type `ObjectIdentifier` are those of the gRPC calls, unless a comment names others.
+/// The long-running calls in progress. An `ObjectIdentifier` key identifies the gRPC call, unless noted otherwise.
 package final class Handlers {
+    /// Watch streams, keyed by stream ID.
     var watches = GradualDictionary<UInt64, WatchCall>()
     var keepAlives = GradualDictionary<ObjectIdentifier, KeepAliveCall>()
     var snapshots: [ObjectIdentifier: SnapshotCall] = [:]
-    /// The calls of the gateway, by the exchange of their gRPC call.
+    /// JSON gateway calls, keyed by the `HTTPExchange` of the gRPC call that each one makes.
     var gatewayCalls = GradualDictionary<ObjectIdentifier, GatewayCall>()
-    /// The streams that last as long as their clients want (OpenStream.swift).
+    /// Streams that stay open for as long as the client likes (OpenStream.swift).
     var openStreams = GradualDictionary<ObjectIdentifier, GRPCServerCall>()
 
     private let loop: EventLoop
@@ -28,14 +30,16 @@ package final class Handlers {
 
     init(on loop: EventLoop) { self.loop = loop }
 
-    /// A number that no other watch stream has had.
+    /// Returns a watch stream ID that this process hasn't used before.
     package func newWatchStream() -> WatchStreamID {
         lastStream += 1
         return WatchStreamID(rawValue: lastStream)
     }
 
-    /// Ends the open streams, some hundred in each turn.
+    /// Ends the open streams that match the predicate with `error`. Some may not end until a later turn.
     func endStreams(with error: APIError, where isWanted: @escaping (GRPCServerCall) -> Bool = { _ in true }) {
+        // Ending thousands of streams at once would stall the event loop, so let it admit a few hundred per turn. A
+        // stream may have ended or stopped matching while it waited, which is why we check inside the closure.
         for call in openStreams.values {
             loop.admit(for: self) { if !call.isEnded, isWanted(call) { call.finish(error.status) } }
         }

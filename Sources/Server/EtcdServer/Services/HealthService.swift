@@ -1,8 +1,8 @@
 // HealthService.swift: gRPC's standard health check.
 //
-// Load balancers call `grpc.health.v1.Health`. Like etcd, we report only the health of the whole server, under the
-// empty service name; any other name is unknown. The server handles no calls before it is ready, so the response is
-// always "serving".
+// Load balancers call `grpc.health.v1.Health` to decide whether to send a server traffic. Like etcd, we only report on
+// the server as a whole, which goes by the empty service name, and treat any other name as unknown. The server doesn't
+// handle calls until it's ready, so the answer is always "serving", even if the cluster has since lost quorum.
 //
 // READ NEXT  ../Pages/ClientPages.swift
 
@@ -11,7 +11,7 @@ internal import EtcdAPI
 internal import GRPC
 internal import Protobuf
 
-/// One call of Check or Watch. Watch sends the status once and then stays open, because the status never changes.
+/// A Check or Watch call. The status never changes, so Watch sends it once and then just stays open.
 final class HealthCall: GRPCCallHandler {
     private let staysOpen: Bool
 

@@ -1,11 +1,10 @@
-// LeaseService.swift: streams on which clients renew their leases.
+// LeaseService.swift: the keepalive streams that clients use to renew their leases.
 //
-// A client opens one stream and sends a message each time it wants to renew one of its leases. The member usually
-// responds in the same turn, but it may have to forward a message to the leader first (Member/Leases/LeaseCalls.swift), in
-// which case the responses for different leases can arrive in a different order than the messages.
+// A lease expires unless it's renewed regularly. A client opens one stream for all its leases and sends a keepalive
+// whenever one is due. We pass each keepalive to the member as a separate request.
 //
-// When the client has closed its sending side, the stream ends after the last response. Like WatchService, this one
-// reads no further messages from a client that does not read the responses.
+// The member usually responds in the same turn (event loop iteration), but it may have to forward the keepalive to the
+// leader first (Member/Leases/LeaseCalls.swift). Responses for different leases can therefore arrive out of order.
 //
 // READ NEXT  RecipeCall.swift
 
@@ -17,15 +16,16 @@ internal import Identifiers
 internal import Member
 internal import Work
 
-/// One call of Lease/LeaseKeepAlive.
+/// Serves one Lease/LeaseKeepAlive stream.
 final class KeepAliveCall: GRPCCallHandler {
-    /// While more than this is waiting to be sent, no further messages are read.
+    /// We stop reading keepalives once more than this many bytes are waiting to be sent.
     private static let holdAboveBytes = threshold(1 << 20, atLeast: 1)
 
     private unowned let call: GRPCServerCall
     private unowned let server: EtcdServer
-    /// The number of messages without a response.
+    /// The number of keepalives that the member hasn't answered yet.
     private var waiting = 0
+    /// Whether the client has closed its sending side.
     private var isHalfClosed = false
 
     init(_ call: GRPCServerCall, of server: EtcdServer) {
@@ -37,23 +37,27 @@ final class KeepAliveCall: GRPCCallHandler {
     func call(_ call: GRPCServerCall, received message: ByteView) {
         waiting += 1
         server.receive(.leaseKeepAlive, call, message)
+
+        // Apply backpressure. A client that keeps sending but never reads would make us buffer responses without limit,
+        // so stop reading from it until `callDrained`.
         if call.outgoingBytes > Self.holdAboveBytes { call.holdsMessages = true }
     }
 
-    /// Call this after each response.
+    /// Call this after sending each response. It ends a half-closed stream after the last one.
     func responded() {
         waiting -= 1
         if isHalfClosed, waiting == 0 { call.finish(.ok) }
     }
 
     func callReceivedEnd(_ call: GRPCServerCall) {
+        // The client has finished sending, but we may still owe it responses. If so, `responded` ends the stream.
         isHalfClosed = true
         if waiting == 0 { call.finish(.ok) }
     }
 
     func callDrained(_ call: GRPCServerCall) { if call.holdsMessages { call.releaseMessages() } }
 
-    /// The member may still respond to earlier messages. These responses are dropped, because the call has ended.
+    /// Unregisters the stream. The member may still answer earlier keepalives, but those responses are dropped.
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         server.handlers.keepAlives[ObjectIdentifier(call)] = nil
     }

@@ -1,7 +1,10 @@
-// LockService.swift: locks for applications.
+// LockService.swift: distributed locks for applications.
 //
-// The client owns the lock as long as its key exists (RecipeCall.swift). But a client may not notice that its lease has
-// expired and its key is gone. To be safe, it makes each write a transaction that checks whether the key still exists.
+// Each client that wants a lock adds a key to a queue (RecipeCall.swift). Once its key reaches the front, it holds the
+// lock for as long as that key exists. The key is attached to a lease, so a client that crashes can't hold it forever.
+//
+// This also means a client can lose the lock without noticing, for example if it's paused until its lease expires. To
+// be safe, it has to make each write in a transaction that checks that its key still exists, which is known as fencing.
 //
 // READ NEXT  ElectionService.swift
 
@@ -11,12 +14,18 @@ internal import GRPC
 internal import Protobuf
 
 extension RecipeCall {
+    /// Waits until the client has acquired the lock, and replies with the key that it needs to unlock it.
     func lock(_ message: ByteView) throws(WireError) {
         let request = try LockRequest(decoding: message)
+
+        // Join the queue and wait for every earlier key to go away. If there are none, reply right away.
         enqueue(request.name, request.lease, ByteSlice()) { [self] own, _, header in
             waitForTurn(own) { [self] hasWaited in
                 guard hasWaited else { return reply(LockResponse(header: header, key: own.key)) }
-                // The lease may have expired while the client waited.
+
+                // We were only watching the keys ahead of the client's. Its own lease may have expired in the meantime,
+                // in which case the client behind it also finds nobody ahead. Check that the key still exists, or we'd
+                // grant the lock to both.
                 ask(RangeRequest(key: own.key)) { [self] response in
                     if response.kvs.isEmpty { return fail("mutex: session is expired") }
                     reply(LockResponse(header: response.header, key: own.key))
@@ -25,6 +34,7 @@ extension RecipeCall {
         }
     }
 
+    /// Releases the lock by deleting the holder's key, which wakes the next client in the queue.
     func unlock(_ message: ByteView) throws(WireError) {
         ask(DeleteRangeRequest(key: try UnlockRequest(decoding: message).key)) { [self] in
             reply(UnlockResponse(header: $0.header))

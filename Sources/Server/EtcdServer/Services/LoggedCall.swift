@@ -1,15 +1,15 @@
-// LoggedCall.swift: logs each call with one request and one reply, if `--log-level` is `debug`.
+// LoggedCall.swift: logs every unary call (one request, one response) when `--log-level` is `debug`.
 //
 //     {"level":"debug","msg":"request stats","start time":"...","time spent":"1.2ms","remote":"127.0.0.1:41202",
 //      "response type":"/etcdserverpb.KV/Put","request size":13,"response size":28,
 //      "request content":"key:\"color\" value_size:4 "}
 //
-// As in etcd, the content is shown only for calls that read or write keys, in protobuf's text format. A value is
-// replaced by its size, so the log contains neither values nor passwords.
+// As in etcd, we only show the content of requests that read or write keys, in protobuf's text format, and we replace
+// each value with its size. That keeps both values and passwords out of the server's logs.
 //
-// COST     Nothing at other levels, because Services.swift then registers the handlers without this class.
+// COST       Nothing at other log levels, where Services.swift registers the handlers without this wrapper.
 // READ NEXT  UnaryService.swift
-// SHOWN BY   Tests/Processes/Server/test_flags_of_one_member.py, which compares the lines with etcd's
+// SHOWN BY   Tests/Processes/Server/test_flags_of_one_member.py, which compares our log lines with etcd's
 
 internal import Bytes
 internal import EtcdAPI
@@ -20,11 +20,13 @@ internal import GoText
 internal import HTTP
 internal import Protobuf
 
-/// Passes everything to a handler, which may serve one call or all calls of its method.
+/// Wraps a handler and logs each call when it ends. The handler may serve a single call or every call to its method.
 final class LoggedCall: GRPCCallHandler {
     private let handler: any GRPCCallHandler
     private let schema: CallSchema
     private let log: ServerLog
+    /// What we'll log for each call in progress. `wall` is its start time for display, and `began` is the same moment
+    /// on the monotonic clock, for measuring latency.
     private var requests: [ObjectIdentifier: (wall: Int64, began: UInt64, bytes: Int, content: String)] = [:]
 
     private static let showingContent = ["Range", "Put", "DeleteRange", "Txn"].map { "/etcdserverpb.KV/" + $0 }
@@ -36,8 +38,9 @@ final class LoggedCall: GRPCCallHandler {
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
+        // Format the request now, because its bytes are only borrowed and will be gone when the call ends. If it's
+        // malformed, we log as much as we could decode and leave it to the handler to reject.
         var content = RequestText()
-        // The handler rejects a request that cannot be decoded. The log shows its beginning.
         if Self.showingContent.contains(schema.path) { try? content.append(WireReader(message), as: schema.request) }
         requests[ObjectIdentifier(call)] = (
             SystemClock.wallNanoseconds, EventLoop.preciseNow, message.count, content.text
@@ -65,15 +68,16 @@ final class LoggedCall: GRPCCallHandler {
     }
 }
 
-/// A request in protobuf's text format.
+/// Renders an encoded request in protobuf's text format.
 private struct RequestText {
     private(set) var text = ""
 
-    /// Longer keys and longer texts end with `...`, because one request can have megabytes.
+    /// A request can be megabytes long, so a key or the whole text is cut short with `...` once it exceeds this size.
     private static let limitBytes = 4096
     private static let messages = Dictionary(uniqueKeysWithValues: EtcdAPISchema.messages.map { ($0.name, $0.fields) })
 
     mutating func append(_ message: WireReader, as type: String) throws(WireError) {
+        // The wire format has field numbers but no names, so look up each field in the schema and skip unknown ones.
         var reader = message
         while let found = try reader.next() {
             guard text.utf8.count < Self.limitBytes else { return text += "..." }
@@ -111,7 +115,9 @@ private struct RequestText {
     private static func escaped(_ byte: UInt8) -> String {
         let character = Character(UnicodeScalar(byte))
         if character == "\"" || character == "\\" { return "\\\(character)" }
-        // The first digit keeps the zeros after it.
+
+        // Unprintable bytes become three octal digits. To pad with zeros, add 512 (octal 1000) and drop the leading 1.
+        // For example, a newline is octal 12, which becomes 1012 and then \012.
         return 32..<127 ~= byte ? String(character) : "\\" + String(512 + Int(byte), radix: 8).dropFirst()
     }
 }

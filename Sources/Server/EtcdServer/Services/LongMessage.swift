@@ -1,8 +1,8 @@
-// LongMessage.swift: sends a watcher a large message that is in memory, without delaying other clients.
+// LongMessage.swift: sends a large in-memory watch response without holding up other clients.
 //
-// The events of a transaction that deletes a million keys can have many megabytes. Copying all of them into the
-// connection at once would block the event loop. The length of the message is therefore sent first, and then parts
-// until 1 MiB is waiting. When that has been sent, the next parts follow.
+// A transaction that deletes a million keys produces many megabytes of events, and copying them all into the connection
+// at once would block the event loop. Instead, we send the message's length, then add parts until 1 MiB is buffered,
+// and continue when the buffer has drained. The client still sees a single gRPC message.
 //
 // READ NEXT  Credentials.swift
 // SHOWN BY   Tests/Processes/Limits/test_long_requests.py
@@ -12,18 +12,21 @@ internal import GRPC
 internal import MVCC
 internal import Work
 
+/// A gRPC message that's sent a few parts at a time.
 struct LongMessage {
-    /// No more parts are added while this much is waiting to be sent.
+    /// We stop adding parts while at least this many bytes are waiting to be sent.
     static let waitingBytes = threshold(1 << 20, atLeast: 100)
 
     let parts: ReplyParts
 
     init(_ parts: ReplyParts) { self.parts = parts }
 
-    /// Sends the length of the message. Returns false if the call has ended.
+    /// Sends the message's length prefix. Returns false if the call has ended, or if the message exceeds the send
+    /// limit, which ends the call.
     func begin(on call: GRPCServerCall) -> Bool { call.beginMessage(ofBytes: parts.byteCount) }
 
-    /// Sends the next parts. Returns true after the last one.
+    /// Sends parts until the call's buffer is full. Returns true if the message is complete. Otherwise, call it again
+    /// once the buffer has drained.
     func isSent(on call: GRPCServerCall) -> Bool {
         while call.outgoingBytes < Self.waitingBytes {
             guard let part = parts.takePart() else { return true }

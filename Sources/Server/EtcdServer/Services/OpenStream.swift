@@ -1,12 +1,13 @@
-// OpenStream.swift: the streams that last as long as their clients want, and when the server ends them.
+// OpenStream.swift: tracks long-lived streams so that the server can end them.
 //
-// Watches, renewals of leases and observed elections have no natural end. The server ends them in two cases:
+// Watches, lease keepalives and election observers have no natural end: they stay open for as long as the client likes.
+// There are two situations where the server has to end them itself:
 //
-//     no leader    This member receives no changes and cannot renew leases, so its streams would be silent, perhaps
-//                  forever. Clients with the metadata `hasleader: true` want to continue at another member instead.
-//                  Their streams end after three election timeouts without a leader, or at once if the client sends a
-//                  request during that time.
-//     shutdown     It would otherwise wait for the streams until its time limit.
+//     no leader    A member without a leader receives no changes and can't renew leases, so its streams go silent,
+//                  possibly forever. A client that would rather fail over to another member sends the metadata
+//                  `hasleader: true`. We end its streams after three election timeouts without a leader, or
+//                  immediately if it sends a request in the meantime.
+//     shutdown     A graceful shutdown waits for calls to finish, so these streams would stall it until it timed out.
 //
 // READ NEXT  LeaseService.swift
 // SHOWN BY   GivingUpTests, Tests/Processes/Cluster/test_crashes_and_partitions.py
@@ -17,7 +18,7 @@ internal import EtcdAPI
 internal import EventLoop
 internal import GRPC
 
-/// Passes everything to the handler of the stream. Meanwhile, the stream is one of `Handlers.openStreams`.
+/// Wraps a stream's handler, and keeps the stream listed in `Handlers.openStreams` until it ends.
 final class OpenStream: GRPCCallHandler {
     private let handler: any GRPCCallHandler
     private unowned let server: EtcdServer
@@ -29,7 +30,8 @@ final class OpenStream: GRPCCallHandler {
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
-        // A client can open further streams until it learns that the server shuts down.
+        // Shutdown ends the streams that are open when it starts, but a client can keep opening new ones until it hears
+        // that we're stopping. End those here.
         if server.shutdown.signal != nil { return call.finish(APIError.stopped.status) }
         handler.call(call, received: message)
     }

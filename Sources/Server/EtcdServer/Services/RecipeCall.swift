@@ -1,11 +1,14 @@
-// RecipeCall.swift: locks and elections, which consist of ordinary calls.
+// RecipeCall.swift: builds locks and elections out of ordinary API calls.
 //
-// The clients wait in a queue of keys (EtcdAPI/LockQueue.swift). Here, the server does the work for them.
+// Neither Raft nor the store knows what a lock is. Locks and elections are recipes: sequences of KV, Watch and Lease
+// calls that line clients up in a queue of keys (EtcdAPI/LockQueue.swift). A client could make these calls itself, but
+// here the server does it on the client's behalf.
 //
-// A RECIPE is a sequence of calls to KV, Watch and Lease. The server makes them for the client, as if they came over
-// the network (GRPC/LocalCall.swift), which is why the member needs no code for locks, and a client can use any server
-// of the cluster. If one of the calls fails, the client receives its error message, with the code Unknown, as from
-// etcd.
+// Each step is an in-process gRPC call, handled as if it had come over the network (GRPC/LocalCall.swift). The queue is
+// replicated like any other keys, so clients can compete for the same lock through different members. If a unary step
+// fails, the client gets its error message with the code Unknown, as in etcd.
+//
+// Start with `enqueue` and `waitForTurn`, which are the algorithm. The rest is the machinery for running steps.
 //
 // READ NEXT  LockService.swift
 // SHOWN BY  Tests/Processes/Cluster/test_leases_and_locks.py
@@ -19,21 +22,22 @@ internal import Identifiers
 internal import Protobuf
 internal import Work
 
-/// One call of the services Lock and Election.
+/// A call to the Lock or Election service, which runs its recipe one step at a time.
 final class RecipeCall: GRPCCallHandler {
     typealias Recipe = (RecipeCall, ByteView) throws(WireError) -> Void
 
-    /// Lets at most a hundred steps begin in a turn, because their entries are later applied together.
+    /// What a step costs against the event loop's work budget. It's set so that at most a hundred steps start per turn
+    /// (one loop iteration), because their Raft entries will later be applied together.
     private static let stepWork = 4 * Cost.request
 
     let call: GRPCServerCall
     private let server: EtcdServer
     private let recipe: Recipe
-    /// The call of the recipe that is in progress.
+    /// The step in progress.
     private var step: LocalCall?
-    /// Begins the next step, which may have to wait for a later turn.
+    /// Starts the next step. It's kept here while it waits for a later turn, so `callEnded` can drop it.
     private var nextStep: (() -> Void)?
-    /// The client's key while it waits. It is deleted if the client gives up.
+    /// The client's key, from when it has joined the queue until we reply. We delete it if the client gives up.
     private var queued: LeaderKey?
 
     init(_ call: GRPCServerCall, of server: EtcdServer, _ recipe: @escaping Recipe) {
@@ -46,12 +50,16 @@ final class RecipeCall: GRPCCallHandler {
         do throws(WireError) { try recipe(self, message) } catch { call.finish(.malformed(error)) }
     }
 
-    /// The client has received everything, so the recipe can produce more.
+    /// Tells the current step that the client has caught up, so a watch can send more events.
     func callDrained(_ call: GRPCServerCall) { step?.drained() }
 
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         step?.cancel()
         (step, nextStep) = (nil, nil)
+
+        // If the call ended while the client was still queued, remove its key. Otherwise the key would reach the front
+        // with nobody to unlock it, and block everyone else until its lease expired. Checking the create revision keeps
+        // us from deleting a newer key with the same name.
         guard let key = queued else { return }
         queued = nil
         ask(key.ifUnchanged(.requestDeleteRange(DeleteRangeRequest(key: key.key)))) { _ in }
@@ -61,7 +69,7 @@ final class RecipeCall: GRPCCallHandler {
 
     // MARK: Steps
 
-    /// Makes a unary call. If it fails, the client's call ends.
+    /// Makes a unary call and passes the response to `done`. If it fails, the client's call fails too.
     func ask<Request: UnaryRequest>(_ request: Request, then done: @escaping (Request.Response) -> Void) {
         var response = Request.Response()
         begin(Request.path, sending: request.encoded(), isUnary: true) { message in
@@ -71,8 +79,8 @@ final class RecipeCall: GRPCCallHandler {
         }
     }
 
-    /// Watches keys until `receive` returns true for an event. `done` is also called if the server ends the watch, for
-    /// example because of a compaction.
+    /// Watches `range` until `receive` returns true for an event, then calls `done`. It also calls `done` if the server
+    /// cancels the watcher, for example after a compaction, so the caller can't assume that the event happened.
     func watch(
         _ range: KeyRange, from revision: Revision, until receive: @escaping (ResponseHeader?, Event) -> Bool,
         then done: @escaping () -> Void
@@ -84,8 +92,9 @@ final class RecipeCall: GRPCCallHandler {
             guard !isDone, let response = try? WatchResponse(decoding: message) else { return }
             isDone = response.canceled || response.events.contains { receive(response.header, $0) }
             guard isDone else {
-                // After some unread events, the member sends no more. If nothing waits for the client, they count as
-                // read. Otherwise, `callDrained` follows.
+                // The member stops sending events when too many are unread, so we have to report these as read. Do it
+                // now if nothing is waiting to go to the client. Otherwise `callDrained` will, once the client catches
+                // up.
                 if call.outgoingBytes == 0 { step?.drained() }
                 return
             }
@@ -93,16 +102,19 @@ final class RecipeCall: GRPCCallHandler {
             step = nil
             done()
         } ended: { [self] status in
-            // The status of a member that shuts down tells the client to continue at another one.
+            // Pass the status on unchanged. If this member is shutting down, it tells the client to fail over to
+            // another.
             if !isDone { call.finish(status) }
         }
     }
 
+    /// Starts a step, either now or in a later turn if the event loop is busy.
     private func begin(
         _ path: String, sending request: ByteSlice, isUnary: Bool, received: @escaping (ByteView) -> Void,
         ended: @escaping (GRPCStatus) -> Void
     ) {
-        // The steps need the permissions of the client.
+        // Run the step with the client's credentials, so a recipe can only touch keys that the client could touch
+        // itself.
         let head = call.metadata
         let credentials = [
             ("token", head["token"]), ("authorization", head["authorization"]),
@@ -111,15 +123,17 @@ final class RecipeCall: GRPCCallHandler {
         nextStep = { [self] in
             step = LocalCall(path, of: server.grpc, for: call.exchange, metadata: credentials, received: received) {
                 [self] status in
-                // The step refers to this object. After the last step, nothing else would end this reference cycle.
+                // Break the reference cycle between us and the step. After the last step, nothing else would.
                 step = nil
                 ended(status)
             }
             step?.send(request.view)
             if isUnary { step?.finishSending() }
         }
-        // The response to one step starts the next, in the same turn. With thousands of clients in one queue, that
-        // chain would continue for a second. All recipes have the same owner here, so that they keep their order.
+
+        // One step's response starts the next step in the same turn. With thousands of clients in a queue, that chain
+        // could block the event loop for a second, so we let the loop defer steps once its budget is spent. It keeps
+        // each owner's work in order, and all recipes name the server as their owner so they can't overtake each other.
         server.loop.admit(for: server) { [self] in
             server.loop.count(work: Self.stepWork)
             nextStep.take()?()
@@ -128,15 +142,21 @@ final class RecipeCall: GRPCCallHandler {
 
     // MARK: The queue
 
-    /// Creates the client's key in the queue `name`, unless its lease has one already. `done` receives the key, its
-    /// value and the header of the response. Without a lease, a new one of 60 seconds is used, which is not renewed.
+    /// Adds the client's key to the queue `name`, unless its lease already has one there. `done` receives the key, its
+    /// stored value and the response header.
     func enqueue(
         _ name: ByteSlice, _ lease: LeaseID, _ value: ByteSlice,
         then done: @escaping (LeaderKey, ByteSlice, ResponseHeader?) -> Void
     ) {
+        // The key needs a lease, or a crashed client would block the queue forever. If the client didn't bring one,
+        // grant one for 60 seconds. We don't keep it alive.
         guard lease != .none else {
             return ask(LeaseGrantRequest(ttl: 60)) { [self] in enqueue(name, $0.id, value, then: done) }
         }
+
+        // Create the key, or read it if it exists, in one transaction. Its create revision is its position in the
+        // queue, and all members agree on that. The key is named after the lease, so a client that retries with the
+        // same lease after a lost response doesn't end up waiting behind itself.
         var own = LeaderKey(in: name, of: lease)
         ask(own.join(value)) { [self] response in
             let stored = own.joined(response)
@@ -145,21 +165,30 @@ final class RecipeCall: GRPCCallHandler {
         }
     }
 
-    /// Waits until no earlier key is left in the queue. Passes true to `done` if it had to wait.
+    /// Waits until no key in the queue is older than `own`, and tells `done` whether it had to wait. This doesn't check
+    /// that `own` still exists.
     func waitForTurn(_ own: LeaderKey, hasWaited: Bool = false, then done: @escaping (Bool) -> Void) {
+        // Look up the key just ahead of ours. If there isn't one, we're at the front. Nobody can get ahead of us later,
+        // since new keys always have higher create revisions.
         ask(own.previous) { [self] response in
             guard let previous = response.kvs.first, let revision = response.header?.revision else {
                 return done(hasWaited)
             }
+
+            // Wait for that key to be deleted. If everyone watched the holder instead, each unlock would wake them all
+            // (a thundering herd). The watch starts at the revision right after our read. Otherwise we could miss a
+            // delete that came in between, and wait forever.
             watch(KeyRange(key: previous.key), from: revision.next) {
                 $1.type == .delete
             } then: { [self] in
+                // We aren't necessarily at the front yet, so look again. If A holds the lock and B and C are waiting, C
+                // wakes up when B gives up, but it still has to wait for A.
                 waitForTurn(own, hasWaited: true, then: done)
             }
         }
     }
 
-    /// Sends the response of a successful call. The client's key is kept, although the call ends.
+    /// Ends the call successfully, leaving the client's key in the queue.
     func reply(_ response: some WireMessage) {
         queued = nil
         call.reply(response)

@@ -1,15 +1,13 @@
-// Services.swift: connects each gRPC method to the code that serves it.
+// Services.swift: routes each gRPC method to the code that serves it.
 //
-// The table of calls (EtcdAPISchema, generated from the `.proto` files) states how each method is served. A method
-// marked `planned` is not registered, so clients get the standard gRPC error for an unknown method: code 12,
-// Unimplemented.
+// At startup, we go through the table of etcd's methods (EtcdAPISchema, generated from the `.proto` files) and register
+// a handler for each one. There are two kinds:
 //
-//     streams, locks, elections, health checks    a handler object for each call, made by the table `handlers` below
-//     all others, and KV/RangeStream              UnaryService passes the bytes of the request to the member
+//     streams, locks, elections, health checks    a new handler object for each call, created by `handlers` below
+//     everything else, and KV/RangeStream         a shared UnaryService, which passes the request's bytes to the member
 //
-// A LEARNER rejects almost all calls, because its data may be old. The member decides that for the calls in the second
-// row. Those in the first row are rejected here, except for backups. The same applies if there is no leader, and the
-// client requires one (UnaryService.swift).
+// Methods that the table marks as `planned` aren't registered, so clients get gRPC's standard error for an unknown
+// method: code 12, Unimplemented.
 //
 // READ NEXT  LoggedCall.swift
 
@@ -42,18 +40,19 @@ struct Services {
         ]
     }
 
-    /// What to count when a call has succeeded, with its duration in nanoseconds.
+    /// Metrics to update when a call succeeds, by method. Each closure receives the call's latency in nanoseconds.
     private var observers: [String: (UInt64) -> Void] {
         [
             "/etcdserverpb.Maintenance/Hash": { [unowned server] in server.metrics.databaseHashes.add($0) },
             "/etcdserverpb.Maintenance/HashKV": { [unowned server] in server.metrics.keyHashes.add($0) },
-            // Another member forwards such a request to the leader.
+            // Followers forward promotions to the leader, so count them only there to avoid counting one twice.
             "/etcdserverpb.Cluster/MemberPromote": { [unowned server] _ in
                 if server.member.isLeader { server.metrics.promotions += 1 }
             },
         ]
     }
 
+    /// Returns a handler factory for a lock or election method (RecipeCall.swift).
     private func recipe(
         _ recipe: @escaping (RecipeCall) -> (ByteView) throws(WireError) -> Void
     ) -> (GRPCServerCall) -> any GRPCCallHandler {
@@ -62,7 +61,7 @@ struct Services {
         }
     }
 
-    /// Registers every method that the table of calls marks as served.
+    /// Registers a handler for every method that the schema marks as served.
     func register() {
         let (handlers, observers) = (handlers, observers)
         for call in EtcdAPISchema.calls where call.served != .planned {
@@ -70,10 +69,14 @@ struct Services {
                 let isBackup = call.names.method == "Snapshot"
                 let isLasting = call.kind != .unary && !isBackup
                 let begin: (GRPCServerCall) -> any GRPCCallHandler = { [unowned server] in
+                    // A learner (a non-voting member) may have stale data, so it rejects all of these calls except
+                    // backups. We also reject a call if its client requires a leader and there isn't one.
                     if server.member.isLearner, !isBackup {
                         return RejectedCall(server.status(of: .notSupportedForLearner))
                     }
                     if server.lacksLeader($0) { return RejectedCall(APIError.noLeader.status) }
+
+                    // Track streams that never end by themselves, so we can end them on shutdown or leader loss.
                     if isLasting { return OpenStream(handler($0), of: $0, on: server) }
                     return Self.logged(handler($0), call, to: server.log)
                 }
@@ -83,6 +86,8 @@ struct Services {
                     server.grpc.serverStream(call.path, begin)
                 }
             } else {
+                // The member serves this method directly, so all calls can share one handler. The two checks above
+                // still happen: the member makes the learner check, and UnaryService.swift checks for a leader.
                 guard let method = Member.Method(call) else { preconditionFailure("\(call.path) has no handler") }
                 let durations = RequestDurations(of: call)
                 if let durations { server.metrics.requests.append(durations) }
@@ -105,7 +110,7 @@ struct Services {
     }
 }
 
-/// Measures the successful calls of a unary service.
+/// Wraps a unary service and reports the latency of each successful call.
 private final class ObservedService: GRPCCallHandler {
     private let service: UnaryService
     private let succeeded: (UInt64) -> Void

@@ -1,16 +1,19 @@
-// SignedTokens.swift: tokens that a member can check without having stored them (JSON Web Tokens, RFC 7519).
+// SignedTokens.swift: auth tokens that a member can verify without storing them (JSON Web Tokens, RFC 7519).
+//
+// A JWT says who the user is, and carries a signature so that clients can't forge or alter it. It has three Base64
+// parts: the header, the claims and the signature.
 //
 //     eyJhbGciOiJFUzI1NiIsInR5cCI6IkpXVCJ9 . eyJleHAiOjE3... . q7Rv0XsK...
 //     {"alg":"ES256","typ":"JWT"}            |                 signature of everything before the last dot
 //                                            {"exp":1767052800,"revision":7,"username":"alice"}
 //
-// All members have the same public key, so a token is valid on each of them, also after a restart. It cannot be
-// revoked. But it contains the auth revision, which increases with each change of users or roles (Auth/Auth.swift).
-// After such a change, it gives no access to keys any more. As in etcd, calls that only root may make still accept it.
+// Every member is configured with the same key, so a token works on any of them and survives restarts:
 //
 //     --auth-token jwt,sign-method=ES256,priv-key=FILE,pub-key=FILE,ttl=10m
 //
-// The algorithm in a token must be the one of this flag. Otherwise an attacker could choose a weaker one, or "none".
+// The catch is that there's nothing to delete if you want to revoke a token. Instead, it records the auth revision,
+// which goes up whenever users or roles change (Auth/Auth.swift), and a token with an outdated revision can no longer
+// access keys. As in etcd, root-only calls still accept it.
 //
 // READ NEXT  WatchService.swift
 
@@ -24,12 +27,13 @@ internal import Member
 internal import ServerSettings
 internal import TLS
 
+/// Issues and verifies JWTs with the algorithm and key from `--auth-token`.
 struct SignedTokens: Sendable {
     private let method: SignatureMethod
     private let signer: Signer
     private let lifetimeNanoseconds: Int64
 
-    /// Reads the options after `jwt,` and the keys.
+    /// Parses the options that follow `jwt,` and loads the key files.
     init(_ options: [String: String]) throws(SettingsError) {
         let options = options.filter { !$0.value.isEmpty }
         guard let method = options["sign-method"].flatMap({ SignatureMethod(rawValue: $0) }),
@@ -40,14 +44,17 @@ struct SignedTokens: Sendable {
         do {
             switch (options["priv-key"], options["pub-key"]) {
             case (let file?, let publicFile) where method.rawValue.hasPrefix("HS"):
-                // The secret is enough, but etcd also exits if the other file does not exist.
+                // The HMAC methods sign and verify with one shared secret. We don't need the public key file, but etcd
+                // refuses to start if it's named and missing, so we do too.
                 if let publicFile { _ = try FileSystem().contents(of: publicFile, limit: 1 << 20) }
                 let secret = try FileSystem().contents(of: file, limit: 1 << 20)
-                // With an empty secret, every client could sign tokens.
+
+                // With an empty secret, anyone could forge tokens.
                 guard !secret.isEmpty else { throw SettingsError("auth: missing key data") }
                 signer = try Signer(method, secret: secret)
             case (let file?, let publicFile):
-                // The private key is enough, but a wrong public key is a mistake that the operator should notice now.
+                // The private key can both sign and verify. Load the public key anyway, so the operator finds out now
+                // if it's unusable. We don't check that the two keys match.
                 if let publicFile { _ = try Signer(method, publicKey: publicFile) }
                 signer = try Signer(method, privateKey: file)
             case (nil, let file?) where !method.rawValue.hasPrefix("HS"):
@@ -57,26 +64,33 @@ struct SignedTokens: Sendable {
         } catch { throw (error as? SettingsError) ?? SettingsError("--auth-token: \(error)") }
     }
 
-    /// Returns nil if this member has only the public key.
+    /// Issues a token for a successful login. Returns nil if this member only has the public key.
     func sign(_ login: LogIn) -> ByteSlice? {
         var json = JSONWriter(escaping: .asGo)
         json.beginObject()
         json.key("exp")
-        // The sum of the nanoseconds could overflow, because a lifetime of centuries is allowed.
+
+        // Convert to seconds before adding. The TTL may be centuries, which could overflow a sum of nanoseconds.
         json.number(SystemClock.wallNanoseconds / 1_000_000_000 + lifetimeNanoseconds / 1_000_000_000)
         json.key("revision")
         json.number(login.revision)
         json.key("username")
         json.string(login.user)
         json.endObject()
+
+        // Sign the encoded header and claims together, so neither can be changed, and append the signature.
         let head = ByteSlice(utf8: "{\"alg\":\"\(method.rawValue)\",\"typ\":\"JWT\"}")
         let claims = json.finish()
         let text = ByteSlice(utf8: Self.encode(head) + "." + Self.encode(ByteSlice(copying: claims.view)))
         return signer.sign(text.view).map { ByteSlice(utf8: text.lossyText + "." + Self.encode($0)) }
     }
 
-    /// Checks the signature and the date of a token.
+    /// Returns the token's user and auth revision, or `.invalid` if it's malformed, forged, expired or not yet valid.
+    /// Whether the revision is current is checked later, along with the user's permissions.
     func verify(_ token: ByteSlice) -> Credentials {
+        // The token must name the algorithm we were configured with. If we let the token choose, an attacker could pick
+        // a weaker one, or "none". Then we verify the signature over everything before the last dot, and only parse the
+        // claims once we know they're authentic.
         let parts = token.lossyText.split(separator: ".", omittingEmptySubsequences: false)
         guard parts.count == 3, let head = Self.object(parts[0]), head["alg"] == .string(method.rawValue),
             let signature = Self.decode(parts[2]),
@@ -84,7 +98,10 @@ struct SignedTokens: Sendable {
             let claims = Self.object(parts[1]), case .string(let user) = claims["username"],
             let revision = Self.number(claims["revision"]), revision >= 0
         else { return .invalid }
-        // As in etcd, a token is valid until the end of the second `exp`.
+
+        // Check the expiration ("exp") and not-before ("nbf") times against this member's wall clock. Both are
+        // optional, but must be numbers if present. As in etcd, a token stays valid through the whole second in which
+        // it expires.
         let now = Double(SystemClock.wallNanoseconds / 1_000_000_000)
         if claims["exp"] != nil, Self.number(claims["exp"]).map({ now > $0 }) ?? true { return .invalid }
         if claims["nbf"] != nil, Self.number(claims["nbf"]).map({ now < $0 }) ?? true { return .invalid }
@@ -101,7 +118,7 @@ struct SignedTokens: Sendable {
         if case .number(let text) = value { Double(text) } else { nil }
     }
 
-    /// Base64 with `-` and `_`, and without padding.
+    /// Encodes as base64url, which uses `-` and `_` instead of `+` and `/`, without padding.
     private static func encode(_ bytes: ByteSlice) -> String {
         String(Base64.encode(bytes.view).compactMap { $0 == "=" ? nil : $0 == "+" ? "-" : $0 == "/" ? "_" : $0 })
     }
@@ -115,7 +132,7 @@ struct SignedTokens: Sendable {
 }
 
 extension Settings {
-    /// Reads the value of `--auth-token` and the keys that it names.
+    /// Parses `--auth-token` and loads any key files it names.
     func tokens() throws(SettingsError) -> LogIns.Kind {
         let parts = authToken.split(separator: ",", omittingEmptySubsequences: false)
         var options: [String: String] = [:]

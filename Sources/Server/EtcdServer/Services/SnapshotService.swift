@@ -1,17 +1,18 @@
-// SnapshotService.swift: streams a backup of the database while the server keeps working.
+// SnapshotService.swift: streams a database backup to a client while the server keeps running.
 //
-// A backup is a copy of the database file as it was at one moment. The member pins that state: its pages are on disk
-// and are not reused until the state is unpinned. After that, the server only has to send a file. Reading it may have
-// to wait for the disk, so that is done by one of the event loop's POOL THREADS, which run slow functions
-// (Offload.swift):
+// A backup has to show the database at a single point in time, but we can't stop writes while a client downloads it. So
+// the member pins a version: a read-only snapshot of the B+tree, like a bbolt read transaction. Its pages are on disk
+// and won't be reused until it's unpinned, so we can copy them at the client's pace.
 //
-//     pool thread       copies 256 KiB from the mapped file
-//     event loop        sends it in 8 messages of 32 KiB and updates the SHA-256 hash
-//     client            receives them; then the next 256 KiB are copied
-//     at the end        one message with the 32 bytes of the hash
+// Reading those pages may block on the disk, so it happens on a thread pool (Offload.swift), one chunk at a time:
 //
-// A client that does not read therefore costs 256 KiB of memory and a pinned state, and a slow disk does not block the
-// event loop. The file grows while a state is pinned, so such a client gets an error after a minute.
+//     pool thread       copies 256 KiB from the memory-mapped file
+//     event loop        sends it as 8 messages of 32 KiB and updates the SHA-256 hash
+//     client            receives them, and only then do we copy the next 256 KiB
+//     at the end        one last message carries the 32-byte hash
+//
+// This way a slow disk doesn't block the event loop, and a stalled client only ties up 256 KiB of buffered data and a
+// pinned version until it times out.
 //
 // READ NEXT  HealthService.swift
 // SHOWN BY  BackupTests, GivingUpTests, DirectoryTests (etcd's etcdctl checks the hash, its etcdutl reads the file)
@@ -47,7 +48,7 @@ package struct DatabaseCopy: Sendable {
     /// The size of the whole backup.
     package var byteCount: Int { stream.byteCount }
 
-    /// Returns up to `limit` bytes, and an empty slice after the last one. May wait for the disk.
+    /// Returns the next bytes, up to `limit`, or an empty slice at the end. May block on disk I/O.
     package mutating func read(upTo limit: Int) -> ByteSlice {
         var bytes = ByteBuffer(capacity: limit)
         while bytes.count < limit, let piece = stream.next(upTo: limit - bytes.count) { bytes.append(piece) }
@@ -55,10 +56,11 @@ package struct DatabaseCopy: Sendable {
     }
 }
 
+/// A call to the Maintenance service's Snapshot method, which is what `etcdctl snapshot save` uses.
 final class SnapshotCall: GRPCCallHandler {
-    /// The data in one message, as in etcd.
+    /// The payload size of each message, the same as in etcd.
     private static let pieceBytes = threshold(32 << 10, atLeast: 1000)
-    /// The data that a pool thread copies at a time.
+    /// The size of a chunk, which is what a pool thread copies at a time.
     private static let loadBytes = 8 * pieceBytes
 
     private unowned let server: EtcdServer
@@ -66,12 +68,14 @@ final class SnapshotCall: GRPCCallHandler {
     private var version: FrozenVersion?
     private var copy: DatabaseCopy?
     private var sum: RunningDigestBox? = RunningDigestBox()
+    /// The bytes left to send, not counting the hash.
     private var remaining = 0
-    /// Empty for a database of 3.5.
+    /// The storage version we report to the client. Empty for an etcd 3.5 database.
     private var storageVersion = ""
+    /// Whether a chunk is being read, or is on its way back from the pool thread.
     private var isLoading = false
     private var began: UInt64 = 0
-    /// Runs while the client has not read what was sent.
+    /// Fails the call if the client stops reading. It's armed while we wait for a chunk to drain.
     private let patience = Deadline()
 
     init(of server: EtcdServer) {
@@ -82,11 +86,14 @@ final class SnapshotCall: GRPCCallHandler {
     func call(_ call: GRPCServerCall, received message: ByteView) {
         self.call = call
         server.handlers.snapshots[ObjectIdentifier(call)] = self
-        // The bytes of a load are copied into the send buffer.
+
+        // Ask the member to pin a version, after which we continue in `begin`. We reserve memory for two chunks, since
+        // each one is also copied into the send buffer.
         server.receive(.snapshot, call, message, reserving: 2 * Self.loadBytes)
     }
 
-    /// Call this when the member has pinned a state for the call with this number, which may have ended meanwhile.
+    /// Starts streaming the version that the member has pinned for request `id`. If the call has ended in the meantime,
+    /// unpins it instead.
     static func begin(_ id: RequestID, _ version: FrozenVersion, on server: EtcdServer) {
         guard let call = server.calls.take(id),
             let handler = server.handlers.snapshots.removeValue(forKey: ObjectIdentifier(call))
@@ -107,10 +114,12 @@ final class SnapshotCall: GRPCCallHandler {
         load()
     }
 
-    /// Copies the next bytes on a pool thread, then sends them.
+    /// Reads the next chunk on a pool thread, then sends it.
     private func load() {
         guard !isLoading, let copy else { return }
         isLoading = true
+
+        // From here on we're waiting for our own disk, which shouldn't count against the client.
         server.loop.deadlines.cancel(patience)
         server.loop.offload {
             var copy = copy
@@ -118,7 +127,8 @@ final class SnapshotCall: GRPCCallHandler {
             return (copy, bytes)
         } then: { [self] loaded in
             server.loop.admit(for: self) { [self] in
-                // One unit for each kilobyte that is hashed and copied.
+                // Hashing and copying happen on the event loop, so they count against its budget for this turn (one
+                // loop iteration), at one work unit per KiB. That keeps backups from starving other requests.
                 server.loop.count(work: Self.loadBytes / 1024)
                 isLoading = false
                 self.copy = loaded.0
@@ -130,8 +140,9 @@ final class SnapshotCall: GRPCCallHandler {
     private func send(_ bytes: ByteSlice) {
         // The client may have disconnected in the meantime.
         guard let call, !call.isEnded else { return unpinVersion() }
-        // At the end of this turn, the server exits if the file was truncated while it was being copied
-        // (EtcdServer-E2).
+
+        // If the file was truncated while we were reading it, these bytes must not reach the client (EtcdServer-E2).
+        // Calling `enter` makes the server check for that at the end of this turn, and exit if so.
         server.enter()
         var rest = bytes
         while !rest.isEmpty {
@@ -141,7 +152,13 @@ final class SnapshotCall: GRPCCallHandler {
             sum?.update(piece.view)
             call.send(SnapshotResponse(remainingBytes: UInt64(remaining), blob: piece, version: storageVersion))
         }
+
+        // If there's more, wait for the client to read this chunk (`callDrained`), but only for a minute. Pinned pages
+        // can't be reused, so the database file would keep growing while a stalled client held on to them.
         guard remaining == 0 else { return server.loop.deadlines.arm(patience, after: 60_000_000_000) }
+
+        // Finish with the hash of everything we sent, so a truncated or corrupt backup can be detected before it's
+        // restored.
         if let sum { call.send(SnapshotResponse(blob: sum.finish(), version: storageVersion)) }
         sum = nil
         server.log.info("sent database snapshot to client") { $0.number("total-bytes", copy?.byteCount ?? 0) }
@@ -149,6 +166,8 @@ final class SnapshotCall: GRPCCallHandler {
     }
 
     func callDrained(_ call: GRPCServerCall) {
+        // The client is ready for the next chunk. If other clients are waiting for memory, let them have our
+        // reservation first, rather than make them wait for the whole backup.
         if remaining > 0, !isLoading { call.exchange.yieldReservation { [self] in load() } }
     }
 
@@ -157,7 +176,9 @@ final class SnapshotCall: GRPCCallHandler {
         server.forget(call)
         server.loop.deadlines?.cancel(patience)
         self.call = nil
-        // While a pool thread is copying, the state must stay pinned. `send` unpins it afterwards.
+
+        // We can't unpin while a pool thread is reading, or the pages could be reused underneath it. In that case
+        // `send` unpins the version when the chunk comes back.
         if !isLoading { unpinVersion() }
     }
 

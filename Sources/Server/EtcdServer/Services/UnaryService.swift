@@ -1,13 +1,10 @@
-// UnaryService.swift: serves calls with one request and one reply.
+// UnaryService.swift: serves unary calls, which have one request and one response.
 //
-// The member reads the request directly from the network buffer and returns the encoded reply. A service object
-// therefore stores nothing about a single call, and no request is decoded into a Swift message between the socket and
-// the member.
+// Puts, range requests and transactions all come through here, so this path does as little as possible. The member
+// reads the request straight from the network buffer and returns a response that's already encoded. Nothing between the
+// socket and the member decodes the request into a Swift message, and the service keeps no per-call state.
 //
-// CLIENTS THAT REQUIRE A LEADER send the metadata `hasleader: true`. If there is no leader, such a request fails
-// immediately. The metadata is read only in that case, so normal requests do not pay for it.
-//
-// KV/RangeStream is served in the same way, but its response has several messages (Member/Reads/LongReads.swift).
+// KV/RangeStream takes the same path, although its response has several messages (Member/Reads/LongReads.swift).
 //
 // READ NEXT  ../Turn.swift
 
@@ -24,38 +21,46 @@ internal import OpenTelemetry
 internal import Protobuf
 
 extension EtcdServer {
-    /// Passes a request to the member.
+    /// Passes a request to the member. The response comes back later, as an effect (see Turn.swift).
     func receive(_ method: Member.Method, _ call: GRPCServerCall, _ message: ByteView) {
         enter()
         if lacksLeader(call) { return call.finish(APIError.noLeader.status) }
         let credentials = member.needsCredentials ? logIns.credentials(of: call) : .none
+
+        // The member never sees the call itself. It gets a request ID and returns it with the response, which is how we
+        // find the call again.
         let id = calls.add(call)
         trace.spans?.begin(call, as: id.rawValue)
         let connection = ClientConnection(call.exchange.connection)
         member.request(method, message, as: id, from: credentials, over: connection, into: &output)
     }
 
-    /// The same for a response in many messages, as soon as there is memory for one (HTTP/Limits/ClientMemory.swift).
+    /// Passes a request with a streamed response to the member, once `bytes` of memory have been reserved for one
+    /// response message (HTTP/Limits/ClientMemory.swift).
     func receive(_ method: Member.Method, _ call: GRPCServerCall, _ message: ByteView, reserving bytes: Int) {
+        // `message` borrows the network buffer, which may be reused while we wait for memory, so make a copy.
         let request = ByteSlice(copying: message)
         call.exchange.reserve(bytes, for: .responses) { [self] in
             if !call.isEnded { withExtendedLifetime(request) { receive(method, call, request.view) } }
         }
     }
 
-    /// Whether there is no leader although the client requires one.
+    /// Whether the client requires a leader and this member doesn't know of one. A client sends the metadata
+    /// `hasleader: true` if it wants its requests to fail immediately in that case.
     func lacksLeader(_ call: GRPCServerCall) -> Bool {
+        // Check for a leader first, so requests don't normally pay for the metadata lookup.
         member.leader == .none && call.metadata["hasleader"]?.equals("true") ?? false
     }
 
-    /// An error with the code that it has in this member's version.
+    /// Converts an error to a gRPC status. The code for a learner's rejection depends on the member's etcd version.
     func status(of error: APIError) -> GRPCStatus {
         guard error == .notSupportedForLearner, member.release.has(.newReplies) else { return error.status }
         return GRPCStatus(.failedPrecondition, error.text)
     }
 
-    /// Call this when a call has ended. If the member has not replied yet, its work for the call is cancelled.
+    /// Call this when a call ends. If the member hasn't replied yet, this cancels its work on the request.
     func forget(_ call: GRPCServerCall) {
+        // The tag holds the request ID while a reply is outstanding, and is zero otherwise.
         guard call.tag != 0 else { return }
         let id = RequestID(rawValue: call.tag)
         guard calls.take(id) != nil else { return }
@@ -65,11 +70,11 @@ extension EtcdServer {
     }
 }
 
-/// Serves one method. All calls of the method share this object.
+/// Serves one gRPC method. All calls to the method share this object.
 final class UnaryService: GRPCCallHandler {
     private let method: Member.Method
-    /// A strong reference, although it forms a reference cycle: the process has one server, which exists until it
-    /// exits. An `unowned` reference would cost two reference-count updates per request.
+    /// This strong reference forms a cycle, which is harmless because the one server lives until the process exits. An
+    /// `unowned` reference would cost two reference count updates per request.
     private let server: EtcdServer
     private let durations: RequestDurations?
 
@@ -81,11 +86,15 @@ final class UnaryService: GRPCCallHandler {
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
         guard method == .rangeStream else { return server.receive(method, call, message) }
-        // A message of the response has about a megabyte.
+
+        // Each RangeStream response message is about a megabyte.
         server.receive(method, call, message, reserving: 1 << 20)
     }
 
     func callDrained(_ call: GRPCServerCall) {
+        // Everything we've written has been sent. If the request is still outstanding, we're partway through a large
+        // response, so ask the member for more. If other clients are waiting for memory, they get our reservation
+        // first, so that one long response can't hold them up until it ends.
         guard call.tag != 0 else { return }
         let id = RequestID(rawValue: call.tag)
         call.exchange.yieldReservation { [server] in server.continueStream(id) }
@@ -104,7 +113,7 @@ extension ClientConnection {
 }
 
 extension GRPCStatus {
-    /// The error for a request that cannot be decoded.
+    /// The status for a request that can't be decoded.
     static func malformed(_ error: WireError) -> GRPCStatus {
         GRPCStatus(.internal, "grpc: error unmarshalling request: \(error)")
     }

@@ -1,18 +1,17 @@
-// WatchService.swift: connects watch streams to the member.
+// WatchService.swift: connects gRPC watch streams to the member.
 //
-// The member manages the watchers. This file passes it the requests of a stream and sends its responses. When the
-// connection has sent everything, `callDrained` informs the member. The member counts the bytes it has produced since
-// then, to notice clients that read too slowly.
+// The member manages the watchers, so all we do here is pass it a stream's requests and send back its responses. The
+// hard part is flow control, because the member can produce responses faster than a client reads them:
 //
-// UNREAD RESPONSES. Each create, cancel or progress request gets a response. A client that sends requests but never
-// reads could make the server store an unlimited number of responses. Once more than 1 MiB is waiting to be sent, the
-// server stops reading requests from this stream.
+//     events            The member counts the bytes it has produced since the stream last drained, which is how it
+//                       spots a slow client. We tell it whenever everything has been sent.
+//     other responses   These answer the client's own requests, so we stop reading requests once more than 1 MiB is
+//                       waiting to be sent.
+//     long messages     A huge response, such as the events from deleting a million keys, is sent in parts
+//                       (LongMessage.swift). Later messages queue up behind it.
 //
-// LONG MESSAGES, for example with the events of a transaction that deletes a million keys, are sent in parts
-// (LongMessage.swift). The next messages of the stream wait for their end.
-//
-// A client that has closed its sending side (half-closed) still receives events. The stream ends when the client
-// cancels it or disconnects.
+// A client that has closed its sending side (half-closed) still receives events, until it cancels the stream or
+// disconnects.
 //
 // READ NEXT  OpenStream.swift
 
@@ -29,26 +28,27 @@ internal import Member
 internal import Watch
 internal import Work
 
-/// One call of Watch/Watch.
+/// Serves one Watch/Watch stream, which can carry many watchers.
 final class WatchCall: GRPCCallHandler {
-    /// While more than this is waiting to be sent, no further requests are read.
+    /// We stop reading requests once more than this many bytes are waiting to be sent.
     private static let holdAboveBytes = threshold(1 << 20, atLeast: 1)
 
-    /// A message that waits for the end of a long one, or is a long one.
+    /// A long message, or a short one that's queued behind a long one.
     private enum Waiting {
         case short(ByteSlice)
         case long(LongMessage)
     }
 
     private let call: GRPCServerCall
-    /// If this is not empty, the first message is a long one that is being sent.
+    /// The send queue. Unless it's empty, it starts with a long message that we're partway through sending.
     private var waiting: [Waiting] = []
-    /// The size of all messages that were added to `waiting` since it was empty.
+    /// The bytes added to `waiting` since it was last empty. They're charged to the connection's memory account.
     private var waitingBytes = 0 { didSet { call.exchange.hold(waitingBytes, for: .events) } }
-    /// The size of all messages since the stream was last drained, which is how the member counts them.
+    /// The total size of the messages since the stream last drained. This mirrors the member's count of unread bytes.
     private var undrainedBytes = 0 {
         didSet { call.exchange.connection.account.undrainedEventBytes += undrainedBytes - oldValue }
     }
+    /// Whether the client has sent a request on this stream yet.
     private var hasSentRequest = false
     private let stream: WatchStreamID
     private unowned let server: EtcdServer
@@ -66,17 +66,28 @@ final class WatchCall: GRPCCallHandler {
         if server.lacksLeader(call) { return call.finish(APIError.noLeader.status) }
         server.enter()
         let credentials = server.member.needsCredentials ? server.logIns.credentials(of: call) : .none
-        // The account knows the stream, but not how many of its requests wait in the member.
+
+        // This step only matters under overload, so you can skip it on a first read. A connection with few requests in
+        // progress gets extra room in the member's queues. But its memory account only sees the stream, not how many of
+        // the stream's requests are queued in the member, so one stream could use up all that room. We therefore grant
+        // it only to a stream's first request, and only if that's small.
         let usual = ClientConnection(call.exchange.connection)
         let isFirst = !exchange(&hasSentRequest, with: true)
         let connection = isFirst && message.count <= 1024 ? usual : ClientConnection(number: usual.number)
         server.member.watchRequest(stream, message, from: credentials, over: connection, into: &server.output)
+
+        // Apply backpressure. Create, cancel and progress requests all produce responses, so a client that keeps
+        // sending but never reads would make us buffer them without limit. Stop reading until the stream drains.
         if call.outgoingBytes > Self.holdAboveBytes { call.holdsMessages = true }
     }
 
     func callDrained(_ call: GRPCServerCall) {
+        // The send buffer is empty, but the stream isn't drained until our queue is too. If we told the member any
+        // earlier, it would keep producing events for a slow client, and they'd pile up in the queue.
         if !waiting.isEmpty { sendWaiting() }
         guard waiting.isEmpty, call.outgoingBytes == 0 else { return }
+
+        // Everything has been sent, so the member can produce more events and we can read requests again.
         undrainedBytes = 0
         server.enter()
         server.member.watchDrained(stream)
@@ -90,33 +101,48 @@ final class WatchCall: GRPCCallHandler {
         server.member.closeWatch(stream)
     }
 
+    /// Sends a short response, after any that are already queued.
     func send(_ message: ByteSlice) {
         undrainedBytes += message.count
+
+        // If a long message is in progress, this one has to wait, or its bytes would land in the middle of it.
         guard !waiting.isEmpty else { return call.send { $0.append(message) } }
         waiting.append(.short(message))
         waitingBytes += message.count
     }
 
+    /// Sends a long response, after any that are already queued.
     func send(_ parts: ReplyParts) {
         undrainedBytes += parts.byteCount
+
+        // Receivers in this process take the whole message at once. The JSON gateway accepts the parts as they are. For
+        // a lock's or election's watch we join them, because it calls `callDrained` while a part is still being sent,
+        // which would reenter `sendWaiting`.
         if let gateway = server.handlers.gatewayCalls[ObjectIdentifier(call.exchange)] { return gateway.receive(parts) }
-        // The watch of a lock or an election reports `callDrained` while a part is still being sent.
         guard !call.exchange.isLocal else { return call.send { parts.takeAll(into: &$0) } }
+
+        // For a remote client, queue the message, and start sending it if there's nothing ahead of it.
         let message = LongMessage(parts)
         waiting.append(.long(message))
         waitingBytes += parts.byteCount
         if waiting.count == 1, message.begin(on: call) { sendWaiting() }
     }
 
-    /// Continues the long message. After its end, sends those that have waited for it.
+    /// Sends queued messages in order, until the queue is empty or a long message fills the send buffer.
     private func sendWaiting() {
         while case .long(let first)? = waiting.first {
+            // Continue the long message at the front. If the buffer fills up, `callDrained` brings us back here.
             guard first.isSent(on: call) else { return }
             waiting.removeFirst()
+
+            // That message is complete, so the short ones behind it can go out.
             while case .short(let message)? = waiting.first {
                 waiting.removeFirst()
                 call.send { $0.append(message) }
             }
+
+            // Anything left starts with another long message, which needs its length prefix before its parts. If we
+            // can't send that, the call has ended and we drop the queue.
             if case .long(let next)? = waiting.first, !next.begin(on: call) { return waiting.removeAll() }
         }
         waitingBytes = 0
