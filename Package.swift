@@ -495,7 +495,8 @@ let tests: [Target] = [
     .testTarget(
         name: "BoltFileTests",
         dependencies: [
-            "BoltFile", "Bytes", "Disk", "JSON", "MemberStorage", "RandomGenerator", "Simulation", "TestSupport",
+            "BoltFile", "Bytes", "Containers", "Disk", "JSON", "MemberStorage", "RandomGenerator", "Simulation",
+            "TestSupport",
             "Work",
         ], path: "Tests/Modules/Storage/BoltFileTests"),
     .testTarget(

@@ -59,6 +59,7 @@ public struct BackwardWriter: ~Copyable {
     public mutating func prepend(_ view: ByteView) {
         guard view.count > 0 else { return }
         claim(view.count)
+        Poison.check(view)
         // SAFETY: `claim` reserved the bytes. They were unused, so the view cannot overlap them.
         unsafe cursor.copyMemory(from: view.start, byteCount: view.count)
     }

@@ -89,7 +89,7 @@ public struct RecordBlock: ~Copyable, @unchecked Sendable {
 /// The position of the next field of a record.
 ///
 /// A cursor writes into the memory of a `RecordBlock`, or into a part of a `StableBytes`. The second is used for the
-/// ring buffer from which another thread reads trace records: they are written directly to their final place.
+/// ring buffer from which another thread reads trace records: they are written directly to their final location.
 ///
 /// SAFETY (`@safe`): every store is checked against the limit (Bytes-R1). The owner of the block guarantees its
 /// lifetime (Bytes-R2), as for a `ByteView`.

@@ -48,7 +48,7 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
     /// The next unused unit for small keys, and how many units remain in its chunk.
     private var position = 0
     private var left = 0
-    /// Heads of the free lists: `free[n]` is 1 + the offset of the first free place with n units, or 0 if the list is
+    /// Heads of the free lists: `free[n]` is 1 + the offset of the first free slot with n units, or 0 if the list is
     /// empty.
     private var free = InlineArray<65, UInt64>(repeating: 0)
     /// The indexes of chunks whose large key was removed.
@@ -76,7 +76,7 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
         precondition(1...Self.maximumLength ~= key.count, "Containers-A2: a key of \(key.count) bytes")
         let units = (key.count + 7) >> 3
         let unit = units > Self.smallUnits ? largeUnit(units) : smallUnit(units)
-        // SAFETY: the place has `units` units, which were unused until now.
+        // SAFETY: the slot has `units` units, which were unused until now.
         unsafe key.withUnsafeBytes { source in
             if let start = source.baseAddress { unsafe address(unit).copyMemory(from: start, byteCount: source.count) }
         }
@@ -113,18 +113,18 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
             unsafe chunks[index] = Chunk(start: nil, count: 0)
             vacant.append(index)
         } else {
-            // SAFETY: every place has at least one unit, which holds the link to the next free place.
+            // SAFETY: every slot has at least one unit, which holds the link to the next free slot.
             unsafe address(unit).storeBytes(of: free[units], as: UInt64.self)
             free[units] = unit + 1
         }
     }
 
-    // MARK: Places
+    // MARK: Slots
 
     private func address(_ unit: UInt64) -> UnsafeMutableRawPointer {
         let offset = Int(unit) << 3
         precondition(offset >> Self.shift < chunkCount, "Containers-A1: no such chunk")
-        // SAFETY: the chunk exists, and the caller has checked or allocated the place.
+        // SAFETY: the chunk exists, and the caller has checked or allocated the slot.
         guard let base = unsafe chunks[offset >> Self.shift].start else {
             preconditionFailure("Containers-A1: a vacant chunk")
         }
@@ -134,7 +134,7 @@ public struct KeyArena: ~Copyable, @unchecked Sendable {
     private mutating func smallUnit(_ units: Int) -> UInt64 {
         if free[units] != 0 {
             let unit = free[units] - 1
-            // SAFETY: the first unit of a free place holds the link to the next one.
+            // SAFETY: the first unit of a free slot holds the link to the next one.
             free[units] = unsafe address(unit).load(as: UInt64.self)
             return unit
         }

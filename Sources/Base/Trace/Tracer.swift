@@ -45,17 +45,17 @@ public struct TraceOrigin: Hashable, Sendable {
 /// recorders, and then distinguishes their events by `origin`.
 ///
 /// The sink decides where a record is written. The ring buffer of TraceFiles provides its own memory, so the record is
-/// written directly to the place where the writer thread will read it. For all other sinks, the record is written to a
-/// block of memory that is reused for each event.
+/// written directly to the position where the writer thread will read it. For all other sinks, the record is written to
+/// a block of memory that is reused for each event.
 public protocol TraceSink: AnyObject {
     /// Receives one compact record. The view is valid only during the call. `sequence` is also part of the record.
     func accept(_ record: ByteView, sequence: EventSequence, from origin: TraceOrigin)
 
-    /// Returns where to write the first record. A sink without its own memory returns a place in `block`.
+    /// Returns where to write the first record. A sink without its own memory returns a position in `block`.
     func reserve(in block: inout RecordBlock) -> RecordCursor
 
-    /// Receives the record that was written at the place returned by `reserve` or by the previous call of `commit`.
-    /// Returns the place for the next record, or nil if the record did not fit. In that case the caller writes it
+    /// Receives the record that was written at the position returned by `reserve` or by the previous call of `commit`.
+    /// Returns the position for the next record, or nil if the record did not fit. In that case the caller writes it
     /// again, into `block`.
     func commit(
         _ cursor: RecordCursor, sequence: EventSequence, from origin: TraceOrigin, in block: inout RecordBlock

@@ -78,7 +78,7 @@ package class LastingCall: GRPCClientHandler {
     final func openAnother() {
         if let silent = call, silent.reachedServer, !silent.isEnded {
             client.repeatObserver?(path, GRPCStatus(.deadlineExceeded, "the member has not replied yet"))
-            client.channel.turnAway(from: silent)
+            client.channel.failOver(from: silent)
             overtaken.append((silent, sent))
             call = nil
             if overtaken.count > 3 { overtaken.removeFirst().call.cancel() }

@@ -5,7 +5,7 @@
 // many are unread, the watch stops, and it begins again after the last revision that the reader has seen.
 //
 // A response has only whole revisions, but a reader gets one change at a time, and can stop in the middle of a
-// transaction. Its place is therefore a revision and a key. To continue, it reads that revision again and skips the
+// transaction. Its position is therefore a revision and a key. To continue, it reads that revision again and skips the
 // changes up to that key.
 //
 // READ NEXT  HeldLeases.swift

@@ -138,7 +138,7 @@ extension SavedDatabase {
     fileprivate func checkEverything(_ output: inout Printout) throws {
         let store: Store
         do { store = try checkedStore() } catch {
-            throw CommandFailure((error as? CommandFailure)?.message ?? "\(error)", hint: Self.adviceForDamage)
+            throw CommandFailure((error as? CommandFailure)?.message ?? "\(error)", hint: Self.corruptionAdvice)
         }
         let compaction = store.compacted > .zero ? "compacted up to \(store.compacted)" : "not compacted"
         output.line("No problems. \(store.keyCount) keys, revision \(store.revision), \(compaction).")
@@ -156,6 +156,6 @@ extension SavedDatabase {
         }
         guard let first = found.first else { return }
         output.line("But long runs of zeros are in \(found.count) of the values, such as: \(first)")
-        output.line("If no client has written them, pages are lost. \(Self.adviceForDamage)")
+        output.line("If no client has written them, pages are lost. \(Self.corruptionAdvice)")
     }
 }

@@ -33,9 +33,10 @@ extension StoredLog {
     }
 
     private func restoreMember(from backend: consuming Backend) throws -> Membership {
-        let members = try Member.checkedMembership(of: owner, snapshot, memory.entries, backend)
+        let members = try Member.checkedMembership(of: owner, snapshot, persistentState.entries, backend)
         _ = try Member(
-            id: owner.nodeID, cluster: owner.clusterID, memory: memory, backend: backend, membership: members,
+            id: owner.nodeID, cluster: owner.clusterID, persistentState: persistentState, backend: backend,
+            membership: members,
             requestSeed: 0)
         return members
     }

@@ -56,7 +56,7 @@ extension Command {
     }
 }
 
-/// A database without damage to its structure. (Its pages have no checksums, so a changed value would not show.)
+/// A database whose structure is intact. (Its pages have no checksums, so a changed value would not show.)
 private struct CheckedDatabase {
     var file: SavedDatabase?
     var applied = AppliedState()
@@ -94,14 +94,16 @@ private struct RemainingMember {
         guard let stored = try files.checkLog(against: database.applied) else {
             throw StorageError("it has neither a log nor data.")
         }
-        let memory = stored.memory
-        var cluster = try stored.dryStart(with: database.file).after(memory.entries)
-        cluster.readAttributes(in: memory.entries)
+        let persistentState = stored.persistentState
+        var cluster = try stored.dryStart(with: database.file).after(persistentState.entries)
+        cluster.readAttributes(in: persistentState.entries)
         self.directory = directory
         self.log = log
         self.cluster = cluster
-        last = memory.entries.last.map { LogPosition(term: $0.term, index: $0.index) } ?? LogPosition(memory.snapshot)
-        committed = memory.hardState.commit
+        last =
+            persistentState.entries.last.map { LogPosition(term: $0.term, index: $0.index) }
+            ?? LogPosition(persistentState.snapshot)
+        committed = persistentState.hardState.commit
         revision = database.revision
         hasTornWrite = stored.end.row.verdict == .repair
     }
@@ -113,10 +115,10 @@ private struct LostQuorum {
     /// The newest one first.
     private(set) var members: [RemainingMember] = []
     private var corrupt: [(directory: String, reason: String)] = []
-    /// The damaged databases whose logs still contain every entry.
+    /// The corrupt databases whose logs still contain every entry.
     private var replaceable: [String] = []
-    /// The last entry that the database of a damaged directory contains.
-    private var lastInDamaged = LogIndex.zero
+    /// The last entry that the database of a corrupt directory contains.
+    private var lastInCorrupt = LogIndex.zero
     /// All directories, also those of the logs.
     private var sources: [String] = []
 
@@ -137,15 +139,15 @@ private struct LostQuorum {
             throw CommandFailure("this server cannot start from \(directory): \(stop)")
         } catch {
             let stop = error as? StopReason
-            let isDatabaseDamaged = database == nil || stop?.fault == .databaseCorrupt
+            let isDatabaseCorrupt = database == nil || stop?.fault == .databaseCorrupt
             let isLogComplete = (try? RemainingMember(directory, log: log, CheckedDatabase())) != nil
-            if isDatabaseDamaged, isLogComplete { replaceable.append(path) }
+            if isDatabaseCorrupt, isLogComplete { replaceable.append(path) }
             let details =
                 "its database cannot be read. For details: \(commandLine(["etcdutl", "db", "check", directory]))"
             // The rest of the error is advice for an operator who has a working cluster.
             let reason = (error as? StorageError)?.reason ?? stop?.reason ?? "\(error)"
             corrupt.append((directory, database == nil ? details : reason))
-            lastInDamaged = max(lastInDamaged, database?.applied.index ?? .zero)
+            lastInCorrupt = max(lastInCorrupt, database?.applied.index ?? .zero)
         }
         members.sort { ($0.last.term, $0.last.index) > ($1.last.term, $1.last.index) }
         for member in members where member.cluster.clusterID != members[0].cluster.clusterID {
@@ -187,11 +189,11 @@ private struct LostQuorum {
             let majority = members.contains(where: \.hasTornWrite) ? "Apart from that, a majority" : "A majority"
             return output.line("\(majority) has every confirmed write. Start \(them)\(rest).")
         }
-        guard newest.last.index >= lastInDamaged else { return writeSalvage(to: &output) }
+        guard newest.last.index >= lastInCorrupt else { return writeSalvage(to: &output) }
         writeForcedStart(of: newest, to: &output)
     }
 
-    /// For the case that no intact log reaches as far as the database of a damaged directory.
+    /// For the case that no intact log reaches as far as the database of a corrupt directory.
     private func writeSalvage(to output: inout Printout) {
         output.line(
             "If no other member can come back, get the data out of the damaged files. Add your newest backup to")

@@ -212,7 +212,7 @@ final class SalvageFiles {
         if name.hasSuffix(".wal") || name.hasSuffix(".wal.broken") {
             // The files of one log belong together.
             source = SalvageSource(parentPath(of: path))
-            if let place = sources.firstIndex(where: { $0.name == source.name }) { source = sources.remove(at: place) }
+            if let index = sources.firstIndex(where: { $0.name == source.name }) { source = sources.remove(at: index) }
         } else if content.count % 512 == 32, SnapshotFiles.position(named: name) == nil {
             let stored = ByteSlice(copying: content.dropFirst(content.count - 32))
             content = content.prefix(content.count - 32)
@@ -253,7 +253,7 @@ final class SalvageFiles {
 
     func salvage(until revision: Revision?, trustsFreePages: Bool = false) throws(CommandFailure) -> Salvaged {
         var sources = sources
-        for place in sources.indices { sources[place].trustsFreePages = trustsFreePages }
+        for index in sources.indices { sources[index].trustsFreePages = trustsFreePages }
         var tools = Salvage.Tools { [unowned self] in
             try withTemporaryPath { try DatabaseFile.open($0, on: disk, reserving: roomBytes).get() }
         }

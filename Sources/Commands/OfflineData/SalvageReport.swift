@@ -276,11 +276,11 @@ struct SalvageReport {
 
     /// Says which version has replaced a wrong value, and where the wrong bytes are saved.
     private func replacement(of key: Findings.Key) -> String? {
-        guard let place = findings.wrongValues.firstIndex(where: { $0.name == key.name }) else { return nil }
-        var text = "wrong at revision \(findings.wrongValues[place].revision)"
+        guard let index = findings.wrongValues.firstIndex(where: { $0.name == key.name }) else { return nil }
+        var text = "wrong at revision \(findings.wrongValues[index].revision)"
         if key.exists { text += "; now as at revision \(key.revision)" }
         if let folder = restored?.settings.wrongValuesDirectory {
-            text += "; the wrong bytes are in \(joinPath(folder, "\(place + 1)"))"
+            text += "; the wrong bytes are in \(joinPath(folder, "\(index + 1)"))"
         }
         return "  (\(text))"
     }

@@ -31,7 +31,7 @@ package struct SavedDatabase {
     /// The checksum at the end. Nil for a file that was copied from a data directory.
     private let digest: ByteSlice?
 
-    static let adviceForDamage =
+    static let corruptionAdvice =
         "If the cluster has a healthy majority, replace this member. Otherwise, `etcdutl salvage` gets back what the "
         + "file and the log still contain."
 
@@ -55,7 +55,7 @@ package struct SavedDatabase {
             version = try FrozenVersion(mapping: mapping[0..<length], fileLength: length)
         } catch {
             throw CommandFailure(
-                "invalid database", hint: Self.explanation(of: path) ?? "\(path), \(error).\n\(Self.adviceForDamage)")
+                "invalid database", hint: Self.explanation(of: path) ?? "\(path), \(error).\n\(Self.corruptionAdvice)")
         }
     }
 

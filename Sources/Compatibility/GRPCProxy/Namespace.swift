@@ -99,8 +99,8 @@ struct Namespace {
         case RangeRequest.path: return try recode(bytes) { (it: inout RangeResponse) in it.kvs = it.kvs.map(short) }
         case "/etcdserverpb.KV/RangeStream":
             return try recode(bytes) { (it: inout RangeStreamResponse) in
-                let pairs = it.rangeResponse?.kvs ?? []
-                it.rangeResponse?.kvs = pairs.map(short)
+                let keyValues = it.rangeResponse?.kvs ?? []
+                it.rangeResponse?.kvs = keyValues.map(short)
             }
         case PutRequest.path: return try recode(bytes) { (it: inout PutResponse) in it.prevKV = it.prevKV.map(short) }
         case DeleteRangeRequest.path:

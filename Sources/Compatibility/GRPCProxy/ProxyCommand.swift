@@ -99,7 +99,7 @@ private struct ProxyStart {
         let cache = ReadCache(
             lifetime: flags.duration("cache-ttl"), keepsOrder: flags.isOn("experimental-serializable-ordering"))
         let memory = ClientMemory(limit: max(Int(flags.integer("max-client-memory-bytes")), 16 << 20), on: loop)
-        log.reportShortages(of: memory)
+        log.reportPressure(of: memory)
         let servers = try listen(
             for: GRPCProxy(client, namespace: namespace, directory: directory, cache: cache, memory: memory))
         client.channel.connect()

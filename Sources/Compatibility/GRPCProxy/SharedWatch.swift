@@ -57,7 +57,7 @@ final class SharedWatches {
 final class SharedWatch {
     /// How long a watch may be without a member that has a leader, in nanoseconds, before clients that require one get
     /// an error. It is longer than an election.
-    private static let patience: UInt64 = 5_000_000_000
+    private static let outageTimeout: UInt64 = 5_000_000_000
 
     private let all: SharedWatches
     private let interest: WatchInterest
@@ -178,7 +178,7 @@ final class SharedWatch {
             self?.beginOutage()
             self?.forEachWatcher { $0.lacksLeader() }
         }
-        deadlines.arm(outage, after: Self.patience)
+        deadlines.arm(outage, after: Self.outageTimeout)
     }
 }
 

@@ -90,7 +90,7 @@ final class V2Call: HTTPReceiver {
         case "keys": parseKeyRequest(at: path)
         case "members" where method != "GET": authorize { [self] in changeMembers(names, body.slice()) }
         // A learner rejects the transaction that checks permissions, so it is left out where it decides nothing.
-        case _ where !server.member.checksUsers: respond(report(resource, names))
+        case _ where !server.member.isAuthEnabled: respond(report(resource, names))
         default: ask(.txn, NodeLookup.readingRoot) { [self] _ in respond(report(resource, names)) }
         }
     }
@@ -107,18 +107,18 @@ final class V2Call: HTTPReceiver {
 
     func exchangeEnded(_ exchange: HTTPExchange, because code: HTTP2ErrorCode) {
         output?.cancel()
-        if let read { server.cancelOwnCall(read) }
+        if let read { server.cancelInternalCall(read) }
         if let waiter { service.watchers.remove(waiter) }
     }
 
     // MARK: Calls to the member
 
     var credentials: Credentials {
-        guard server.member.checksUsers else { return .none }
+        guard server.member.isAuthEnabled else { return .none }
         let token = exchange.head["authorization"]
         // An old client may still send the password of a v2 user, which must not hide its certificate.
         let isPassword = token?.lossyText.lowercased().hasPrefix("basic ") == true
-        return server.logIns.credentials(
+        return server.authenticator.credentials(
             token: isPassword ? nil : token, commonName: exchange.connection.clientCommonName)
     }
 

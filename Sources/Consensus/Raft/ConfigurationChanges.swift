@@ -64,19 +64,19 @@ extension Raft {
         /// search is faster than hashing.
         package internal(set) var progress: [Progress] = []
         /// The initial `Progress.inflights` for every member: empty, but with the flow control limits set.
-        private let noInflights: Inflights
+        private let emptyInflights: Inflights
 
         /// Starts tracking a configuration's members, knowing nothing about their logs yet.
-        package init(_ state: ConfState, next: LogIndex, noInflights: Inflights) throws(ChangeError) {
+        package init(_ state: ConfState, next: LogIndex, emptyInflights: Inflights) throws(ChangeError) {
             configuration = Configuration(state)
-            self.noInflights = noInflights
+            self.emptyInflights = emptyInflights
             reset(next: next)
             if !state.voters.isEmpty { try validate() }
         }
 
         /// Resets every member's progress. The leader will start probing their logs at `next`.
         mutating func reset(next: LogIndex) {
-            progress = configuration.allMembers.map { Progress(member: $0, next: next, inflights: noInflights) }
+            progress = configuration.allMembers.map { Progress(member: $0, next: next, inflights: emptyInflights) }
         }
 
         /// Returns a member's index in `progress`, or nil if it isn't in the configuration.
@@ -172,7 +172,7 @@ extension Raft {
                 // The leader doesn't know what a new member has, so it probes from the end of its own log. If the
                 // member is behind, its rejection says where its log ends. It starts out active so that `checkQuorum`
                 // doesn't count it as down before it has had a chance to reply.
-                var new = Progress(member: member, next: max(last, 1), inflights: noInflights)
+                var new = Progress(member: member, next: max(last, 1), inflights: emptyInflights)
                 new.isActive = true
                 progress.insert(new, at: progress.firstIndex { $0.member > member } ?? progress.count)
             }

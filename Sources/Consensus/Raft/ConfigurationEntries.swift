@@ -55,7 +55,7 @@ extension Raft {
         }
 
         /// The equivalent `ConfChangeV2`, so that callers only have to handle one format.
-        package var meaning: ConfChangeV2 {
+        package var asV2: ConfChangeV2 {
             switch self {
             case .several(let change): change
             case .single(let change):
@@ -76,7 +76,7 @@ extension Raft {
         }
         for position in first..<entries.count {
             if case .normal = entries[position].type { continue }
-            let change = Change(entries[position])?.meaning
+            let change = Change(entries[position])?.asV2
             if let rejection = rejection(of: change) {
                 // Like etcd, append an empty entry instead and let the rest of the batch go ahead. The client is told
                 // why, unless another member forwarded the proposal.

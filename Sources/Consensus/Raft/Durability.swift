@@ -7,7 +7,7 @@
 //
 //     .persist(write)                 append this to the WAL, and step `.durable(ticket)` after the fsync
 //     .send(message)                  can go out right away, while the disk is still busy
-//     .promise(message, after:)       deferred until the write with that ticket is durable
+//     .sendDeferred(message, after:)  deferred until the write with that ticket is durable
 //
 //     writes      1 ------- 2 ------- 3 ------->     in order: if a write is durable, all earlier ones are too
 //     deferred         |after 1   |after 2, after 2
@@ -60,7 +60,7 @@ extension Raft {
     /// completes. This takes three integers per write, and there are rarely more than two writes in flight.
     package struct Writes: Sendable {
         /// Oldest first. The log will be durable through `last` once the write completes, and `issuedAt` is in ticks.
-        private var inProgress: [(ticket: Ticket, last: LogIndex, begin: Int)] = []
+        private var inProgress: [(ticket: Ticket, last: LogIndex, issuedAt: Int)] = []
         /// The last ticket that was issued.
         package private(set) var issued = Ticket.zero
         /// Ticks since this member started.
@@ -70,7 +70,7 @@ extension Raft {
 
         package var isIdle: Bool { inProgress.isEmpty }
         /// How many ticks the oldest write has been in flight, or 0 if there isn't one.
-        package var age: Int { inProgress.isEmpty ? 0 : now - inProgress[0].begin }
+        package var age: Int { inProgress.isEmpty ? 0 : now - inProgress[0].issuedAt }
 
         mutating func tick() { now += 1 }
 
@@ -130,7 +130,7 @@ extension Raft {
 
     /// Issues a single WAL write containing everything that has changed since the previous one.
     mutating func writeChanges(into output: inout Output) {
-        let isBinding = term != persisted.term || vote != persisted.vote
+        let termOrVoteChanged = term != persisted.term || vote != persisted.vote
 
         // A snapshot from the leader reserves the next ticket when it arrives. If that ticket hasn't been issued yet,
         // this is its write. Later writes leave it out, even if it's still being restored.
@@ -140,11 +140,11 @@ extension Raft {
         // Other members will rely on our term, vote and log, so changes to those need an fsync and a new ticket for
         // messages to wait on. The commit index doesn't. If a crash loses it, the entries are still committed, and
         // we'll find that out again after the restart.
-        let mustSync = isBinding || !unwritten.isEmpty || snapshot != nil
+        let mustSync = termOrVoteChanged || !unwritten.isEmpty || snapshot != nil
         let ticket = mustSync ? writes.issue(last: log.last.index) : writes.issued
         var write = Write(ticket: ticket, snapshot: snapshot, mustSync: mustSync)
         swap(&write.entries, &unwritten)
-        if isBinding || log.committed != persisted.commit {
+        if termOrVoteChanged || log.committed != persisted.commit {
             persisted = HardState(term: term, vote: vote, commit: log.committed)
             write.hardState = hardState
         }

@@ -29,7 +29,7 @@ extension Raft {
     /// If every disk is slow, a new leader wouldn't do any better. So on top of an election timeout, the leader allows
     /// twice the time the followers took to commit the first entry missing from its disk. It's twice because an entry
     /// that arrives just after an fsync starts has to wait for both that fsync and the next.
-    var diskPatience: Int { 2 * ticksUntilOthersCommitted + options.electionTicks }
+    var diskTimeout: Int { 2 * ticksUntilOthersCommitted + options.electionTicks }
 
     /// Whether this leader's disk is so far behind that another member should take over.
     private var mustYield: Bool {
@@ -38,7 +38,7 @@ extension Raft {
         // If the commit index is ahead of the leader's disk, the followers formed a quorum on their own, so they can
         // also elect one of themselves. If they can't commit without the leader, they can't replace it either, and it
         // might as well stay.
-        return log.committed > log.durable && writes.age >= diskPatience
+        return log.committed > log.durable && writes.age >= diskTimeout
     }
 
     /// Gives up leadership if this leader's disk has hung. Called on every tick.
@@ -48,7 +48,7 @@ extension Raft {
         // The leader tries a transfer first, which spares the cluster an election timeout without a leader. If it's
         // still in charge an election timeout later, it just steps down. Its heartbeats stop, and the followers hold a
         // normal election.
-        if writes.age >= diskPatience + options.electionTicks {
+        if writes.age >= diskTimeout + options.electionTicks {
             trace.emit(DiskOverdue(ticks: writes.age))
             becomeFollower(in: term, of: .none)
         } else if transferee == .none, let successor {

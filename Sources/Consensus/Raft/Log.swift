@@ -164,9 +164,9 @@ extension Raft {
             base = end
         }
 
-        private mutating func remove(_ places: Range<Int>) {
-            for place in places { sizeBytes -= entries[place].data.count }
-            entries.removeSubrange(places)
+        private mutating func remove(_ offsets: Range<Int>) {
+            for offset in offsets { sizeBytes -= entries[offset].data.count }
+            entries.removeSubrange(offsets)
         }
 
         /// Replaces the whole log with a snapshot, which is committed but not yet durable or applied.

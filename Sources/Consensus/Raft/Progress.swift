@@ -179,23 +179,23 @@ extension Raft {
             return true
         }
 
-        /// Moves `next` back after the follower rejected an append whose preceding entry was at `asked`. `hint` is the
+        /// Moves `next` back after the follower rejected an append whose preceding index was `rejected`. `hint` is the
         /// last index where the logs could agree. Returns false, changing nothing, if the rejection is stale.
-        mutating func backOff(asked: LogIndex, hint: LogIndex) -> Bool {
+        mutating func backOff(rejected: LogIndex, hint: LogIndex) -> Bool {
             if mode == .replicate {
                 // The logs were known to agree, so an earlier append must have been lost or overtaken. Probe again from
                 // `match`, unless the follower has since acknowledged the entry it was missing.
-                guard asked > match else { return false }
+                guard rejected > match else { return false }
                 becomeProbe()
                 return true
             }
 
             // The current probe asks about `next - 1`. A rejection for any other index answers an older append.
-            guard next.previous == asked else { return false }
+            guard next.previous == rejected else { return false }
 
             // Back up by at least one entry, and further if the hint allows, but never into acknowledged entries. For
             // example, a rejection at 9 with a hint of 4 moves `next` from 10 to 5.
-            next = max(min(asked, hint.next), match.next)
+            next = max(min(rejected, hint.next), match.next)
             isWaiting = false
             sentCommit = min(sentCommit, next.previous)
             return true
@@ -203,6 +203,6 @@ extension Raft {
 
         /// Whether sending this commit index could let the follower commit more. It can't if the one we already sent
         /// covers every entry before `next`.
-        func canUse(commit: LogIndex) -> Bool { commit > sentCommit && sentCommit < next.previous }
+        func canBumpCommit(to commit: LogIndex) -> Bool { commit > sentCommit && sentCommit < next.previous }
     }
 }

@@ -43,11 +43,11 @@ package import Trace
 /// That lets us run a whole cluster inside one test and reproduce any run exactly from its seed.
 ///
 ///        Input                         +--------+                   Effect
-///     tick ------------------------->  |        |  ---> persist      append this to the write-ahead log (WAL)
-///     received(message) ------------>  |  Raft  |  ---> send         send this now
-///     propose(entries) ------------->  |        |  ---> promise      send this once a write is durable
-///     durable(ticket) -------------->  |  pure  |  ---> apply        apply these entries to the state machine
-///     applied(through) ------------->  |        |  ---> replyToRead  answer this client's read
+///     tick ------------------------->  |        |   ---> persist      append this to the write-ahead log (WAL)
+///     received(message) ------------>  |  Raft  |   ---> send         send this now
+///     propose(entries) ------------->  |        |   ---> sendDeferred send this once a write is durable
+///     durable(ticket) -------------->  |  pure  |   ---> apply        apply these entries to the state machine
+///     applied(through) ------------->  |        |   ---> replyToRead  answer this client's read
 ///                                      +--------+
 ///
 ///     in the paper (Figure 2)            here                               messages
@@ -319,7 +319,7 @@ extension Raft {
             committed: max(stored.hardState.commit, stored.committed), applied: stored.applied)
         do {
             tracker = try ProgressTracker(
-                stored.confState, next: log.last.index.next, noInflights: options.noInflights)
+                stored.confState, next: log.last.index.next, emptyInflights: options.emptyInflights)
         } catch {
             preconditionFailure("Raft-O1: the membership on disk is invalid: \(error)")
         }

@@ -170,9 +170,9 @@ extension Raft {
                 "base \(log.base.index), applied \(log.applied), applying \(log.applying), committed \(log.committed), "
                     + "durable \(log.durable), last \(log.last.index)")
         }
-        let isLeaderIdle = transferee == .none && reads.isEmpty
+        let hasNoLeaderState = transferee == .none && reads.isEmpty
         if (role == .leader) != (leader == id) || (role == .candidate && vote != id)
-            || (role != .leader && !isLeaderIdle) || (role != .follower && restoring != nil)
+            || (role != .leader && !hasNoLeaderState) || (role != .follower && restoring != nil)
         {
             return Violation(
                 .stateFitsRole,
@@ -199,7 +199,7 @@ extension Raft {
 
         // A commit index past the leader's durable index means the others are committing without it. That's normal for
         // a moment, but if its write has been stuck this long, it should have stepped down (HangingDisk.swift).
-        if log.committed > log.durable, writes.age > diskPatience + options.electionTicks {
+        if log.committed > log.durable, writes.age > diskTimeout + options.electionTicks {
             throw Violation(
                 .hangingLeaderStepsDown,
                 "\(id) leads, but its disk has not finished a write for \(writes.age) ticks. The others have committed "
@@ -354,7 +354,7 @@ extension Raft {
     /// member. It remembers the whole run, so it also catches conflicts with entries that have since been deleted.
     package struct ClusterChecker: Sendable {
         /// An entry's fingerprint: the term of the entry before it, its type, and a checksum of its data.
-        private struct Seen: Hashable, Sendable {
+        private struct Fingerprint: Hashable, Sendable {
             var previousTerm: Term
             var type: Int32
             var data: UInt32
@@ -362,7 +362,7 @@ extension Raft {
 
         private var leaders: [Term: MemberID] = [:]
         /// Every entry seen in any log, by index and term.
-        private var entries: [Position: Seen] = [:]
+        private var entries: [Position: Fingerprint] = [:]
         /// The term of the entry that was committed at each index.
         private var committed: [LogIndex: Term] = [:]
         /// The highest entry that any member has committed.
@@ -423,9 +423,9 @@ extension Raft {
             while previous.index < log.last.index {
                 let entry = log[previous.index.next]
                 let position = Position(index: entry.index, term: entry.term)
-                let seen = Seen(
+                let fingerprint = Fingerprint(
                     previousTerm: previous.term, type: entry.type.rawValue, data: CRC32C.checksum(entry.data.view))
-                if let other = entries.updateValue(seen, forKey: position), other != seen {
+                if let other = entries.updateValue(fingerprint, forKey: position), other != fingerprint {
                     throw Violation(
                         .logsMatch, "member \(raft.id) has a different entry \(entry.index) of term \(entry.term)")
                 }

@@ -82,9 +82,9 @@ public struct RaftNode {
     /// Reads that the leader has confirmed, each waiting for the state machine to reach its index.
     private var reads: [(index: LogIndex, id: UInt64)] = []
     /// Reads that the leader hasn't confirmed yet, by ID, with the ticks left until they time out.
-    private var unanswered: [UInt64: Int] = [:]
+    private var pendingReads: [UInt64: Int] = [:]
     /// Sequence numbers for the proposals this node forwards as a follower.
-    private var numbers = ProposalNumbers(after: 0)
+    private var proposalNumbers = ProposalNumbers(after: 0)
     /// The sequence numbers this node has seen as leader, for detecting duplicates.
     private var forwarded = ForwardedProposals()
 
@@ -127,7 +127,7 @@ public struct RaftNode {
                 throw Self.corrupt
             }
             try Self.replay(record, onto: &stored, &snapshot)
-            numbers = ProposalNumbers(after: record.index.rawValue)
+            proposalNumbers = ProposalNumbers(after: record.index.rawValue)
             epoch = record.logTerm.rawValue
         }
 
@@ -174,7 +174,7 @@ public struct RaftNode {
     /// Advances the node's clock. Call it at a regular interval, such as 100 ms. A leader sends heartbeats on every
     /// tick.
     public mutating func tick() {
-        unanswered = unanswered.compactMapValues { $0 > 0 ? $0 - 1 : nil }
+        pendingReads = pendingReads.compactMapValues { $0 > 0 ? $0 - 1 : nil }
 
         // After sending a snapshot, the leader pauses replication to that follower until it learns the outcome. The
         // application doesn't report lost messages, so we report a failure after an election timeout, which lets the
@@ -229,7 +229,7 @@ public struct RaftNode {
     /// call gets at most one answer. Never use the same ID for two different reads, even after a restart, or a late
     /// answer to the first could let the second return stale data.
     public mutating func read(id: UInt64) {
-        unanswered[id] = raft.options.electionTicks
+        pendingReads[id] = raft.options.electionTicks
         step(.readIndex(context: ByteSlice(utf8: String(id))))
     }
 
@@ -295,7 +295,7 @@ public struct RaftNode {
 
             // We can report the entry as applied a little early, because any work that causes is queued behind this
             // action. The application only sees commands, not membership changes or Raft's own empty entries.
-            if let change = Raft.Change(entry) { step(.appliedChange(change.meaning, at: entry.index)) }
+            if let change = Raft.Change(entry) { step(.appliedChange(change.asV2, at: entry.index)) }
             step(.applied(through: entry.index))
             if entry.type == .normal, !entry.data.isEmpty {
                 return .apply(command: entry.data.array, index: entry.index.rawValue)
@@ -334,7 +334,7 @@ public struct RaftNode {
             case .restore(let snapshot): steps.append(.restore(snapshot))
             case .replyToRead(let index, let context):
                 // Only the first response to a read counts. Drop duplicates, and responses to reads that timed out.
-                guard let id = UInt64(context.lossyText), unanswered.removeValue(forKey: id) != nil else { continue }
+                guard let id = UInt64(context.lossyText), pendingReads.removeValue(forKey: id) != nil else { continue }
                 reads.append((index, id))
             case .rejectProposal(let reason, _): refusal = Refusal(description: reason.description)
             // A node that has lost entries it acknowledged must stop, or it could help elect a leader that lacks them.
@@ -353,11 +353,11 @@ public struct RaftNode {
         // duplicates. Numbers are reserved in blocks, and a new block is saved before the message goes out. Otherwise
         // the follower could reuse a number after a restart, and the leader would drop a new proposal.
         if message.type == .prop {
-            if numbers.advance() { save(nil, []) }
+            if proposalNumbers.advance() { save(nil, []) }
 
             // Proposals don't otherwise use these two fields.
             message.logTerm = raft.term
-            message.index = LogIndex(rawValue: numbers.last)
+            message.index = LogIndex(rawValue: proposalNumbers.last)
         }
         steps.append(.send(message, reportedBy: event))
     }
@@ -402,7 +402,7 @@ public struct RaftNode {
         record.commit = hardState.commit
 
         // Records don't otherwise use these two fields, so they hold the counters that must survive a restart.
-        record.index = LogIndex(rawValue: numbers.reserved)
+        record.index = LogIndex(rawValue: proposalNumbers.reserved)
         record.logTerm = Term(rawValue: epoch)
         unsaved = record
     }

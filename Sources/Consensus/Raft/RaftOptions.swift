@@ -73,7 +73,7 @@ extension Raft {
         package init() {}
 
         /// An empty in-flight window with these limits, which is what each follower starts with.
-        var noInflights: Inflights { Inflights(maxMessages: maxInflightMessages, maxBytes: maxInflightBytes) }
+        var emptyInflights: Inflights { Inflights(maxMessages: maxInflightMessages, maxBytes: maxInflightBytes) }
 
         /// Describes what's wrong with these options, or is nil if they're valid.
         package var problem: String? {

@@ -246,7 +246,7 @@ extension Raft {
 
         // Move `next` back and retry, unless the rejection is stale. This repeats until the follower accepts a probe,
         // or the leader backs into compacted entries and sends a snapshot.
-        guard tracker.progress[position].backOff(asked: reply.index, hint: hint) else { return }
+        guard tracker.progress[position].backOff(rejected: reply.index, hint: hint) else { return }
         trace.emit(progressChanged(position))
         sendAppend(to: position, evenIfEmpty: true, into: &output)
     }
@@ -269,7 +269,7 @@ extension Raft {
 
         // If the commit index advanced, `advanceCommit` has broadcast it. If not, this follower may still have missed
         // an earlier advance, for example while it was paused. Tell it now rather than at the next heartbeat.
-        if !hasCommitted, tracker.progress[position].canUse(commit: log.committed) {
+        if !hasCommitted, tracker.progress[position].canBumpCommit(to: log.committed) {
             sendAppend(to: position, evenIfEmpty: true, into: &output)
         }
 

@@ -119,7 +119,7 @@ extension Raft {
         // since that's the last step that can fail.
         do {
             tracker = try ProgressTracker(
-                metadata.confState, next: metadata.index.next, noInflights: options.noInflights)
+                metadata.confState, next: metadata.index.next, emptyInflights: options.emptyInflights)
         } catch {
             reportBad(message, "its members are invalid: \(error)", into: &output)
             return false

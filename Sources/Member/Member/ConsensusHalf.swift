@@ -86,7 +86,7 @@ struct ConsensusHalf {
     /// The most recent leader we knew of. Unlike Raft's own field, it isn't cleared during an election.
     private var lastLeader = MemberID.none
     /// How many ticks to fast-forward after startup (see `tick`). Nil once used, or if that's turned off.
-    private var firstTicks: Int?
+    private var fastForwardTicks: Int?
     private var hasRejectedProposal = false
     private var reportedApplied: LogIndex
     /// When the `confirmLeadership` round in flight started, or nil if there isn't one.
@@ -107,7 +107,7 @@ struct ConsensusHalf {
         self.raft = raft
         reportedApplied = applied
         electionMilliseconds = options.electionMilliseconds
-        if options.shortensFirstElection { firstTicks = max(1, options.raft.electionTicks - 2) }
+        if options.shortensFirstElection { fastForwardTicks = max(1, options.raft.electionTicks - 2) }
         status.lastToApply = applied
         updateStatus()
     }
@@ -130,7 +130,7 @@ struct ConsensusHalf {
         // hear from any existing leader within two ticks. So we fast-forward through all but two ticks of the minimum
         // election timeout, and a cluster with no leader elects one sooner.
         var count = 1
-        if !status.connectedSince.isEmpty, let first = firstTicks.take(), raft.leader == .none { count = first }
+        if !status.connectedSince.isEmpty, let first = fastForwardTicks.take(), raft.leader == .none { count = first }
         for _ in 0..<count { step(.tick, into: &output) }
     }
 
@@ -258,7 +258,7 @@ struct ConsensusHalf {
     // MARK: For the serving half and the lessor
 
     /// Returns the oldest queued event. If there are none left, returns nil and clears `hasChanged`.
-    mutating func takeNews() -> RaftEvent? {
+    mutating func takeEvent() -> RaftEvent? {
         hasChanged = !raftEvents.isEmpty
         return raftEvents.popFirst()
     }
@@ -312,7 +312,7 @@ struct ConsensusHalf {
 
     /// Whether a quorum is known to have accepted this leader within the last election timeout. If not, this asks the
     /// followers, and the caller should try again later. Only meaningful on the leader.
-    mutating func hasRecentMajority(into output: inout Output) -> Bool {
+    mutating func hasRecentQuorum(into output: inout Output) -> Bool {
         // A partitioned leader may have been replaced without knowing it, and must not go on renewing leases. Asking a
         // quorum for every keepalive would be slow, so it trusts its election or last confirmation for one election
         // timeout. That's safe because a new leader extends every lease by the same amount (LeaseClock.swift).

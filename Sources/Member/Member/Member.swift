@@ -139,7 +139,7 @@ package struct Member: ~Copyable {
         guard !hasFailed else { return }
 
         // The lessor runs even during a job, so one client's huge delete needn't hold up another's keepalives.
-        lastTurnWork += finishTurnOfLessor(into: &output)
+        lastTurnWork += finishLessorTurn(into: &output)
 
         // An optimization you can skip: if reads are stuck behind a slow ReadIndex round, the leader starts another
         // one. The timer lives here because Raft only measures time in ticks.
@@ -156,8 +156,8 @@ package struct Member: ~Copyable {
     package var nextWakeMilliseconds: Int64? {
         if hasFailed { return nil }
         if !isBusyWithJob, !inbox.isEmpty { return .atOnce }
-        let ofRequests = isBusyWithJob ? inbox.nextDeadline(options) : serving.nextWake
-        let wake = min(ofRequests ?? .max, lessor.nextWake ?? .max, consensus.nextReadRound ?? .max)
+        let servingWake = isBusyWithJob ? inbox.nextDeadline(options) : serving.nextWake
+        let wake = min(servingWake ?? .max, lessor.nextWake ?? .max, consensus.nextReadRound ?? .max)
         return wake < .max ? wake : nil
     }
 

@@ -17,13 +17,15 @@ import Watch
 extension Member {
     /// Describes a violated invariant, or is nil if none was found. Use it between turns (event loop iterations). It
     /// visits every lease and watcher, and a violation among the watchers traps instead of being returned.
-    package var brokenRule: String? {
+    package var violatedInvariant: String? {
         if isBusyWithJob || hasFailed { return nil }
 
         // The lessor, which tracks lease deadlines, hears about grants and revocations through a queue. It only has to
         // agree with the state machine once that queue is empty.
-        if serving.leaseChanges.isEmpty, let rule = lessor.expiry.brokenRule(appliedLeases, consensus) { return rule }
-        return serving.brokenRule
+        if serving.leaseChanges.isEmpty, let rule = lessor.expiry.violatedInvariant(appliedLeases, consensus) {
+            return rule
+        }
+        return serving.violatedInvariant
     }
 
     /// Describes something the member has leaked, or is nil if there's nothing. Only meaningful once all clients have
@@ -36,8 +38,8 @@ extension Member {
 }
 
 extension ServingHalf {
-    fileprivate var brokenRule: String? {
-        watchers.checkRules()
+    fileprivate var violatedInvariant: String? {
+        watchers.checkInvariants()
         if shared.isLearner != shared.state.membership.own?.isLearner ?? false { return "an outdated role" }
 
         // Everything counted here belongs to a request, so with no requests waiting, every count must be zero.

@@ -66,7 +66,7 @@ extension Member {
         /// Like `defragmentsAbove`, but checked once at startup.
         package var defragmentsAtStartAbove = 0
         /// How often to compare hashes of all members' current data. 0 disables the check (CorruptionChecker.swift).
-        package var dataCheckMilliseconds: Int64 = 0
+        package var corruptCheckMilliseconds: Int64 = 0
         /// How often to compare the hashes that members computed while compacting. 0 disables the check.
         package var compactionCheckMilliseconds: Int64 = 0
         /// How long an auth token stays valid after its last use.

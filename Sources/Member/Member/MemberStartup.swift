@@ -71,22 +71,22 @@ extension Member {
 
     /// Restores a member from its files. Call `start` next.
     ///
-    /// `memory` is the state recovered from the WAL, with `applied` and `confState` taken from the log's snapshot.
-    /// `membership` comes from that snapshot's file, and is empty if there's no snapshot. `requestSeed` is the Unix
-    /// time in milliseconds, which keeps request numbers unique across restarts. `progress` is called after every
-    /// 100,000 revisions that the store loads.
+    /// `persistentState` is the state recovered from the WAL, with `applied` and `confState` taken from the log's
+    /// snapshot. `membership` comes from that snapshot's file, and is empty if there's no snapshot. `requestSeed` is
+    /// the Unix time in milliseconds, which keeps request numbers unique across restarts. `progress` is called after
+    /// every 100,000 revisions that the store loads.
     package init(
-        id: MemberID, cluster: ClusterID, options: Options = Options(), memory: Raft.PersistentState,
+        id: MemberID, cluster: ClusterID, options: Options = Options(), persistentState: Raft.PersistentState,
         backend: consuming Backend, membership: Membership, requestSeed: UInt64, trace: Tracer = .off,
         progress: (Int) -> Void = { _ in }
     ) throws(StopReason) {
         let setting = options.version ?? (options.flaws.contains(.upgradesUnasked) ? .v3_7 : nil)
-        let versions = try reading(Versions(setting: setting, membership, backend, log: memory.entries))
+        let versions = try reading(Versions(setting: setting, membership, backend, log: persistentState.entries))
         trace.emit(MemberStarted(name: options.name, cluster: cluster, version: versions.announced.text))
 
         // The Raft log has to pick up where the database left off. If it starts later, we'd miss the writes in the gap.
         // If it ends earlier, the WAL has lost entries that were committed.
-        try Self.checkFit(memory, backend.applied)
+        try Self.checkLogCoversDatabase(persistentState, backend.applied)
 
         // The WAL's commit index may be stale, because advancing it doesn't trigger an fsync. But only committed
         // entries are ever applied, so we can tell Raft that everything in the database is committed. Without this, a
@@ -95,8 +95,8 @@ extension Member {
         //
         // Raft also writes the corrected commit index to the WAL. Otherwise the next startup would ignore a snapshot
         // that we save now (WriteAheadLog/LogReader.swift).
-        var memory = memory
-        memory.committed = backend.applied.index
+        var persistentState = persistentState
+        persistentState.committed = backend.applied.index
 
         // Rebuild the state machine's in-memory structures from the database.
         var state = try StateMachine(
@@ -108,7 +108,7 @@ extension Member {
 
         // A member must stop rather than skip an entry it can't apply (Member-M5). Look for such entries now, so we
         // fail before changing anything instead of halfway through replay.
-        if !options.appliesJointChanges { try state.check(memory.entries) }
+        if !options.appliesJointChanges { try state.check(persistentState.entries) }
 
         // Watchers don't survive a restart, so nobody is owed events up to the current revision.
         var watches = options.watches
@@ -118,10 +118,10 @@ extension Member {
 
         // Finally, restore Raft and assemble the two halves: the consensus half runs Raft, and the serving half owns
         // the data and answers clients. Both count from the snapshot's index, so later membership changes get replayed.
-        var raft = Raft(id: id, options: options.raft, restoring: memory)
+        var raft = Raft(id: id, options: options.raft, restoring: persistentState)
         raft.trace = trace
         raft.traceStart()
-        let consensus = ConsensusHalf(raft, applied: memory.applied, options)
+        let consensus = ConsensusHalf(raft, applied: persistentState.applied, options)
         let shared = SharedState(
             id: id, cluster: cluster, options: options, raft: consensus.status, state: state, versions: versions,
             numbers: RequestNumbers(member: id, startedAt: requestSeed), trace: trace)
@@ -129,9 +129,11 @@ extension Member {
     }
 
     /// Throws unless the Raft log reaches the database's applied index and continues from there without a gap.
-    package static func checkFit(_ memory: Raft.PersistentState, _ applied: AppliedState) throws(StopReason) {
-        let last = memory.entries.last?.index ?? memory.snapshot.index
-        guard let mismatch = applied.mismatch(withLogAfter: memory.snapshot.index, upTo: last) else { return }
+    package static func checkLogCoversDatabase(_ persistentState: Raft.PersistentState, _ applied: AppliedState)
+        throws(StopReason)
+    {
+        let last = persistentState.entries.last?.index ?? persistentState.snapshot.index
+        guard let mismatch = applied.mismatch(withLogAfter: persistentState.snapshot.index, upTo: last) else { return }
         throw StopReason(mismatch.reason, fault: mismatch.fault, advice: mismatch.advice)
     }
 

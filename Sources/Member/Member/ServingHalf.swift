@@ -57,7 +57,7 @@ struct ServingHalf: ~Copyable {
     var quota = Quota()
     var publishing = Publishing()
     var autoCompaction: AutoCompaction
-    var dataChecks: CorruptionChecker
+    var corruptionChecker: CorruptionChecker
     var startup = Startup()
 
     /// Applied lease changes that the lessor hasn't picked up yet.
@@ -72,7 +72,7 @@ struct ServingHalf: ~Copyable {
         watchers = Watchers(hub)
         snapshots = MemberSnapshots(last: shared.applied)
         autoCompaction = AutoCompaction(shared.options.retention)
-        dataChecks = CorruptionChecker(shared.options)
+        corruptionChecker = CorruptionChecker(shared.options)
         self.shared = shared
     }
 
@@ -120,7 +120,7 @@ struct ServingHalf: ~Copyable {
 
             // Handle the events, then apply entries and report our progress to Raft. That can produce more events and
             // more entries to apply, which is why we loop.
-            while let raftEvents = consensus.takeNews() { take(raftEvents, into: &output) }
+            while let raftEvent = consensus.takeEvent() { take(raftEvent, into: &output) }
             guard applyCommitted(&consensus, into: &output) else { break }
         }
 
@@ -129,8 +129,8 @@ struct ServingHalf: ~Copyable {
         if wasRemoved, !shared.isLeader { consensus.reportRemoval(into: &output) }
     }
 
-    private mutating func take(_ raftEvents: ConsensusHalf.RaftEvent, into output: inout Output) {
-        switch raftEvents {
+    private mutating func take(_ raftEvent: ConsensusHalf.RaftEvent, into output: inout Output) {
+        switch raftEvent {
         case .leadership(let isNewLeader):
             publishing.noteNewTerm(&proposals)
             leaderCalls.retry(at: shared.now)
@@ -164,7 +164,7 @@ struct ServingHalf: ~Copyable {
         // a different file, and the snapshot already covers any entry that was waiting for a job.
         expensiveEntry = nil
         longReads.endAll(&shared, into: &output)
-        dataChecks.abandon(&shared)
+        corruptionChecker.abandon(&shared)
         forgetFile(replacedAt: restored.index, into: &output)
 
         // Swap in the new state, which jumps the applied index to the snapshot's. We'll never apply the entries in

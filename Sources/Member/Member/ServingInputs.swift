@@ -106,7 +106,7 @@ extension Member {
     /// background job, so if auth is enabled, everyone is turned away until the job finishes.
     package mutating func rejectionUnlessRoot(_ credentials: Credentials) -> APIError? {
         guard isBusyWithJob else { return Admission.rejectionUnlessRoot(credentials, &serving.shared) }
-        return summary.checksUsers ? .tooManyRequests : nil
+        return summary.isAuthEnabled ? .tooManyRequests : nil
     }
 
     // MARK: Watches

@@ -69,7 +69,7 @@ struct SharedState: ~Copyable {
     /// The header for most responses, which adds the store's current revision.
     var responseHeader: ResponseHeader { header.response(at: state.store.revision) }
     /// Whether requests need credentials.
-    var checksUsers: Bool { state.auth.isEnabled }
+    var isAuthEnabled: Bool { state.auth.isEnabled }
 
     /// Whether startup replay has caught up with the database's consistent index. Until then, the in-memory membership
     /// may be out of date.

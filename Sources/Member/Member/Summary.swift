@@ -33,7 +33,7 @@ extension Member {
         /// The active alarms, ordered by type and then by member.
         package let alarms: [AlarmMember]
         /// Whether auth is enabled, so requests need credentials.
-        package let checksUsers: Bool
+        package let isAuthEnabled: Bool
         package let authRevision: UInt64
         package let isLearner: Bool
         /// Whether the member is ready to serve clients (Publishing.swift).
@@ -69,14 +69,14 @@ extension Member {
     /// Whether the shell has to extract a request's credentials. That can be necessary even with auth disabled. If the
     /// request has to wait, an entry may enable auth in the meantime, and a learner uses credentials to recognize its
     /// own server's health checks.
-    package var needsCredentials: Bool { isBusy || serving.shared.checksUsers || serving.shared.isLearner }
+    package var needsCredentials: Bool { isBusy || serving.shared.isAuthEnabled || serving.shared.isLearner }
 
     /// The memory held for long reads and watchers, or nil during a background job.
     package var bytesForClients: Int? { isBusyWithJob ? nil : serving.longReads.heldBytes + serving.watchers.heldBytes }
 
     /// Whether watchers are stalled by memory pressure from other clients' unread events
     /// (Watch/Limits/WatchMemory.swift).
-    package var watchersLackMemory: Bool { !isBusyWithJob && serving.watchers.lackMemory }
+    package var watchersLackMemory: Bool { !isBusyWithJob && serving.watchers.lacksMemory }
 
     /// Whether the shutdown started by `stop` has finished, so the process can exit.
     package var isClosed: Bool { !isBusyWithJob && serving.pages.isClosed }
@@ -125,7 +125,8 @@ extension ServingHalf {
         Member.Summary(
             applied: shared.applied, durableApplied: shared.state.backend.durableApplied.index,
             revision: shared.state.store.revision, compacted: shared.state.store.compacted,
-            membership: shared.state.membership, alarms: shared.state.alarms.active, checksUsers: shared.checksUsers,
+            membership: shared.state.membership, alarms: shared.state.alarms.active,
+            isAuthEnabled: shared.isAuthEnabled,
             authRevision: shared.state.auth.revision, isLearner: shared.isLearner, isReady: publishing.isReady,
             isCompacting: shared.state.store.isCompacting, isDefragmenting: defragmenting.isInProgress,
             versions: shared.versions, backendBytes: shared.state.backend.byteCount,

@@ -25,7 +25,7 @@ private enum TurnStep: CaseIterable {
 
     // Next comes everything that might add a proposal or a read to this turn's batches. (An early request is one that
     // arrived before this member had applied its user's login.)
-    case earlyRequests, publish, leaderCalls, checkData, compactAutomatically, clearAlarm
+    case earlyRequests, publish, leaderCalls, checkCorruption, compactAutomatically, clearAlarm
 
     // Each batch costs an fsync or a round of messages, so we send it only after those steps have added to it.
     case propose, requestReadIndex
@@ -61,7 +61,7 @@ extension ServingHalf {
             case .earlyRequests: continueEarlyRequests(into: &output)
             case .publish: publishing.publish(&proposals, &shared, consensus, into: &output)
             case .leaderCalls: leaderCalls.serve(&proposals, &shared, &consensus, into: &output)
-            case .checkData: dataChecks.check(&shared, into: &output)
+            case .checkCorruption: corruptionChecker.check(&shared, into: &output)
             case .compactAutomatically: autoCompaction.proposeIfDue(&proposals, &shared)
             case .clearAlarm: quota.clearAlarmIfSpaceIsFree(&proposals, &shared)
             case .propose: proposals.proposePending(&shared, &consensus, into: &output)
@@ -100,7 +100,7 @@ extension ServingHalf {
         case .earlyRequests: admission.nextWake(shared)
         case .publish: publishing.nextWake(shared)
         case .leaderCalls: leaderCalls.nextWake
-        case .checkData: dataChecks.nextWake(shared)
+        case .checkCorruption: corruptionChecker.nextWake(shared)
         case .propose: proposals.nextWake(shared)
         case .requestReadIndex: reads.nextWake(shared)
         case .shortReads: reads.areDue(shared) ? .atOnce : nil
@@ -133,13 +133,13 @@ struct TurnWork {
     }
 
     /// Whether the turn has already done so much that new requests should be queued instead of served.
-    var isOverworked: Bool { spent >= 2 * limits.turn }
+    var isOverloaded: Bool { spent >= 2 * limits.turn }
 
     /// The budget for serving a new request on arrival.
     var firstSlice: Budget {
         // The budget shrinks as the turn fills up. But unless the turn is badly overloaded we always allow a few keys,
         // so that a short read doesn't have to queue behind other clients' long ones.
-        if isOverworked { return Budget(1) }
+        if isOverloaded { return Budget(1) }
         let fewKeys = 50
         return limits.budget(min(limits.slice, max(limits.turn - spent, fewKeys)))
     }

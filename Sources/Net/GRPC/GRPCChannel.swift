@@ -105,7 +105,7 @@ package final class GRPCChannel {
     package func connect() { for endpoint in endpoints { endpoint.connectIfIdle() } }
 
     /// Sends the next call to another endpoint than this call, which got no reply, if another one is ready.
-    package func turnAway(from call: GRPCClientCall) {
+    package func failOver(from call: GRPCClientCall) {
         connect()
         guard let index = endpoints.firstIndex(where: { $0.endpoint == call.endpoint }) else { return }
         nextEndpoint = (index + 1) % endpoints.count

@@ -142,7 +142,7 @@ package final class GRPCServer: HTTPService {
         if let known = exchange.head.reading as? ParsedHead, known.server === self {
             return begin(
                 exchange, known.method, timeout: known.timeout, encoding: known.encoding,
-                versionPlace: known.versionPlace)
+                versionIndex: known.versionIndex)
         }
         read(exchange)
     }
@@ -189,12 +189,12 @@ package final class GRPCServer: HTTPService {
                 exchange,
                 GRPCStatus(.unimplemented, "grpc: Decompressor is not installed for grpc-encoding \"\(name)\""))
         }
-        let versionPlace = position(ofClientVersion: version)
+        let versionIndex = position(ofClientVersion: version)
         if exchange.head.isRepeated {
             exchange.head.reading = ParsedHead(
-                self, method, timeout: nanoseconds, encoding: encoding, versionPlace: versionPlace)
+                self, method, timeout: nanoseconds, encoding: encoding, versionIndex: versionIndex)
         }
-        begin(exchange, method, timeout: nanoseconds, encoding: encoding, versionPlace: versionPlace)
+        begin(exchange, method, timeout: nanoseconds, encoding: encoding, versionIndex: versionIndex)
     }
 
     /// Finds or adds a version in `clientVersions`.
@@ -208,9 +208,9 @@ package final class GRPCServer: HTTPService {
     }
 
     private func begin(
-        _ exchange: HTTPExchange, _ method: GRPCMethod, timeout: UInt64?, encoding: GRPCEncoding, versionPlace: Int
+        _ exchange: HTTPExchange, _ method: GRPCMethod, timeout: UInt64?, encoding: GRPCEncoding, versionIndex: Int
     ) {
-        method.startedByVersion[versionPlace] += 1
+        method.startedByVersion[versionIndex] += 1
         let call = GRPCServerCall(exchange, method: method, server: self, encoding: encoding)
         exchange.receiver = call
         call.begin(timeout: timeout)
@@ -264,14 +264,14 @@ private final class ParsedHead {
     let method: GRPCMethod
     let timeout: UInt64?
     let encoding: GRPCEncoding
-    let versionPlace: Int
+    let versionIndex: Int
 
-    init(_ server: GRPCServer, _ method: GRPCMethod, timeout: UInt64?, encoding: GRPCEncoding, versionPlace: Int) {
+    init(_ server: GRPCServer, _ method: GRPCMethod, timeout: UInt64?, encoding: GRPCEncoding, versionIndex: Int) {
         self.server = server
         self.method = method
         self.timeout = timeout
         self.encoding = encoding
-        self.versionPlace = versionPlace
+        self.versionIndex = versionIndex
     }
 }
 

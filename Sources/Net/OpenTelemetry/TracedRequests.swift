@@ -14,7 +14,7 @@
 //
 // A REQUEST IS FINISHED when its response is ready, and its entry is on the disk of this member and of all
 // followers that it was sent to. The slowest follower is often why an operator looks at a trace, so we wait for it, but
-// not longer than `patience`.
+// not longer than `gracePeriod`.
 //
 // RULES    OpenTelemetry-T2  the memory is limited, whatever clients and other members do: at most `requestLimit`
 //                            requests, and `historyLimit` steps.
@@ -85,7 +85,7 @@ struct TracedRequests {
     private static let requestLimit = 1000
     private static let historyLimit = 1000
     /// How long to wait for the rest of a request that has ended, in nanoseconds.
-    private static let patience: UInt64 = 5_000_000_000
+    private static let gracePeriod: UInt64 = 5_000_000_000
     /// No request takes longer, except those that have no last event.
     private static let longest: UInt64 = 60_000_000_000
 
@@ -112,7 +112,7 @@ struct TracedRequests {
     mutating func takeFinished(at now: UInt64) -> [TracedRequest] {
         for position in requests.indices.reversed() {
             let times = requests[position].times
-            let isLate = times[.ended].map { now > $0 + Self.patience }
+            let isLate = times[.ended].map { now > $0 + Self.gracePeriod }
             if isLate ?? (now > (times[.received] ?? 0) + Self.longest) {
                 finished.append(requests.remove(at: position))
             }

@@ -106,7 +106,7 @@ private struct Replay: ~Copyable {
 
     /// If we have the logs of a majority, a restart of these members could elect the newest one, and commit all of it.
     private func wouldBeCommitted(_ slot: LogSlot) -> Bool {
-        guard slot.term >= image.position.term, !image.damagedBuckets.contains(.members) else { return false }
+        guard slot.term >= image.position.term, !image.corruptBuckets.contains(.members) else { return false }
         let owners = salvage.log.members.filter { !$0.isTorn }.compactMap { $0.owner?.nodeID }
         let votes = image.peers.count { !$0.isLearner && owners.contains($0.id) }
         return image[.members].count == 1 || 2 * votes > image[.members].count
@@ -182,7 +182,7 @@ private struct Replay: ~Copyable {
         if announcements.readAnnouncement(entry) != nil { image.version = announcements.version ?? image.version }
         guard entry.type != .normal else { return }
         guard entry.type == .confChange, let change = try? ConfChange(decoding: entry.data) else {
-            image.damagedBuckets.insert(.members)
+            image.corruptBuckets.insert(.members)
             return
         }
         let key = ByteSlice(utf8: "\(change.nodeID)")

@@ -132,8 +132,8 @@ package final class Salvage {
         if let sure, limit == nil { try checkDatabases(against: sure) }
         var best = sure
         for image in images where !image.isVerified && best?.replaces(image, until: limit) != true {
-            let mended = try mend(image, after: sure, until: limit)
-            if best.map({ mended.isBetter(than: $0, until: limit) }) ?? true { best = mended }
+            let repaired = try repair(image, after: sure, until: limit)
+            if best.map({ repaired.isBetter(than: $0, until: limit) }) ?? true { best = repaired }
         }
         return best
     }

@@ -185,7 +185,7 @@ package struct Salvaged {
             try backend.mark(StoreImage.finishedMark, min(image.finished, image.revision))
         } else {
             let target = max(salvage.highestRevision, image.revision) + min(max(1, raise), Row.highestNumber)
-            revision = try Store.raiseRevision(by: target - (rows.last?.main ?? 0), in: &backend)
+            revision = try Store.bumpRevision(by: target - (rows.last?.main ?? 0), in: &backend)
         }
         try database.commit(&backend)
         return revision

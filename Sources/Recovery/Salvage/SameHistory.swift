@@ -23,8 +23,10 @@ extension Salvage {
     func checkSourcesBelongTogether() throws(SalvageError) -> [String] {
         var unmatched: [String] = []
         let images = databases.compactMap(\.images.first)
-        for (place, image) in images.enumerated() {
-            for other in images[..<place] where other.source != image.source { try image.checkSameHistory(as: other) }
+        for (imageIndex, image) in images.enumerated() {
+            for other in images[..<imageIndex] where other.source != image.source {
+                try image.checkSameHistory(as: other)
+            }
             guard let other = log.members.first(where: { !$0.slots.isEmpty && $0.source != image.source }),
                 !log.members.contains(where: { $0.source == image.source && !$0.slots.isEmpty })
             else { continue }
@@ -138,7 +140,7 @@ extension StoreImage {
         // Rises with each row that differs, and falls with each one that agrees.
         var evidence = 0
         for row in other.rows where !row.isSuspect {
-            guard let own = place(of: row.revision).map({ rows[$0] }), !own.isSuspect else { continue }
+            guard let own = rowIndex(of: row.revision).map({ rows[$0] }), !own.isSuspect else { continue }
             if own.isSame(as: row) {
                 evidence = max(0, evidence - 1)
                 continue

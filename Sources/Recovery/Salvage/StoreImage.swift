@@ -39,7 +39,7 @@ struct Row {
     /// Where its bytes begin in their sector of the disk.
     var offsetInSector: UInt16 = 0
 
-    /// Higher numbers can only be damage, and could overflow.
+    /// Higher numbers can only be corruption, and could overflow.
     static let highestNumber: Int64 = 1 << 61
 
     /// Nil unless this is what a member writes. A put repeats its revision, which exposes most misplaced bytes.
@@ -84,7 +84,7 @@ struct StoreImage {
     /// Each later revision has its rows, except in the gaps.
     var completeAfter: Int64 = -1
     var buckets: [BackendBucket: SmallBucket] = [:]
-    var damagedBuckets: Set<BackendBucket> = []
+    var corruptBuckets: Set<BackendBucket> = []
     var version: ClusterVersion?
     /// Whether checksums cover all of it.
     var isVerified = false
@@ -114,12 +114,12 @@ struct StoreImage {
     /// The newest row of each key, in the order of their revisions.
     func newestRows() -> [Row] { newest().values.sorted().map { rows[$0] } }
 
-    func place(of revision: KeyRevision) -> Int? {
+    func rowIndex(of revision: KeyRevision) -> Int? {
         let position = rows.countLeading { $0.revision < revision }
         return position < rows.count && rows[position].revision == revision ? position : nil
     }
 
-    func row(at revision: KeyRevision) -> Row? { place(of: revision).map { rows[$0] } }
+    func row(at revision: KeyRevision) -> Row? { rowIndex(of: revision).map { rows[$0] } }
 
     func gap(at revision: KeyRevision) -> Gap? {
         let position = gaps.countLeading { $0.upperBound <= revision }

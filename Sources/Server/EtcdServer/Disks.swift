@@ -36,7 +36,7 @@ final class Disks {
     /// Kept alive for the storage threads, which post their reports to it.
     private let reports: Mailbox<StorageReport>
     /// The callbacks of pending `keepDatabase` calls, oldest first. The page thread finishes them in the same order.
-    private var awaitedDatabases: [(_ failure: String?) -> Void] = []
+    private var keepCallbacks: [(_ failure: String?) -> Void] = []
 
     init(
         _ directory: DataDirectory<FileSystem>, _ database: DatabaseFile<FileSystem>, _ logThread: LogThread,
@@ -65,13 +65,13 @@ final class Disks {
 
     /// Has the page thread validate, fsync and rename the database from a leader's snapshot, then calls `done`.
     func keepDatabase(at path: String, of message: Message, then done: @escaping (_ failure: String?) -> Void) {
-        awaitedDatabases.append(done)
+        keepCallbacks.append(done)
         pageThread.submit(.keep(path, message))
     }
 
     /// Completes the oldest pending `keepDatabase`. Call it when the page thread reports the result.
     func databaseKept(failure: String?) {
-        let done = awaitedDatabases.removeFirst()
+        let done = keepCallbacks.removeFirst()
         done(failure)
     }
 

@@ -71,7 +71,7 @@ package final class EtcdServer {
     /// Calls that are waiting for a reply from the member.
     var calls = Calls()
     /// Pending requests that the server made itself (InternalCalls.swift).
-    var ownCalls: [RequestID: InternalCall] = [:]
+    var internalCalls: [RequestID: InternalCall] = [:]
     /// The handlers for streams, backups and large replies.
     package let handlers: Handlers
     /// Starts the v2 API, which lives in another module.
@@ -81,7 +81,7 @@ package final class EtcdServer {
 
     // These components refer back to the server, so `init` has to create them last.
 
-    package private(set) var logIns: LogIns!
+    package private(set) var authenticator: Authenticator!
     /// Handles all peer traffic: Raft messages, snapshots and the peer port's HTTP endpoints.
     private(set) var peerMessages: PeerMessages!
     private(set) var longReplies: LongReplies!
@@ -93,7 +93,8 @@ package final class EtcdServer {
     private(set) var faultPage: FaultPage?
 
     init(
-        _ parts: consuming StartedParts, _ tokens: LogIns.Kind, _ compatibility: Compatibility, settings: Settings,
+        _ parts: consuming StartedParts, _ tokens: Authenticator.Kind, _ compatibility: Compatibility,
+        settings: Settings,
         log: ServerLog, loop: EventLoop
     ) {
         self.settings = settings
@@ -108,7 +109,7 @@ package final class EtcdServer {
         handlers = Handlers(on: loop)
         member = parts.takeMember()
 
-        logIns = LogIns(tokens, of: self)
+        authenticator = Authenticator(tokens, of: self)
         peerMessages = PeerMessages(of: self)
         longReplies = LongReplies(of: self)
         timers = Timers(of: self)

@@ -58,7 +58,7 @@ extension EtcdServer {
     ) -> RequestID {
         enter()
         let (id, message) = (calls.reserve(), request.encoded())
-        ownCalls[id] = InternalCall(exchange: exchange, done: done)
+        internalCalls[id] = InternalCall(exchange: exchange, done: done)
         let connection =
             (owner as? ConnectionInfo).map(ClientConnection.init)
             ?? ClientConnection(number: UInt64(UInt(bitPattern: ObjectIdentifier(owner))))
@@ -69,16 +69,16 @@ extension EtcdServer {
     }
 
     /// Cancels a pending internal call without calling its closure.
-    package func cancelOwnCall(_ id: RequestID) {
-        guard ownCalls.removeValue(forKey: id) != nil else { return }
+    package func cancelInternalCall(_ id: RequestID) {
+        guard internalCalls.removeValue(forKey: id) != nil else { return }
         _ = calls.take(id)
         longReplies.forget(id)
         member.cancel(id)
     }
 
     /// Completes an internal call. Does nothing for any other ID, such as that of a client that has disconnected.
-    func finishOwnCall(_ id: RequestID, _ result: @autoclosure () -> Result<InternalReply, GRPCStatus>) {
-        ownCalls.removeValue(forKey: id)?.done(result())
+    func finishInternalCall(_ id: RequestID, _ result: @autoclosure () -> Result<InternalReply, GRPCStatus>) {
+        internalCalls.removeValue(forKey: id)?.done(result())
     }
 
     /// Runs `work` and passes its result to `done`. Long work goes to another thread, and short work runs inline.

@@ -17,13 +17,13 @@ internal import Synchronization
 /// The background thread that runs the member's jobs, one at a time.
 final class Jobs {
     /// Passes a job to the thread. One slot is enough, because the member has only one serving half to hand over.
-    private final class Next: Sendable {
+    private final class JobSlot: Sendable {
         let job = Mutex<Handover<Job>?>(nil)
         /// Wakes the thread, which exits if it finds no job.
         let semaphore = BinarySemaphore()
     }
 
-    private let next = Next()
+    private let slot = JobSlot()
     /// When the current job was submitted, for the slow request log.
     private var began: UInt64 = 0
     private var thread: WorkerThread?
@@ -37,10 +37,10 @@ final class Jobs {
                 server.member.takeBack(job, into: &server.output)
             }
         }
-        thread = WorkerThread(named: "etcd-job") { [next] in
+        thread = WorkerThread(named: "etcd-job") { [slot] in
             while true {
-                next.semaphore.wait()
-                guard let job = next.job.withLock({ $0.take() })?.take() else { return }
+                slot.semaphore.wait()
+                guard let job = slot.job.withLock({ $0.take() })?.take() else { return }
                 job.run()
                 finished.post(Handover(job))
             }
@@ -51,13 +51,13 @@ final class Jobs {
     func run(_ job: Job) {
         began = EventLoop.preciseNow
         let outbound = Handover(job)
-        next.job.withLock { $0 = outbound }
-        next.semaphore.signal()
+        slot.job.withLock { $0 = outbound }
+        slot.semaphore.signal()
     }
 
     /// Stops the thread and waits for it to exit. Don't call it while a job is running.
     func stop() {
-        next.semaphore.signal()
+        slot.semaphore.signal()
         thread.take()?.join()
     }
 }

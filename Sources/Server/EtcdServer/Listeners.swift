@@ -54,7 +54,7 @@ struct Listeners {
         let shares = FileShares(of: ThisProcess.raiseFileLimit(), settings)
         let limits = settings.clientLimits
         memory = ClientMemory(limit: settings.clientMemoryBytes, on: loop)
-        log.reportShortages(of: memory)
+        log.reportPressure(of: memory)
         let pages = PacedService(clientPages)
         if settings.listenHTTP.isEmpty { grpc.fallback = pages }
         clients = HTTPServer(on: loop, limits: limits.within(files: shares.clients), memory: memory, service: grpc)

@@ -33,7 +33,7 @@ package enum MemoryReport {
 }
 
 extension ServerLog {
-    package func reportShortages(of memory: ClientMemory) {
+    package func reportPressure(of memory: ClientMemory) {
         memory.report = { [unowned memory] measure, account in
             // It is normal that a client with many large requests waits for its own share.
             write(measure == .waited ? .info : .warn, "a client has reached its share of --max-client-memory-bytes") {

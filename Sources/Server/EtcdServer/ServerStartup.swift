@@ -118,7 +118,7 @@ extension EtcdServer {
             if isNew { try settings.discoverCluster(log) }
             let running = isNew ? try listeners.peers.runningMembers(settings) : RunningMembers()
             bootstrap = try settings.bootstrap(with: running) { Digest.sha1.of($0) }
-        } catch { if isNew { throw StartFailure(error.description + directory.hintAboutLog) } }
+        } catch { if isNew { throw StartFailure(error.description + directory.missingWALHint) } }
         log.announceStart(settings, isInitialized: !isNew)
         return try starting(in: settings) { () throws in
             try directory.prepare()
@@ -159,17 +159,17 @@ extension EtcdServer {
         let database = storage.database
         let backend = try database.backend(settings.backendLimits)
         let members = try storage.members(settings)
-        try settings.check(learners: members.after(storage.memory.entries).learners.count)
+        try settings.check(learners: members.after(storage.persistentState.entries).learners.count)
         let trace = try TraceOutputs(settings, of: id, log, on: listeners.loop)
         var options = settings.memberOptions
         options.renewalConnections = listeners.renewalConnections
         var member = try Member(
-            id: id, cluster: cluster, options: options, memory: storage.memory, backend: backend,
+            id: id, cluster: cluster, options: options, persistentState: storage.persistentState, backend: backend,
             membership: members,
             requestSeed: UInt64(SystemClock.wallNanoseconds / 1_000_000), trace: trace.tracer
         ) { count in log.info("restoring the key index") { $0.number("revisions", count) } }
         if settings.isOn(.initialCorruptCheck) {
-            let peers = members.after(storage.memory.entries).peers
+            let peers = members.after(storage.persistentState.entries).peers
             try listeners.peers.compareData(of: &member, with: peers, settings, log)
         }
         let writer = try storage.beginWriting(report: log.report)
@@ -186,7 +186,7 @@ extension EtcdServer {
         let members = try storage.members(settings)
         log.warn("this member removes all others, because of --force-new-cluster")
         let forced = ForcedCluster(
-            storage.memory, members,
+            storage.persistentState, members,
             peerURLs: settings.advertisePeers.map(\.description), database: try storage.database.backend().applied)
         guard let forced else {
             throw StartFailure(
@@ -194,7 +194,7 @@ extension EtcdServer {
                     + "lack later writes. Use it on a member that was not removed, or restore a snapshot of the database."
             )
         }
-        storage.append(forced.snapshot, forced.entries, leadingTo: forced.memory)
+        storage.append(forced.snapshot, forced.entries, leadingTo: forced.persistentState)
     }
 
     /// Opens and locks the database. If another process still has the lock, for example because it is shutting down,
@@ -289,7 +289,7 @@ extension MemberStorage {
     /// The members at the beginning of the log. Throws if the files have a version that is too new.
     fileprivate func members(_ settings: Settings) throws -> Membership {
         try Member.checkedMembership(
-            of: owner, snapshot, memory.entries, database.backend(), version: settings.version,
+            of: owner, snapshot, persistentState.entries, database.backend(), version: settings.version,
             maxLearners: settings.maxLearners)
     }
 }
@@ -396,7 +396,7 @@ extension Settings {
         }
         options.defragmentsAbove = Int(backgroundDefragMegabytes) << 20
         options.defragmentsAtStartAbove = Int(bootstrapDefragMegabytes) << 20
-        options.dataCheckMilliseconds = dataCheckInterval / 1_000_000
+        options.corruptCheckMilliseconds = dataCheckInterval / 1_000_000
         options.compactionCheckMilliseconds = isOn(.compactHashCheck) ? compactionCheckInterval / 1_000_000 : 0
         options.checkpointsLeases = isOn(.leaseCheckpoint)
         options.storesLeaseCheckpoints = isOn(.leaseCheckpointPersist)

@@ -125,8 +125,8 @@ extension EtcdServer: TurnParticipant {
         case .compacted(let revision, let milliseconds): reportCompaction(at: revision, milliseconds)
         case .defragmented(let before, let after, let milliseconds):
             reportDefragmentation(from: before, to: after, milliseconds)
-        case .password(let id, let task): logIns.execute(task, for: id)
-        case .signToken(let id, let logIn): logIns.reply(to: id, signing: logIn)
+        case .password(let id, let task): authenticator.execute(task, for: id)
+        case .signToken(let id, let logIn): authenticator.reply(to: id, signing: logIn)
         case .forwardLease(let id, let isRenewal, let body): peerMessages.forwardLease(id, isRenewal, body)
         case .warn(let warning): log.warn(warning)
         case .removed: shutdown.exitAfterRemoval()
@@ -190,7 +190,9 @@ extension EtcdServer: TurnParticipant {
     /// Delivers a reply to the client call or internal call that's waiting for it. Drops it if the call has ended.
     private func reply(_ id: RequestID, _ message: ByteView) {
         countReply(message.count)
-        guard let call = calls.take(id) else { return finishOwnCall(id, .success(.whole(ByteSlice(copying: message)))) }
+        guard let call = calls.take(id) else {
+            return finishInternalCall(id, .success(.whole(ByteSlice(copying: message))))
+        }
         if message.count > 512, isRefused(call) { return call.finish(.tooManyRequests) }
         call.send { $0.append(message) }
         if call.method.takesOneMessage {
@@ -217,7 +219,7 @@ extension EtcdServer: TurnParticipant {
         countReply(status.message.utf8.count)
         if status.code == .unavailable { metrics.failedProposals += 1 }
         longReplies.forget(id)
-        if let call = calls.take(id) { call.abort(status) } else { finishOwnCall(id, .failure(status)) }
+        if let call = calls.take(id) { call.abort(status) } else { finishInternalCall(id, .failure(status)) }
     }
 
     func countReply(_ bytes: Int) {

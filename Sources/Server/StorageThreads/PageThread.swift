@@ -61,18 +61,18 @@ private final class PageWork: Sendable {
     let semaphore = BinarySemaphore()
     /// Holds the initial database until the thread takes it. If the thread's closure captured it instead, the file
     /// would stay open and keep using disk space after a leader's snapshot had replaced it.
-    private let first: Mutex<DatabaseFile<FileSystem>?>
+    private let initialDatabase: Mutex<DatabaseFile<FileSystem>?>
     private let faults: Faults?
     private let report: StorageReporter
 
     init(_ database: DatabaseFile<FileSystem>, _ faults: Faults?, _ report: @escaping StorageReporter) {
-        first = Mutex(database)
+        initialDatabase = Mutex(database)
         self.faults = faults
         self.report = report
     }
 
     func run(in directory: DataDirectory<FileSystem>) {
-        guard var database = first.withLock({ $0.take() }) else { return }
+        guard var database = initialDatabase.withLock({ $0.take() }) else { return }
         do {
             while true {
                 // Take the whole queue and release the lock, so `submit` never waits for the disk (StorageThreads-H4).

@@ -12,8 +12,8 @@
 extension StudentCluster {
     /// The connected members on which every correct program makes progress, if there are any.
     var workingSide: [Int]? {
-        cutOff.isEmpty
-            ? ids : [ids.filter(cutOff.contains), ids.filter { !cutOff.contains($0) }].first(where: mustWork)
+        partitioned.isEmpty
+            ? ids : [ids.filter(partitioned.contains), ids.filter { !partitioned.contains($0) }].first(where: mustWork)
     }
 
     private func mustWork(_ side: [Int]) -> Bool {
@@ -21,31 +21,34 @@ extension StudentCluster {
         if stage == .replication || stage == .persistence {
             // The step `wait` commits a put on this side only. Programs of these stages cannot repair logs yet, so the
             // side's leader must not be deposed when the split ends.
-            let term = side.map { judge[$0].term }.max()!
+            let term = side.map { checker[$0].term }.max()!
             let hasLeader = newestLeader.map(side.contains) ?? false
-            return side.isMajority(of: ids) && ids.allSatisfy { judge[$0].term <= term } && (hasLeader || mayLoseLeader)
+            return side.isMajority(of: ids) && ids.allSatisfy { checker[$0].term <= term }
+                && (hasLeader || mayLoseLeader)
         }
         return side.allSatisfy { id in
-            let lists = judge.possibleVoters(of: id)
+            let lists = checker.possibleVoters(of: id)
             let mayCampaign = lists.allSatisfy { $0.contains(id) }
             let onlyVotes = !lists[0].contains(id) && end(ofLog: id) < end(ofLog: newest)
             return lists.allSatisfy(side.isMajority) && (mayCampaign || onlyVotes)
         }
     }
 
-    private func end(ofLog id: Int) -> (term: Int, index: Int) { (judge[id].log.last?.term ?? 0, judge[id].log.count) }
+    private func end(ofLog id: Int) -> (term: Int, index: Int) {
+        (checker[id].log.last?.term ?? 0, checker[id].log.count)
+    }
 
     private func newestLog(among side: [Int]) -> Int? { side.max { end(ofLog: $0) < end(ofLog: $1) } }
 
     /// Follows the campaigns of the member that all others would have to vote for, up to the first thing that is missing.
     func whyNoLeader(among side: [Int], since firstMessage: Int) -> String {
-        guard let id = newestLog(among: side.filter { judge.voters(of: $0).contains($0) }) else { return "" }
-        let (voters, messages) = (judge.voters(of: id), sent[firstMessage...])
+        guard let id = newestLog(among: side.filter { checker.voters(of: $0).contains($0) }) else { return "" }
+        let (voters, messages) = (checker.voters(of: id), sent[firstMessage...])
         let others = voters.filter { $0 != id && side.contains($0) }
         let asked = Set(messages.filter { $0.from == id && [.vote, .preVote].contains($0.kind) }.map(\.to))
         let grants = messages.filter { $0.to == id && $0.ok && [.voteReply, .preVoteReply].contains($0.kind) }
         let start = "No log is newer than that of n\(id), by which the members are \(voters)."
-        let advice = judge.adviceOnMembers
+        let advice = checker.adviceOnMembers
         if asked.isEmpty { return "\(start) But at a `timeout`, n\(id) does not ask for votes." }
         if !others.allSatisfy(asked.contains) { return "\(start) But n\(id) asks only \(asked.sorted()).\(advice)" }
         guard let refuser = others.first(where: { !grants.map(\.from).contains($0) }) else {

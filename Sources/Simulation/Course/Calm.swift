@@ -16,7 +16,7 @@ extension StudentCluster {
     var newestLeader: Int? { newestLeader(among: ids) }
 
     func newestLeader(among side: [Int]) -> Int? {
-        side.filter { judge[$0].role == .leader }.max { judge[$0].term < judge[$1].term }
+        side.filter { checker[$0].role == .leader }.max { checker[$0].term < checker[$1].term }
     }
 
     func calm() throws(BrokenRule) {
@@ -26,10 +26,10 @@ extension StudentCluster {
         // Check that the leader stays in office. That takes as long as the rest of a run, so the stages after elections
         // check it only in every eighth run.
         guard stage == .elections || seed % 8 == 0, let leader = newestLeader else { return }
-        let term = judge[leader].term
+        let term = checker[leader].term
         for interval in 1...7 {
             try pass(interval, for: ids)
-            guard newestLeader == leader, judge[leader].term == term else {
+            guard newestLeader == leader, checker[leader].term == term else {
                 throw BrokenRule(
                     .workingLeaderStays,
                     "n\(leader) lost its office, although all messages arrived. A leader sends to all followers at "
@@ -42,9 +42,9 @@ extension StudentCluster {
     func wait(for side: [Int], changesMembers: Bool = false) throws(BrokenRule) {
         trace?.beginWait()
         (settled, silence) = (sent.count, [:])
-        let (firstMessage, firstRequest) = (sent.count, judge.clients.requests.count)
+        let (firstMessage, firstRequest) = (sent.count, checker.clients.requests.count)
         // A leader may go back by one entry per heartbeat, and then send one per heartbeat.
-        let limit = 100 + 2 * side.map { judge[$0].log.count }.max()!
+        let limit = 100 + 2 * side.map { checker[$0].log.count }.max()!
         for interval in 1...limit {
             try pass(interval, for: side)
             guard let problem = try probe(side, since: firstRequest, changesMembers: changesMembers) else { return }
@@ -62,13 +62,13 @@ extension StudentCluster {
 
     private func compactAll() throws(BrokenRule) {
         for id in ids {
-            let applied = judge[id].applied
+            let applied = checker[id].applied
             try execute(.compact(id))
-            guard judge[id].snapshot.index < applied else { continue }
+            guard checker[id].snapshot.index < applied else { continue }
             throw BrokenRule(
                 .logsAreCompacted,
                 "n\(id) has applied entry \(applied), but after `compact` its snapshot ends at index "
-                    + "\(judge[id].snapshot.index). Answer `compact` with `saveSnapshot`.")
+                    + "\(checker[id].snapshot.index). Answer `compact` with `saveSnapshot`.")
         }
     }
 
@@ -77,9 +77,9 @@ extension StudentCluster {
     private func pass(_ interval: Int, for side: [Int]) throws(BrokenRule) {
         let quickest = side[(Int(seed) + interval / 10) % side.count]
         for id in side {
-            if judge[id].role == .leader {
+            if checker[id].role == .leader {
                 try execute(.heartbeat(id))
-            } else if newestLeader(among: side).map({ judge.voters(of: $0).contains(id) }) ?? true {
+            } else if newestLeader(among: side).map({ checker.voters(of: $0).contains(id) }) ?? true {
                 // A removed member is left out: an operator would switch it off before it disturbs the leader.
                 silence[id, default: 0] += 1
                 guard silence[id]! >= (id == quickest ? 3 : 6) else { continue }
@@ -93,10 +93,10 @@ extension StudentCluster {
     /// Sends the next request that the cluster must serve. Returns what does not work yet, or nil.
     private func probe(_ side: [Int], since firstRequest: Int, changesMembers: Bool) throws(BrokenRule) -> String? {
         guard let leader = newestLeader(among: side) else { return "there is no leader" }
-        let (voters, clients) = (judge.voters(of: leader).filter(side.contains), judge.clients)
+        let (voters, clients) = (checker.voters(of: leader).filter(side.contains), checker.clients)
         guard voters.contains(leader) else { return "n\(leader) still leads, although it was removed" }
         let stranger = voters.first {
-            $0 != leader && (judge[$0].role, judge[$0].term) != (.follower, judge[leader].term)
+            $0 != leader && (checker[$0].role, checker[$0].term) != (.follower, checker[leader].term)
         }
         if let stranger { return "n\(stranger) is not a follower in the term of the leader n\(leader)" }
         let other = ids.first { !voters.contains($0) } ?? ids.first { $0 != leader }!
@@ -112,16 +112,16 @@ extension StudentCluster {
             if isServed { continue }
             // One request per leader, unless it refuses. A request that is forgotten must not be hidden by the next.
             let waits = clients.requests[firstRequest...].contains { fits($0) && $0.member == leader && $0.ok == nil }
-            if !waits || judge[leader].term != probedTerm {
-                probedTerm = judge[leader].term
+            if !waits || checker[leader].term != probedTerm {
+                probedTerm = checker[leader].term
                 try execute(.request(call, at: leader))
                 try execute(.settle)
             }
             if !isServed { return "the leader n\(leader) has not acknowledged \(name)" }
             if call == .addOrRemove(other) { return "the change of the members has only just been acknowledged" }
         }
-        if let slow = voters.first(where: { judge[$0].applied < judge.committed.count }) {
-            return "n\(slow) has applied \(judge[slow].applied) of \(judge.committed.count) committed entries"
+        if let slow = voters.first(where: { checker[$0].applied < checker.committed.count }) {
+            return "n\(slow) has applied \(checker[slow].applied) of \(checker.committed.count) committed entries"
         }
         for watch in clients.requests where voters.contains(watch.member) {
             guard let missing = clients.nextEvent(of: watch) else { continue }

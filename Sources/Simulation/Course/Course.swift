@@ -98,11 +98,11 @@ package final class Exam {
         for _ in 0..<puts {
             [.request(.put("a"), at: 1), .settle].forEach(cluster.perform)
             // A leader may collect entries until its next heartbeat.
-            for _ in 0..<3 where cluster.judge.clients.requests.last?.ok != true {
+            for _ in 0..<3 where cluster.checker.clients.requests.last?.ok != true {
                 [.heartbeat(1), .settle].forEach(cluster.perform)
             }
         }
-        guard cluster.judge.clients.requests.count(where: { $0.ok == true }) == puts else { return nil }
+        guard cluster.checker.clients.requests.count(where: { $0.ok == true }) == puts else { return nil }
         return (puts, cluster.sent.count - first, cluster.sent[first...].reduce(0) { $0 + $1.json.line.utf8.count })
     }
 
@@ -113,7 +113,7 @@ package final class Exam {
         if cluster.finding?.isRepeatable ?? (seed < 3) {
             if cluster.finding != nil { programs.end() }
             cluster.compare(
-                with: replay(cluster.steps, seed: seed, voters: cluster.judge.firstVoters.count, firstProcess: 1))
+                with: replay(cluster.steps, seed: seed, voters: cluster.checker.firstVoters.count, firstProcess: 1))
         }
         return cluster
     }
@@ -121,7 +121,8 @@ package final class Exam {
     /// Repeats a run, and records its events. A run that has passed is repeated without the calm at its end.
     package func traced(_ run: StudentCluster) -> StudentCluster {
         replay(
-            run.finding == nil ? run.steps.dropLast() : run.steps, seed: run.seed, voters: run.judge.firstVoters.count,
+            run.finding == nil ? run.steps.dropLast() : run.steps, seed: run.seed,
+            voters: run.checker.firstVoters.count,
             trace: StudentTrace())
     }
 
@@ -132,7 +133,7 @@ package final class Exam {
         var budget = failed.finding?.isRepeatable == true ? 150_000 : 0
         func attempt(_ steps: [Step]) -> StudentCluster? {
             guard budget > 0 else { return nil }
-            let run = replay(steps, seed: failed.seed, voters: failed.judge.firstVoters.count)
+            let run = replay(steps, seed: failed.seed, voters: failed.checker.firstVoters.count)
             budget -= run.transcript.count + (run.finding?.needsNewProcesses == true ? 2000 : 0)
             return run.finding?.rule == failed.finding?.rule ? run : nil
         }
@@ -155,7 +156,7 @@ package final class Exam {
     {
         let cluster = StudentCluster(self, seed: seed, voters: voters, firstProcess: firstProcess, trace: trace)
         steps.forEach(cluster.perform)
-        trace?.end(cluster.ids.map { ($0, cluster.judge[$0]) })
+        trace?.end(cluster.ids.map { ($0, cluster.checker[$0]) })
         return cluster
     }
 }
@@ -163,13 +164,13 @@ package final class Exam {
 extension StudentCluster {
     /// Each message that is on its way or is the last to have arrived, and each timer, crash and put.
     fileprivate var possibleSteps: [Step] {
-        let places = (settled..<sent.count).filter { !arrived.contains($0) || $0 == arrived.max() }
-        let own = judge.firstVoters.flatMap { id -> [Step] in
+        let positions = (settled..<sent.count).filter { !arrived.contains($0) || $0 == arrived.max() }
+        let own = checker.firstVoters.flatMap { id -> [Step] in
             let crash: [Step] = stage >= .persistence && transcript.last?.member == id ? [.crash(id)] : []
-            guard judge[id].role == .leader else { return [.timeout(id)] + crash }
+            guard checker[id].role == .leader else { return [.timeout(id)] + crash }
             return [.heartbeat(id)] + crash + (stage >= .replication ? [.request(.put("a"), at: id)] : [])
         }
-        return places.map { delivery(of: $0) } + own
+        return positions.map { delivery(of: $0) } + own
     }
 
     /// Replaces the finding if a repetition of this run has received another answer.

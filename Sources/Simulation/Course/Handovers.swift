@@ -43,7 +43,7 @@ extension Story {
                 run.steps(.request(.get("a"), at: 1), .settle)
                 run.lead(2, [1, 3])
                 run.steps(.split([3]), .request(.put("a"), at: 2))
-                run.deliver { run.judge.clients.requests.last?.ok == true }
+                run.deliver { run.checker.clients.requests.last?.ok == true }
                 run.elect(1, by: [3])
                 run.steps(.request(.get("a"), at: 1), .heartbeat(1), .settle)
             },
@@ -148,7 +148,7 @@ extension StudentCluster {
             connect(leader, [id])
             steps(.request(.put("c"), at: leader), .settle, .heartbeat(leader), .settle)
         }
-        let voters = judge.voters(of: leader)
+        let voters = checker.voters(of: leader)
         let others = (voters.filter { $0 != leader } + [leader]).filter { $0 != id }
         connect(id, Array(others.prefix(voters.count / 2)))
         perform(.wait)

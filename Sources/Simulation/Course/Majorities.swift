@@ -1,7 +1,7 @@
 // Majorities.swift: whose majority counts while the members change.
 //
 // There are two correct answers. In Ongaro's dissertation, a member uses a change as soon as it is in its log. In etcd,
-// it uses a change when it applies it. A program need not say which it does. The judge begins each run with both
+// it uses a change when it applies it. A program need not say which it does. The checker begins each run with both
 // explanations, and drops one when an election or a commit contradicts it. A program that mixes them is left with none.
 //
 // READ NEXT  TimerChecks.swift

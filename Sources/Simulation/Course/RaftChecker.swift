@@ -1,6 +1,6 @@
 // RaftChecker.swift: Raft's rules, checked from outside the members.
 //
-// The judge cannot look into a student's program. It knows what each member has sent, written and applied, and the
+// The checker cannot look into a student's program. It knows what each member has sent, written and applied, and the
 // role and term that the member reports. A report is never enough: a leader must have received the votes, and a
 // committed entry must be on a majority of the disks.
 //
@@ -160,7 +160,7 @@ final class RaftChecker {
 
     private func send(_ mail: Mail, in turn: Turn) throws(BrokenRule) {
         let (id, term) = (turn.id, self[turn.id].term)
-        guard mail.term == term || !mail.kind.isJudged else {
+        guard mail.term == term || !mail.kind.isChecked else {
             throw BrokenRule(
                 raft: .stateFitsRole,
                 "n\(id) is in term \(term), but its message has term \(mail.term)."

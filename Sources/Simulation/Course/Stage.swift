@@ -54,7 +54,7 @@ package enum Stage: Int, CaseIterable, Comparable, Sendable {
 enum Step: Equatable {
     case timeout(Int)
     case heartbeat(Int)
-    /// The newest message of this kind arrives, or the one that is `age` places older, even if it has arrived before.
+    /// The newest message of this kind arrives, or the one that is `age` messages older, even if it has arrived before.
     /// The receiver may crash when only some of its effects have been executed.
     case deliver(Mail.Kind, from: Int, to: Int, age: Int, crashAfter: Int?)
     case request(Call, at: Int)

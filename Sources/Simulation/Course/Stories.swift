@@ -2,7 +2,7 @@
 //
 // Chance needs thousands of runs until a leader is deposed, is elected again, and then receives the one old reply that
 // fits. A story goes there directly. It knows nothing about the program: it cuts and heals links, and delivers
-// whatever was sent. The judges are the same as in any other run, so a story cannot reject a correct program.
+// whatever was sent. The checks are the same as in any other run, so a story cannot reject a correct program.
 //
 // Each story belongs to the stage that introduces its danger, and is repeated in all later ones. Random runs also
 // continue it from any of its steps (Search.swift).
@@ -110,7 +110,7 @@ struct Story {
                 Story(stage: .snapshots) { run in
                     run.lead(1, [2, 3])
                     run.steps(.split([3]), .request(.put("a"), at: 1), .request(.put("b"), at: 1))
-                    run.deliver { run.judge.clients.requests.first?.ok == true }
+                    run.deliver { run.checker.clients.requests.first?.ok == true }
                     run.steps(.compact(1), .heartbeat(1), .lose)
                     run.echo(to: 3, only: .append)
                     if variant {
@@ -154,7 +154,7 @@ struct Story {
                 Story(stage: .reads) { run in
                     run.lead(1, [2, 3])
                     run.steps(.split([3]), .request(.put("a"), at: 1))
-                    run.deliver { run.judge.clients.requests.last?.ok == true }
+                    run.deliver { run.checker.clients.requests.last?.ok == true }
                     run.elect(2, by: [3])
                     if variant { run.steps(.lose) }
                     run.steps(.request(.get("a"), at: 2), .heartbeat(2))
@@ -273,12 +273,12 @@ extension StudentCluster {
 
     /// Lets these voters elect a member. Stops as soon as it leads, before any other member knows that.
     func elect(_ id: Int, by voters: [Int], campaigns: Int = 3) {
-        var leads: Bool { judge[id].role == .leader && voters.allSatisfy { judge[$0].term <= judge[id].term } }
+        var leads: Bool { checker[id].role == .leader && voters.allSatisfy { checker[$0].term <= checker[id].term } }
         connect(id, voters)
         if campaigns == 0 { deliver { leads } }
         for _ in 0..<campaigns where !leads {
             perform(.lose)
-            perform(judge[id].role == .leader ? .heartbeat(id) : .timeout(id))
+            perform(checker[id].role == .leader ? .heartbeat(id) : .timeout(id))
             deliver { leads }
         }
     }
@@ -298,8 +298,8 @@ extension StudentCluster {
     fileprivate func echo(to members: Int..., only kind: Mail.Kind? = nil, newestFirst: Bool = false) {
         perform(.split([]))
         for id in members {
-            let places = sent.indices.filter { sent[$0].to == id && sent[$0].kind == kind ?? sent[$0].kind }
-            for position in newestFirst ? places.reversed() : places { perform(delivery(of: position)) }
+            let positions = sent.indices.filter { sent[$0].to == id && sent[$0].kind == kind ?? sent[$0].kind }
+            for position in newestFirst ? positions.reversed() : positions { perform(delivery(of: position)) }
         }
     }
 
@@ -309,7 +309,7 @@ extension StudentCluster {
         put(3, at: 1, reaching: followers)
         steps(.compact(1), .crash(1))
         lead(1, followers)
-        var isDone: Bool { untilSnapshot && judge[id].snapshot.index > 0 }
+        var isDone: Bool { untilSnapshot && checker[id].snapshot.index > 0 }
         for _ in 0..<2 where !isDone {
             steps(.split([]), .heartbeat(1))
             deliver { isDone }

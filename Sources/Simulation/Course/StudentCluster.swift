@@ -1,6 +1,6 @@
 // StudentCluster.swift: one run: the network, the disks and the crashes around a student's processes.
 //
-// A step becomes one input of one member. The effects in the answer are executed in order, and each is judged before
+// A step becomes one input of one member. The effects in the answer are executed in order, and each is checked before
 // the next one. A write is durable as soon as it is executed, so "on disk before the reply" is a matter of order.
 //
 // A CRASH does not kill the process, because starting Python or Java takes longer than a whole run. The member moves to
@@ -32,12 +32,12 @@ package final class StudentCluster {
 
     let stage: Stage
     let ids: [Int]
-    let judge: RaftChecker
+    let checker: RaftChecker
     private(set) var sent: [Mail] = []
     /// The messages before this one have arrived or are lost, as far as `settle` is concerned.
     var settled = 0
     private(set) var arrived: Set<Int> = []
-    private(set) var cutOff: [Int] = []
+    private(set) var partitioned: [Int] = []
     /// Heartbeat intervals since each member's election timer was reset. They pass only in Calm.swift.
     var silence: [Int: Int] = [:]
     /// The term in which a wait has sent its last request.
@@ -54,17 +54,17 @@ package final class StudentCluster {
         let count = stage >= .membership ? max(voters, 4) : voters
         ids = Array(1...count)
         processes = (0...count).map { ($0 + firstProcess) % (count + 1) }
-        judge = RaftChecker(stage, ids: ids, voters: Array(1...voters), trace: trace)
-        judging { () throws(BrokenRule) in for id in ids { try start(id) } }
+        checker = RaftChecker(stage, ids: ids, voters: Array(1...voters), trace: trace)
+        checking { () throws(BrokenRule) in for id in ids { try start(id) } }
     }
 
     func perform(_ step: Step) {
         guard finding == nil, isPossible(step) else { return }
         steps.append(step)
-        judging { () throws(BrokenRule) in try execute(step) }
+        checking { () throws(BrokenRule) in try execute(step) }
     }
 
-    private func judging(_ body: () throws(BrokenRule) -> Void) {
+    private func checking(_ body: () throws(BrokenRule) -> Void) {
         do { try body() } catch {
             finding = error
             if error.needsNewProcesses { programs.end() }
@@ -74,23 +74,23 @@ package final class StudentCluster {
 
     /// Before the stage of repair, leaders change only while all logs are equal.
     var mayLoseLeader: Bool {
-        stage >= .repair || stage == .elections || ids.allSatisfy { judge[$0].log == judge[1].log }
+        stage >= .repair || stage == .elections || ids.allSatisfy { checker[$0].log == checker[1].log }
     }
 
     private func isPossible(_ step: Step) -> Bool {
         switch step {
-        case .timeout(let id): return judge[id].role != .leader && mayLoseLeader
-        case .heartbeat(let id): return judge[id].role == .leader
-        case .crash(let id): return judge[id].role != .leader || mayLoseLeader
+        case .timeout(let id): return checker[id].role != .leader && mayLoseLeader
+        case .heartbeat(let id): return checker[id].role == .leader
+        case .crash(let id): return checker[id].role != .leader || mayLoseLeader
         case .deliver(let kind, let from, let to, let age, let crashAfter):
             return canReach(from, to) && position(of: kind, from: from, to: to, age: age) != nil
                 && (crashAfter == nil || isPossible(.crash(to)))
-        case .request(.addOrRemove(let other), let id): return judge.voters(of: id).count { $0 != other } >= 2
-        case .request(.again(let back), _): return judge.clients.original(back: back) != nil
+        case .request(.addOrRemove(let other), let id): return checker.voters(of: id).count { $0 != other } >= 2
+        case .request(.again(let back), _): return checker.clients.original(back: back) != nil
         case .next: return settled < sent.count
         case .lose: return settled < sent.count
         // Before the stage of repair, only the newest leader gets requests.
-        case .request(_, let id): return stage >= .repair || ids.allSatisfy { judge[$0].term <= judge[id].term }
+        case .request(_, let id): return stage >= .repair || ids.allSatisfy { checker[$0].term <= checker[id].term }
         case .wait: return workingSide != nil
         case .compact, .split, .settle, .calm: return true
         }
@@ -99,15 +99,15 @@ package final class StudentCluster {
     func execute(_ step: Step) throws(BrokenRule) {
         switch step {
         case .timeout(let id):
-            trace?.timeout(id, judge[id])
+            trace?.timeout(id, checker[id])
             try feed(id, .fields(["type": .string("timeout")]))
         case .heartbeat(let id): try feed(id, .fields(["type": .string("heartbeat")]))
         case .compact(let id): try feed(id, .fields(["type": .string("compact")]), isRequest: true)
         case .deliver(let kind, let from, let to, let age, let crashAfter):
             try deliver(position(of: kind, from: from, to: to, age: age)!, crashAfter: crashAfter)
         case .request(let call, let id):
-            let input = judge.clients.send(
-                call, to: id, voters: judge.voters(of: id), firstMessage: sent.count, applied: judge[id].applied)
+            let input = checker.clients.send(
+                call, to: id, voters: checker.voters(of: id), firstMessage: sent.count, applied: checker[id].applied)
             try feed(id, input, isRequest: true)
         case .next: try deliverNext()
         case .lose: settled = sent.count
@@ -116,8 +116,8 @@ package final class StudentCluster {
             processes.swapAt(0, id)
             try start(id)
         case .split(let members):
-            if members != cutOff { trace?.split(members, among: ids) }
-            cutOff = members
+            if members != partitioned { trace?.split(members, among: ids) }
+            partitioned = members
         case .settle: try settle()
         case .wait: try wait(for: workingSide!)
         case .calm: try calm()
@@ -126,7 +126,7 @@ package final class StudentCluster {
 
     // MARK: The network
 
-    func canReach(_ from: Int, _ to: Int) -> Bool { cutOff.contains(from) == cutOff.contains(to) }
+    func canReach(_ from: Int, _ to: Int) -> Bool { partitioned.contains(from) == partitioned.contains(to) }
 
     private func position(of kind: Mail.Kind, from: Int, to: Int, age: Int) -> Int? {
         sent.indices.reversed().lazy.filter { self.sent[$0].goes(kind, from, to) }.dropFirst(age).first { _ in true }
@@ -141,9 +141,9 @@ package final class StudentCluster {
 
     private func deliver(_ position: Int, crashAfter: Int? = nil) throws(BrokenRule) {
         let mail = sent[position]
-        trace?.receive(mail, number: position, judge[mail.to])
+        trace?.receive(mail, number: position, checker[mail.to])
         arrived.insert(position)
-        judge.newestArrived.merge([mail.from: position], uniquingKeysWith: max)
+        checker.newestArrived.merge([mail.from: position], uniquingKeysWith: max)
         try feed(mail.to, mail.input, cause: mail, effects: crashAfter ?? .max)
         guard let crashAfter else { return }
         transcript[transcript.count - 1].notes += "\n(the member crashes after \(crashAfter) effects of this answer)"
@@ -152,7 +152,7 @@ package final class StudentCluster {
 
     private func settle() throws(BrokenRule) {
         // A follower may catch up one entry at a time, which takes many messages after a long run.
-        let (first, limit) = (settled, 1000 + 20 * judge.committed.count)
+        let (first, limit) = (settled, 1000 + 20 * checker.committed.count)
         while settled < sent.count {
             guard settled < first + limit else {
                 throw BrokenRule(
@@ -172,8 +172,8 @@ package final class StudentCluster {
     // MARK: The processes
 
     private func start(_ id: Int) throws(BrokenRule) {
-        judge.restart(id)
-        let disk = judge[id]
+        checker.restart(id)
+        let disk = checker[id]
         let known = JSONValue.fields([
             "type": .string("start"), "id": .int(id), "members": .array(disk.snapshot.members.map(JSONValue.int)),
             "term": .int(disk.savedTerm), "vote": .int(disk.savedVote),
@@ -192,8 +192,8 @@ package final class StudentCluster {
         let (text, notes) = try programs.ask(processes[id], line)
         transcript[transcript.count - 1] = Exchange(member: id, input: line, answer: text, notes: notes)
         let answer = try Answer(text, of: id)
-        try judge.checkTermAndTimer(of: id, answer, cause: cause, isRequest: isRequest)
-        let turn = try judge.begin(id, answer, cause: cause)
+        try checker.checkTermAndTimer(of: id, answer, cause: cause, isRequest: isRequest)
+        let turn = try checker.begin(id, answer, cause: cause)
         for effect in answer.effects.prefix(limit) {
             if case .resetTimer = effect { silence[id] = 0 }
             if case .send(var mail) = effect {
@@ -202,10 +202,10 @@ package final class StudentCluster {
                     throw BrokenRule(
                         .answersFollowTheProtocol, "n\(id) sent a message to \(mail.to), not another member.")
                 }
-                trace?.send(mail, number: sent.count, judge[id])
+                trace?.send(mail, number: sent.count, checker[id])
                 sent.append(mail)
             }
-            try judge.execute(effect, in: turn)
+            try checker.execute(effect, in: turn)
         }
         trace?.advanceClock()
     }

@@ -102,7 +102,7 @@ struct Mail {
         case vote, voteReply, append, appendReply, snapshot, preVote, preVoteReply, other
 
         /// The other messages promise nothing, so a program can use them as it likes.
-        var isJudged: Bool { ![.preVote, .preVoteReply, .other].contains(self) }
+        var isChecked: Bool { ![.preVote, .preVoteReply, .other].contains(self) }
     }
 
     let kind: Kind

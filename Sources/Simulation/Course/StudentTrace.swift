@@ -2,7 +2,7 @@
 //
 // The program records nothing itself. Each event here stands for an input or an effect that the simulator has seen.
 // Pictures explain some events with Raft's reasons, such as "synced before it replies" or "a majority has it". A
-// faulty program may have had other reasons, so the effect that breaks a rule is followed by the judge's sentence.
+// faulty program may have had other reasons, so the effect that breaks a rule is followed by the checker's message.
 //
 // This is the last file of the module. The program that prints a finding is examiner.swift.
 
@@ -18,7 +18,7 @@ package final class StudentTrace {
     private var names: [Int: MessageName] = [:]
     private var requests: [Int: EventSequence] = [:]
     private var shownVoters: [Int: [Int]] = [:]
-    /// The number of the event with the judge's sentence, counted from 1.
+    /// The number of the event with the checker's message, counted from 1.
     package private(set) var offence: Int?
     /// The number of events before the last wait.
     package private(set) var eventsBeforeWait = 0

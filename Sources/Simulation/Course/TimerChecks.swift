@@ -1,7 +1,7 @@
 // TimerChecks.swift: what one input requires of the term and of the election timer (figure 2 of the paper).
 //
 // A mistake here loses no data. It causes needless elections, or prevents one that is needed, and only in an unlucky
-// order of timeouts. The answer itself is therefore judged, and only where all correct designs agree:
+// order of timeouts. The answer itself is therefore checked, and only where all correct designs agree:
 //
 //     must reset the timer        the leader's append or snapshot; a vote that is given for the first time
 //     must not reset the timer    a message of an earlier term; a refused candidate of this term; a client's request
@@ -24,7 +24,7 @@ extension RaftChecker {
                     + "campaigning. Reset it for the current leader, and when you give your vote.")
         }
         if isRequest { try forbidReset("an input that does not come from a leader") }
-        guard let cause, cause.kind.isJudged else { return }
+        guard let cause, cause.kind.isChecked else { return }
         if cause.term < self[id].term { return try forbidReset("a message of the earlier term \(cause.term)") }
         // A member may ignore candidates while it has a leader, and members that it does not know.
         let isKnown = ChangeMoment.allCases.allSatisfy { voters(of: id, $0).contains(cause.from) }

@@ -15,7 +15,7 @@ import Simulation
 final class Troublemaker {
     private let cluster: StudentCluster
     private var random: RandomGenerator
-    /// Places in `StudentCluster.sent` of the messages on their way, and of those that were held back.
+    /// Positions in `StudentCluster.sent` of the messages on their way, and of those that were held back.
     private var (travelling, delayed): ([Int], [Int]) = ([], [])
     private var seen: Int
     private let isLong: Bool
@@ -51,7 +51,7 @@ final class Troublemaker {
     /// run, a chosen member then has to lead.
     private func demandProgress() {
         sortMessages()
-        let voters = cluster.judge.voters(of: cluster.newestLeader ?? 1).shuffled(using: &random)
+        let voters = cluster.checker.voters(of: cluster.newestLeader ?? 1).shuffled(using: &random)
         cluster.connect(voters[0], Array(voters[1...(voters.count / 2)]))
         cluster.perform(.wait)
         if isLong { cluster.handOver(to: random.pick(voters)) }
@@ -71,7 +71,7 @@ final class Troublemaker {
     /// A leader's entries reach only a minority, another leader replaces them, and the first one leads again. Its old
     /// messages now fit its role but not its log. Chance alone gets here in one of thousands of runs.
     private func deposeAndReelect(_ leader: Int) {
-        let successor = random.pick(cluster.ids.filter { !cluster.cutOff.contains($0) })
+        let successor = random.pick(cluster.ids.filter { !cluster.partitioned.contains($0) })
         let puts = [Step](repeating: .request(.put("b"), at: leader), count: random.roll(1...4))
         // The old leader receives a get for a key that its successor has changed.
         let staleRead: [[Step]] =
@@ -103,9 +103,11 @@ final class Troublemaker {
         if random.happens(perMille: timeouts * (cluster.sent.last?.kind == .vote ? 4 : 1)) { return .timeout(anyone) }
         if stage >= .snapshots, random.happens(perMille: 70) { return .compact(anyone) }
         if !cluster.sent.isEmpty, random.happens(perMille: echoes) { return cluster.delivery(of: oldMessage()) }
-        let leaders = cluster.ids.filter { cluster.judge[$0].role == .leader }
+        let leaders = cluster.ids.filter { cluster.checker[$0].role == .leader }
         // A leader that has not committed an entry of its term must not serve a get or a change yet.
-        let novice = leaders.last { cluster.judge[$0].term(at: cluster.judge[$0].applied) != cluster.judge[$0].term }
+        let novice = leaders.last {
+            cluster.checker[$0].term(at: cluster.checker[$0].applied) != cluster.checker[$0].term
+        }
         if stage >= .reads, let novice, random.happens(perMille: 150) { return request(to: novice) }
         if stage >= .replication, !leaders.isEmpty, random.happens(perMille: requests) {
             return request(to: random.happens(perMille: 100) ? anyone : random.pick(leaders))
@@ -115,7 +117,7 @@ final class Troublemaker {
             return cluster.delivery(
                 of: position, crashAfter: random.happens(perMille: crashes / 2) ? random.roll(4) : nil)
         }
-        let majority = cluster.ids.filter { !cluster.cutOff.contains($0) }
+        let majority = cluster.ids.filter { !cluster.partitioned.contains($0) }
         guard let leader = leaders.last(where: majority.contains) else { return .timeout(random.pick(majority)) }
         return stage >= .replication && random.happens(perMille: 500) ? request(to: leader) : .heartbeat(leader)
     }
@@ -135,10 +137,10 @@ final class Troublemaker {
 
     /// A delayed message or a duplicate. A reply is most dangerous when its receiver waits for another one like it.
     private func oldMessage() -> Int {
-        let (sent, judge) = (cluster.sent, cluster.judge)
+        let (sent, checker) = (cluster.sent, cluster.checker)
         let kind = random.pick(Mail.Kind.allCases.filter { kind in sent.contains { $0.kind == kind } })
         let awaited = sent.indices.filter {
-            let (mail, receiver) = (sent[$0], judge[sent[$0].to])
+            let (mail, receiver) = (sent[$0], checker[sent[$0].to])
             if mail.kind == .voteReply { return mail.ok && receiver.role == .candidate }
             return mail.kind == .appendReply && mail.ok && receiver.role == .leader && mail.index >= receiver.log.count
         }

@@ -52,9 +52,9 @@ package struct Disaster {
 
     /// Searches clusters of one, two and three members, in this order. Nil if no run harms the client.
     package static func search(without rule: SafetyRule, seed: UInt64) -> Disaster? {
-        for (size, patience) in [(1, 40), (2, 150), (3, 20_000)] {
+        for (size, maxRuns) in [(1, 40), (2, 150), (3, 20_000)] {
             var adversary = Adversary(rule, size: size, seed: seed)
-            guard var best = adversary.findDisaster(within: patience)?.shortened() else { continue }
+            guard var best = adversary.findDisaster(within: maxRuns)?.shortened() else { continue }
             // Shrinking ends in a local minimum. The longer that is, the more other disasters are worth a try.
             var attempts = 0
             while attempts < best.stepCount - 4 {

@@ -15,7 +15,7 @@ enum RunStep: Hashable {
     case timeout(MemberID)
     /// A leader sends heartbeats.
     case heartbeat(MemberID)
-    /// A message of this type arrives: the newest one in flight, or the one that is `age` places older.
+    /// A message of this type arrives: the newest one in flight, or the one that is `age` messages older.
     case deliver(MessageType, from: MemberID, to: MemberID, age: Int)
     /// The last snapshot that has arrived arrives again.
     case repeatSnapshot

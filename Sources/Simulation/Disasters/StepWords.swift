@@ -313,7 +313,7 @@ extension MemberID {
 extension Entry {
     /// A label for a small box, and a name for a sentence.
     var words: (label: String, name: String) {
-        if let change = Raft.Change(self)?.meaning {
+        if let change = Raft.Change(self)?.asV2 {
             let names = change.changes.map(\.nodeID.name)
             return (
                 names.count == 1 ? "-\(names[0])" : "joint",

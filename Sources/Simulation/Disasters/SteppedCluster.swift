@@ -130,9 +130,9 @@ final class SteppedCluster {
             guard self[id].role == .leader else { return false }
             turn(self[id]) { $0.tick(into: &$1) }
         case .deliver(let type, let from, let to, let age):
-            let places = places(of: type, from: from, to: to)
-            guard let oldest = places.first else { return false }
-            return deliver(inFlight.remove(at: places.dropLast(age).last ?? oldest))
+            let positions = positions(of: type, from: from, to: to)
+            guard let oldest = positions.first else { return false }
+            return deliver(inFlight.remove(at: positions.dropLast(age).last ?? oldest))
         case .repeatSnapshot: return lastSnapshot.map(deliver) ?? false
         case .request(let call, let id): return request(call, at: self[id])
         case .hang(let id):
@@ -166,11 +166,11 @@ final class SteppedCluster {
     /// The step that delivers a message of `inFlight`.
     func delivery(at position: Int) -> RunStep {
         let message = inFlight[position].message
-        let age = places(of: message.type, from: message.from, to: message.to).count { $0 > position }
+        let age = positions(of: message.type, from: message.from, to: message.to).count { $0 > position }
         return .deliver(message.type, from: message.from, to: message.to, age: age)
     }
 
-    private func places(of type: MessageType, from: MemberID, to: MemberID) -> [Int] {
+    private func positions(of type: MessageType, from: MemberID, to: MemberID) -> [Int] {
         inFlight.indices.filter {
             inFlight[$0].message.type == type && inFlight[$0].message.from == from && inFlight[$0].message.to == to
         }

@@ -136,8 +136,8 @@ final class TrustingClient {
             promises[position] = Promise(key: key, step: step, until: leaseEnd)
             replies.append(ClientReply(member: request.member, content: .renewed(key)))
         default:
-            let pairs = (try? RangeResponse(decoding: bytes))?.kvs ?? []
-            let versions = Dictionary(uniqueKeysWithValues: pairs.map { ($0.key.lossyText, $0.version) })
+            let keyValues = (try? RangeResponse(decoding: bytes))?.kvs ?? []
+            let versions = Dictionary(uniqueKeysWithValues: keyValues.map { ($0.key.lossyText, $0.version) })
             replies.append(ClientReply(member: request.member, content: .found(versions)))
             for promise in request.promises where now < promise.until ?? .max && versions[promise.key] != 1 {
                 let absence: Harm.Kind = promise.until == nil ? .missing : .leaseEnded

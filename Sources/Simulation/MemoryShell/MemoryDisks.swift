@@ -41,12 +41,12 @@ package final class MemoryDisks {
     }
 
     /// What Raft finds at a start.
-    package var memory: Raft.PersistentState {
-        var memory = Raft.PersistentState()
-        (memory.hardState, memory.snapshot) = (hardState, snapshot.metadata)
-        (memory.applied, memory.confState) = (snapshot.metadata.index, snapshot.metadata.confState)
-        memory.entries = entries.filter { $0.index > snapshot.metadata.index }
-        return memory
+    package var persistentState: Raft.PersistentState {
+        var persistentState = Raft.PersistentState()
+        (persistentState.hardState, persistentState.snapshot) = (hardState, snapshot.metadata)
+        (persistentState.applied, persistentState.confState) = (snapshot.metadata.index, snapshot.metadata.confState)
+        persistentState.entries = entries.filter { $0.index > snapshot.metadata.index }
+        return persistentState
     }
 
     // MARK: The database

@@ -57,7 +57,8 @@ package final class MemoryShell {
         self.disks = disks
         self.limits = limits
         member = try Member(
-            id: id, cluster: Self.cluster, options: options, memory: disks.memory, backend: disks.openDatabase(limits),
+            id: id, cluster: Self.cluster, options: options, persistentState: disks.persistentState,
+            backend: disks.openDatabase(limits),
             membership: membership, requestSeed: requestSeed, trace: trace)
     }
 

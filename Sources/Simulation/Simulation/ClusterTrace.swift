@@ -102,9 +102,9 @@ package final class ClusterTrace: TraceSink {
     /// Removes the records for which `isKept`, which has an element for each, is false.
     package func keep(_ isKept: [Bool]) {
         let kept = records.indices.filter { isKept[$0] }
-        let places = Dictionary(uniqueKeysWithValues: zip(kept, 0...))
+        let positions = Dictionary(uniqueKeysWithValues: zip(kept, 0...))
         unposted = unposted.mapValues {
-            $0.compactMap { report in places[report.position].map { ($0, report.message) } }
+            $0.compactMap { report in positions[report.position].map { ($0, report.message) } }
         }
         records = kept.map { records[$0] }
     }

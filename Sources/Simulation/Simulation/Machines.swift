@@ -4,7 +4,7 @@
 // the other: it gets a new ID when it is removed and added again, or restored with another token. With the old token, it
 // gets its old ID back, although it has forgotten all that it promised under that ID.
 //
-// READ NEXT  DamagedLogs.swift
+// READ NEXT  CorruptLogs.swift
 
 package import Backend
 import Bytes
@@ -93,7 +93,7 @@ extension SimulatedMember {
         guard let known = membership, let last = raft?.log.last.index else { return false }
         return last.rawValue <= UInt64(known.peers.count)
     }
-    /// Nil while the process is down, during a job, and if the database is damaged.
+    /// Nil while the process is down, during a job, and if the database is corrupt.
     package var readableWrites: [StoredWrite]? {
         member?.isBusyWithJob == false ? try? member?.state.backend.storedWrites() : nil
     }

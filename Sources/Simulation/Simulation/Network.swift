@@ -92,7 +92,7 @@ package struct Network: Sendable {
 
     package mutating func cut(_ link: Link) { cutLinks.insert(link) }
 
-    package mutating func mend(_ link: Link) { cutLinks.remove(link) }
+    package mutating func restore(_ link: Link) { cutLinks.remove(link) }
 
     /// Cuts all links between members of different groups, and restores all others.
     package mutating func partition(_ groups: [[MemberID]]) {

@@ -194,7 +194,7 @@ package final class SimulatedMember {
             if exchange(&forcesNewCluster, with: false) { try Self.force(&storage, at: backend.applied) }
             let applied = backend.applied
             let membership = try Self.membership(in: storage, announces: !options.clientURLs.isEmpty)
-            do throws(StopReason) { try Member.checkFit(storage.memory, applied) } catch {
+            do throws(StopReason) { try Member.checkLogCoversDatabase(storage.persistentState, applied) } catch {
                 throw StorageError(error.description)
             }
             // A member begins its trace when it is created, and a crash before that must not appear in it.
@@ -205,12 +205,13 @@ package final class SimulatedMember {
             database = storage.database
             do throws(StopReason) {
                 member = try Member(
-                    id: id, cluster: membership.clusterID, options: options, memory: storage.memory, backend: backend,
+                    id: id, cluster: membership.clusterID, options: options, persistentState: storage.persistentState,
+                    backend: backend,
                     membership: membership, requestSeed: requestSeed, trace: trace)
             } catch { throw StorageError(error.description) }
-            return (memory: storage.memory, applied: applied.index)
+            return (persistentState: storage.persistentState, applied: applied.index)
         }
-        try synced.recover(found.memory, applied: found.applied)
+        try synced.recover(found.persistentState, applied: found.applied)
         generation += 1
     }
 
@@ -218,10 +219,10 @@ package final class SimulatedMember {
         _ storage: inout MemberStorage<SimulatedDisk>, at applied: AppliedState
     ) throws(StorageError) {
         let members = try membership(in: storage, announces: true)
-        guard let forced = ForcedCluster(storage.memory, members, peerURLs: [], database: applied) else {
+        guard let forced = ForcedCluster(storage.persistentState, members, peerURLs: [], database: applied) else {
             throw StorageError("--force-new-cluster cannot be used, because this member was removed from its cluster")
         }
-        storage.append(forced.snapshot, forced.entries, leadingTo: forced.memory)
+        storage.append(forced.snapshot, forced.entries, leadingTo: forced.persistentState)
     }
 
     private static func membership(

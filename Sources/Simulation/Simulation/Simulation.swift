@@ -16,7 +16,7 @@
 //     the cluster    EventQueue, RandomGenerator, Network, SimulatedMember, Processes, Machines
 //     checks         SyncedState, ClusterChecks, DurabilityRules, RuleViolation
 //     random runs    Clients, Guests, Responses, LeaseClients, LockClients, Truth, RandomFaults, VersionChanges, Counts
-//     the disk       SimulatedDisk, SimulatedFile, FileImage, NameChanges, DiskFaults, ChosenDamage
+//     the disk       SimulatedDisk, SimulatedFile, FileImage, NameChanges, DiskFaults, ManualCorruption
 //     scripted runs  Scenario, ScenarioCommands, ScenarioReading, Transcript, KnownScenarios, ClusterTrace, WhatIf
 //     other clients  Visitors
 //

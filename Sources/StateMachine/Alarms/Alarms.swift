@@ -91,18 +91,18 @@ package struct Alarms {
         let key = alarm.encoded()
         try backend.put(key.view, ByteView(), in: .alarm)
         active.insert(alarm, at: active.firstIndex { Self.isBefore(alarm, $0) } ?? active.count)
-        note(alarm, isActive: true)
+        recordChange(alarm, isActive: true)
     }
 
     private mutating func clear(_ alarm: AlarmMember, in backend: inout Backend) throws(BoltError) {
         let key = alarm.encoded()
         try backend.delete(key.view, in: .alarm)
         active.removeAll { $0 == alarm }
-        note(alarm, isActive: false)
+        recordChange(alarm, isActive: false)
     }
 
     /// Updates the derived state and emits a trace event after `active` has changed.
-    private mutating func note(_ alarm: AlarmMember, isActive: Bool) {
+    private mutating func recordChange(_ alarm: AlarmMember, isActive: Bool) {
         areActive = !active.isEmpty
         changed = alarm
         trace.emit(

@@ -70,7 +70,7 @@ package struct Auth {
     /// What the current command has changed in memory and `save` has yet to write.
     private var unsaved: [Change] = []
     /// Whether the auth revision has been written to the backend. False for a brand-new database.
-    private var hasRevision = false
+    private var isRevisionStored = false
     package var trace: Tracer
 
     /// Something that needs saving: a user or role that was added, modified or deleted, or the enabled flag.
@@ -93,7 +93,7 @@ package struct Auth {
         if let value = try backend.get(Self.revisionKey.view, in: .auth) {
             guard value.count == 8 else { return nil }
             revision = value.bigEndian(at: 0)
-            hasRevision = true
+            isRevisionStored = true
         }
         var cursor = try backend.tree(.authUsers).cursor()
         try cursor.first()
@@ -116,7 +116,7 @@ package struct Auth {
 
     /// Writes the initial auth revision to a new database, as etcd does.
     package mutating func prepare(_ backend: inout Backend) throws(BoltError) {
-        if !hasRevision { try saveRevision(to: &backend) }
+        if !isRevisionStored { try saveRevision(to: &backend) }
     }
 
     /// Writes the last command's changes to the backend and advances the auth revision. Call it once after each
@@ -155,7 +155,7 @@ package struct Auth {
     }
 
     private mutating func saveRevision(to backend: inout Backend) throws(BoltError) {
-        hasRevision = true
+        isRevisionStored = true
         var bytes = ByteBuffer(capacity: 8)
         bytes.append(bigEndian: revision)
         try backend.put(Self.revisionKey.view, bytes.view, in: .auth)
@@ -189,7 +189,7 @@ package struct Auth {
     /// Call this before proposing the request. If it got into the Raft log, every member would stop when applying it,
     /// and again on every restart. The same is true of etcd.
     package static func check(newName name: String) -> APIError? {
-        ByteSlice(wire: name).count > BoltFile.longestKey ? .requestTooLarge : nil
+        ByteSlice(wire: name).count > BoltFile.maximumKeySize ? .requestTooLarge : nil
     }
 
     // MARK: Enabling

@@ -90,10 +90,10 @@ extension Auth {
     }
 
     /// Rebuilds the cached key ranges of every user who matches the predicate.
-    mutating func mergeRanges(of isConcerned: (User) -> Bool) {
+    mutating func mergeRanges(of isAffected: (User) -> Bool) {
         // As an optimization, merge each combination of roles only once and let its users share the result.
         var merged: [[ByteSlice]: UserRanges] = [:]
-        for user in users.all where isConcerned(user) {
+        for user in users.all where isAffected(user) {
             let ranges = merged[user.roles] ?? ranges(of: user.roles)
             merged[user.roles] = ranges
             users.update(user.name.view) { $0.ranges = ranges }

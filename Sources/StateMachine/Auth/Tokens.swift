@@ -77,8 +77,8 @@ package struct Tokens {
     mutating func remove(of user: ByteSlice) { remove { $0.user == user } }
 
     /// Removes the matching tokens one by one, because `filter` would rehash all the remaining ones.
-    private mutating func remove(where isRemoved: (Token) -> Bool) {
-        for token in known.compactMap({ isRemoved($0.value) ? $0.key : nil }) { known[token] = nil }
+    private mutating func remove(where shouldRemove: (Token) -> Bool) {
+        for token in known.compactMap({ shouldRemove($0.value) ? $0.key : nil }) { known[token] = nil }
     }
 
     package mutating func removeAll() { known = [:] }

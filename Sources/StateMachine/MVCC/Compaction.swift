@@ -50,7 +50,7 @@ struct Compaction {
     var finished: Revision
     /// Whether to save `hash` so it can be compared with other members'. Like etcd, we don't if the compaction had to
     /// wait for an earlier one, or was resumed after a restart, when some revisions may already be gone.
-    var isWhole = false
+    var savesHash = false
     /// A linked list of changes that have been removed from the index but not yet freed.
     var chain = KeyTable.none
     /// The running hash of the revisions scanned in the backend so far (see `remember` in KeyspaceHash.swift).
@@ -87,15 +87,15 @@ extension Store {
         // If a compaction is already running, this one waits and `finish` starts it. Starting over at the new revision
         // would be correct too, but if requests arrived faster than we can scan the index, we'd never get as far as
         // deleting anything from the backend.
-        if !isCompacting { beginCompaction(isWhole: true) }
+        if !isCompacting { beginCompaction(savesHash: true) }
         buffer.append(header: header, revision: revision)
     }
 
     /// Starts deleting the history before `compacted`. One scan covers all the compactions that were queued.
-    mutating func beginCompaction(isWhole: Bool) {
+    mutating func beginCompaction(savesHash: Bool) {
         compaction = Compaction(
-            phase: .index(next: 0), target: compacted, finished: compaction.finished, isWhole: isWhole,
-            hash: HashCursor.start, keepsAny: index.raise != nil, event: compaction.queuedEvent)
+            phase: .index(next: 0), target: compacted, finished: compaction.finished, savesHash: savesHash,
+            hash: HashCursor.start, keepsAny: index.bumpedRevision != nil, event: compaction.queuedEvent)
     }
 
     /// Whether a compaction is waiting for the one in progress.
@@ -207,7 +207,7 @@ extension Store {
         // removed the tombstone first and then crashed, the index would be rebuilt from the put alone, and the key
         // would come back to life. In our order, as long as any of a key's changes up to C remain, the newest one does
         // too, so the repeated compaction makes the same decisions.
-        var gone: [StoredKey] = []
+        var obsolete: [StoredKey] = []
         var next: KeyRevision?
         var history = try History(of: backend, from: first)
         var examined = 0
@@ -220,7 +220,7 @@ extension Store {
 
             // Charge one work unit for examining the revision, and one because we'll probably delete it.
             budget.spend(2, bytes: history.value.count)
-            if try !keeps(history) { gone.append(history.stored) }
+            if try !keeps(history) { obsolete.append(history.stored) }
             try history.next()
         }
 
@@ -229,13 +229,13 @@ extension Store {
         try onFile { () throws(BoltError) in
             // Going backward is an optimization. Deleting a leaf's first key also updates the branches above it, and
             // this way that happens once per leaf instead of once per key.
-            for stored in gone.reversed() {
+            for stored in obsolete.reversed() {
                 let key = stored.bytes
                 _ = try key.withView { (key) throws(BoltError) in try backend.delete(key, in: .key) }
             }
         }
-        compactedChanges += gone.count
-        if trace.isOn { reportStep(examined: examined, gone) }
+        compactedChanges += obsolete.count
+        if trace.isOn { reportStep(examined: examined, obsolete) }
         if let next { compaction.phase = .file(next: next) } else { try finish(in: &backend) }
     }
 
@@ -265,12 +265,12 @@ extension Store {
         // The finished mark goes in the same batch as the last deletions. If it reached disk before them, a member that
         // crashed in between wouldn't repeat the compaction, and obsolete revisions would be left behind (MVCC-G2).
         try mark(Compaction.finishedMark, compaction.target, in: &backend)
-        if compaction.isWhole {
+        if compaction.savesHash {
             remember(KeyspaceHash(revision: compaction.target, compacted: compaction.finished, hash: compaction.hash))
         }
         compaction.finished = compaction.target
         compaction.phase = .idle
         if trace.isOn { reportCompactionDone() }
-        if isCompactionQueued { beginCompaction(isWhole: false) }
+        if isCompactionQueued { beginCompaction(savesHash: false) }
     }
 }

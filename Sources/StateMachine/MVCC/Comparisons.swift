@@ -32,7 +32,7 @@ struct Choice {
     /// The transaction being evaluated and its remaining comparisons, or nil once we're done.
     private var txn: (request: TxnRequest.View, comparisons: RepeatedView<Compare.View>.Iterator)?
     /// A stack of nested transactions that are waiting to be evaluated.
-    private var later: [TxnRequest.View] = []
+    private var pending: [TxnRequest.View] = []
     /// The comparison in progress, which remembers its position in the key range across a pause.
     private var comparison: Comparison?
 
@@ -50,16 +50,16 @@ struct Choice {
             answers.append(succeeded)
 
             // Push the transactions nested in the chosen branch. Those in the other branch won't run, so we skip them.
-            let first = later.count
+            let first = pending.count
             for operation in succeeded ? request.success : request.failure {
-                if case .requestTxn(let nested) = operation.request { later.append(nested) }
+                if case .requestTxn(let nested) = operation.request { pending.append(nested) }
             }
 
             // Reverse the ones we just pushed so the first is on top, and move on to the top of the stack. This visits
             // transactions depth-first in request order. `Branch` consumes the answers in that order, so any other
             // would match them to the wrong transactions.
-            if later.count > first + 1 { later[first...].reverse() }
-            txn = later.popLast().map { ($0, $0.compare.makeIterator()) }
+            if pending.count > first + 1 { pending[first...].reverse() }
+            txn = pending.popLast().map { ($0, $0.compare.makeIterator()) }
         }
     }
 
@@ -108,37 +108,37 @@ private struct Comparison {
         // Reduce every kind of comparison to two integers, then apply the operator. A missing key's version, revisions
         // and lease all count as 0, so clients can write "created == 0" to test that a key doesn't exist.
         var actual: Int64 = 0
-        var wanted: Int64 = 0
+        var expected: Int64 = 0
         switch request.target {
         case .value:
             // Protobuf can't tell a missing value from an empty one here, so as in etcd, comparing a missing key's
             // value is always false, even with "not equal".
             guard let found else { return false }
-            var wantedValue = ByteView()
-            if case .value(let value) = request.targetUnion { wantedValue = value }
+            var expectedValue = ByteView()
+            if case .value(let value) = request.targetUnion { expectedValue = value }
             let value = try reader.keyValue(found).value
 
-            // Comparing the bytes gives a negative number, zero or a positive number, so `wanted` stays 0.
-            actual = Int64(reader.compare(value, wantedValue))
+            // Comparing the bytes gives a negative number, zero or a positive number, so `expected` stays 0.
+            actual = Int64(reader.compare(value, expectedValue))
         case .version:
             if let found { actual = try reader.numbers(of: found).version }
-            if case .version(let number) = request.targetUnion { wanted = number }
+            if case .version(let number) = request.targetUnion { expected = number }
         case .create:
             if let found { actual = try reader.numbers(of: found).created }
-            if case .createRevision(let number) = request.targetUnion { wanted = number.rawValue }
+            if case .createRevision(let number) = request.targetUnion { expected = number.rawValue }
         case .mod:
             actual = found?.main ?? 0
-            if case .modRevision(let number) = request.targetUnion { wanted = number.rawValue }
+            if case .modRevision(let number) = request.targetUnion { expected = number.rawValue }
         case .lease:
             if let found { actual = try reader.lease(of: found) }
-            if case .lease(let number) = request.targetUnion { wanted = number.rawValue }
+            if case .lease(let number) = request.targetUnion { expected = number.rawValue }
         case .unrecognized: break
         }
         return switch request.result {
-        case .equal: actual == wanted
-        case .notEqual: actual != wanted
-        case .greater: actual > wanted
-        case .less: actual < wanted
+        case .equal: actual == expected
+        case .notEqual: actual != expected
+        case .greater: actual > expected
+        case .less: actual < expected
         case .unrecognized: true
         }
     }

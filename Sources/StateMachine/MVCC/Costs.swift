@@ -52,9 +52,9 @@ extension Store {
         // A comparison over a range stops at the first key that fails it. Assume the worst, which is that none does.
         var valueBytes = 0
         if case .value(let value) = compare.targetUnion { valueBytes = value.count }
-        let readsFile = compare.target == .value || compare.target == .lease
+        let readsBackend = compare.target == .value || compare.target == .lease
         index.forEachRow(from: compare.key, to: RangeEnd(compare.rangeEnd)) { _ in
-            budget.spend(readsFile ? Self.costOfStoredKeyValue : 1, bytes: valueBytes)
+            budget.spend(readsBackend ? Self.costOfStoredKeyValue : 1, bytes: valueBytes)
             return !budget.isSpent
         }
     }

@@ -94,8 +94,8 @@ extension Store {
 
         // If a recent compaction at exactly this revision saved its hash, return that. We check this first because it
         // works even if the revision has since been compacted away.
-        if wanted > .zero, let known = compactionHashes.first(where: { $0.revision == wanted }) {
-            let cursor = HashCursor(known, current: revision)
+        if wanted > .zero, let saved = compactionHashes.first(where: { $0.revision == wanted }) {
+            let cursor = HashCursor(saved, current: revision)
             cursor.phase = .done
             cursor.isOpen = false
             return cursor
@@ -112,7 +112,7 @@ extension Store {
 
         // A snapshot restore can bump the revision by storing a change with no key. That counts as an existing key, but
         // it has no row, so the search wouldn't find it.
-        cursor.keepsAny = index.raise != nil
+        cursor.keepsAny = index.bumpedRevision != nil
         return cursor
     }
 
@@ -182,7 +182,7 @@ extension Store {
                 return
             }
             budget.spend(bytes: history.value.count)
-            if try counts(history, cursor) {
+            if try isIncluded(history, cursor) {
                 let hash = CRC32C.checksum(history.storedBytes, continuing: cursor.result.hash)
                 cursor.result.hash = CRC32C.checksum(history.value, continuing: hash)
             }
@@ -192,7 +192,7 @@ extension Store {
     }
 
     /// Whether the revision under `history`, which is at most R, belongs in the hash. See the table in the file header.
-    private func counts(_ history: History, _ cursor: HashCursor) throws(StoreError) -> Bool {
+    private func isIncluded(_ history: History, _ cursor: HashCursor) throws(StoreError) -> Bool {
         let stored = history.stored
 
         // Compaction hasn't touched anything after C, so every member has it.

@@ -77,31 +77,31 @@ package struct OperationCounts: Sendable {
     /// The total size of all keys and values that have been put.
     package private(set) var putBytes = 0
     /// Range requests, puts and deletes combined.
-    private var all = 0
-    /// The value of `all` when the current transaction began.
-    private var before = 0
+    private var total = 0
+    /// The value of `total` when the current transaction began.
+    private var totalAtTxnStart = 0
 
-    package var gets: Int { all - puts - deletions }
+    package var gets: Int { total - puts - deletions }
 
-    mutating func countGet(_ count: Int = 1) { all += count }
+    mutating func countRange(_ count: Int = 1) { total += count }
 
     mutating func countPut(bytes: Int) {
-        all += 1
+        total += 1
         puts += 1
         putBytes += bytes
     }
 
     mutating func countDeletion() {
-        all += 1
+        total += 1
         deletions += 1
     }
 
-    mutating func beginTransaction() { before = all }
-    mutating func endTransaction() { if all > before + 1 { transactions += 1 } }
+    mutating func beginTransaction() { totalAtTxnStart = total }
+    mutating func endTransaction() { if total > totalAtTxnStart + 1 { transactions += 1 } }
 
     /// Counts a write transaction's comparisons separately, because etcd runs them in their own read transaction.
     mutating func endComparisons(of txn: TxnRequest.View) {
-        guard all > before, !RequestCheck.isReadOnly(txn) else { return }
+        guard total > totalAtTxnStart, !RequestCheck.isReadOnly(txn) else { return }
         endTransaction()
         beginTransaction()
     }
@@ -125,7 +125,7 @@ package struct Store: ~Copyable {
     /// The changes made by the latest write, in order. The next write clears them.
     package internal(set) var changes: [Change] = []
     /// Whether any key in `changes` has a lease or just lost one. If not, the state machine can skip lease bookkeeping.
-    package internal(set) var concernsLeases = false
+    package internal(set) var affectsLeases = false
 
     package internal(set) var operations = OperationCounts()
     /// The number of changes that compactions have deleted since the store was opened.
@@ -170,7 +170,7 @@ package struct Store: ~Copyable {
     mutating func clearChanges() {
         if changes.capacity > 4096 { changes = [] }
         changes.removeAll(keepingCapacity: true)
-        concernsLeases = false
+        affectsLeases = false
     }
 
     /// Checks the index's invariants for tests. Returns a description of the first violation, or nil.

@@ -101,7 +101,7 @@ extension Store {
     mutating func execute(_ request: PutRequest.View, in backend: inout Backend) throws(StoreError) -> OperationResult {
         var value = request.value
         var lease = request.lease
-        if request.prevKV || request.ignoreValue || request.ignoreLease { operations.countGet() }
+        if request.prevKV || request.ignoreValue || request.ignoreLease { operations.countRange() }
 
         // With `ignore_value` or `ignore_lease`, the client wants to keep that field as it is. Every version is stored
         // in full, so we copy the field from the latest one. Reading at `.max` includes this write's own changes.
@@ -130,7 +130,7 @@ extension Store {
         _ request: DeleteRangeRequest.View, in backend: inout Backend
     ) throws(StoreError) -> OperationResult {
         operations.countDeletion()
-        if request.prevKV { operations.countGet() }
+        if request.prevKV { operations.countRange() }
 
         // Note where we are in the history before deleting anything. If the client asked for `prev_kv`, reading the
         // range as of this point will return exactly the key-value pairs we deleted.
@@ -161,7 +161,7 @@ extension Store {
         // create revision and its version goes up by one. A new or previously deleted key starts at version 1.
         let at = nextChange
         let (row, created, version, hadLease) = index.put(key, at: at, hasLease: lease != .none)
-        if hadLease || lease != .none { concernsLeases = true }
+        if hadLease || lease != .none { affectsLeases = true }
 
         // Append the key-value pair to the backend under its revision. The index is never saved, so this record has to
         // include everything needed to rebuild it after a restart.
@@ -181,7 +181,7 @@ extension Store {
     /// Adds a tombstone for a key to both the index and the backend. The key must exist.
     private mutating func delete(_ row: UInt32, in backend: inout Backend) throws(StoreError) {
         let at = nextChange
-        if index.delete(row, at: at) { concernsLeases = true }
+        if index.delete(row, at: at) { affectsLeases = true }
 
         // The old versions stay in the backend for reads at earlier revisions. Without a tombstone after them, the key
         // would come back when the index is rebuilt, and a watcher replaying the history would miss the delete.

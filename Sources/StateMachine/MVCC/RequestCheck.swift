@@ -79,8 +79,8 @@ package enum RequestCheck {
         // Then look for duplicate writes. Only one branch will run, so each is checked on its own. A lone operation has
         // nothing to conflict with, unless it's a nested transaction.
         for branch in [txn.success, txn.failure] {
-            let hasInner = branch.contains { if case .requestTxn = $0.request { true } else { false } }
-            if branch.count < 2, !hasInner { continue }
+            let hasNested = branch.contains { if case .requestTxn = $0.request { true } else { false } }
+            if branch.count < 2, !hasNested { continue }
             var writes = Writes()
             if !writes.collect(branch) { return .duplicateKey }
         }

@@ -88,12 +88,12 @@ extension Store {
     }
 
     @inline(never)
-    mutating func reportStep(examined: Int, _ gone: [StoredKey]) {
-        compaction.removed += gone.count
+    mutating func reportStep(examined: Int, _ obsolete: [StoredKey]) {
+        compaction.removed += obsolete.count
         trace.emit(
             CompactionStep(
                 revision: compaction.target, examined: examined,
-                removed: gone.map { TraceRevision(main: $0.revision.main, sub: Int($0.revision.sub)) }),
+                removed: obsolete.map { TraceRevision(main: $0.revision.main, sub: Int($0.revision.sub)) }),
             because: compaction.event)
     }
 

@@ -171,7 +171,7 @@ extension Store {
         _ request: TxnRequest.View, _ choice: inout Choice, _ reader: inout Reader
     ) throws(StoreError) -> Branch {
         try choice.evaluate(in: self, &reader)
-        operations.countGet(choice.count)
+        operations.countRange(choice.count)
         operations.endComparisons(of: request)
         var answers = choice.answers.makeIterator()
         return Branch(of: request, &answers)
@@ -231,7 +231,7 @@ extension Store {
 
     /// Plans a range request inside a write transaction, without reading any keys.
     private mutating func describe(_ range: RangeRequest.View) throws(StoreError) -> OperationResult {
-        operations.countGet()
+        operations.countRange()
 
         // Every member applies the transaction, but only the one the client is waiting on needs the keys. The store
         // keeps old versions, so it's enough to note which changes the request may see and let that member read them
@@ -252,7 +252,7 @@ extension Store {
         for operation in branch.operations {
             switch operation {
             case .range(let range):
-                operations.countGet()
+                operations.countRange()
                 let plan = try RangePlan(range, current: txn.revision, compacted: txn.compacted)
                 results.append(.range(at: txn.revision, PlannedRange(plan)))
             case .txn(let nested): results.append(try describe(nested, of: txn))

@@ -23,7 +23,7 @@ internal import JSON
 /// A member as the rest of the cluster sees it.
 package struct ClusterPeer: Hashable, Sendable {
     package let id: MemberID
-    /// Empty until the member has started for the first time.
+    /// Initial members are named at bootstrap. For a member added later, this is empty until it first starts.
     package var name: String
     /// Where other members reach it.
     package var peerURLs: [String]
@@ -42,7 +42,8 @@ package struct ClusterPeer: Hashable, Sendable {
         self.isLearner = isLearner
     }
 
-    /// Whether the member has ever started, judging by whether it has a name. It may not be running now.
+    /// Whether the member has ever started, judging by whether it has a name. It may not be running now, and the
+    /// cluster's initial members always count as started.
     var hasStarted: Bool { !name.isEmpty }
 
     /// The member in the form that the `Cluster` gRPC service returns.

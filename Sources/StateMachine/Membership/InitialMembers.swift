@@ -38,8 +38,8 @@ extension Bootstrap.InitialMember {
             } catch {
                 throw InitialMembersError("error setting up initial cluster: \(error)\(hint(for: words[0], words[1]))")
             }
-            if let position = members.firstIndex(where: { $0.name.exact == words[0].exact }) {
-                members[position].peerURLs.append(url)
+            if let index = members.firstIndex(where: { $0.name.exact == words[0].exact }) {
+                members[index].peerURLs.append(url)
             } else {
                 members.append(Bootstrap.InitialMember(name: String(words[0]), peerURLs: [url]))
             }

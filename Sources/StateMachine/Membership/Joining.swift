@@ -54,7 +54,7 @@ package struct RunningCluster: Sendable {
         // Check for data loss first. A wiped member that restarts with its original flags derives the same member ID
         // and cluster ID as before, so it would pass the next check.
         let ownID = bootstrap.membership.ownID
-        if members.contains(where: { $0.id == ownID && !$0.clientURLs.isEmpty }) { return lost(ownID, own) }
+        if members.contains(where: { $0.id == ownID && !$0.clientURLs.isEmpty }) { return dataLossMessage(ownID, own) }
 
         // If the cluster IDs match, the others are bootstrapping the same cluster and just got there first.
         guard id != bootstrap.membership.clusterID else { return nil }
@@ -63,11 +63,11 @@ package struct RunningCluster: Sendable {
         // know it under a different ID, so look it up by peer URLs. It has either lost its data, been added but started
         // with the wrong flags, or never been added at all.
         let known = members.first { $0.peerURLs.exact.sorted() == own.peerURLs.exact.sorted() }
-        if let known, !known.clientURLs.isEmpty { return lost(known.id, own) }
+        if let known, !known.clientURLs.isEmpty { return dataLossMessage(known.id, own) }
         return
             "the other members in --initial-cluster already run the cluster \(id), and this member would start another "
             + "one, \(bootstrap.membership.clusterID). To join the running cluster, "
-            + (known == nil ? "add this member first (\(addition(of: own))), then " : "")
+            + (known == nil ? "add this member first (\(addCommand(for: own))), then " : "")
             + "start it with --initial-cluster-state=existing and --initial-cluster=\(list(with: own)). If it should be "
             + "one of the first members, start all of them with the same --initial-cluster and --initial-cluster-token."
     }
@@ -77,7 +77,9 @@ package struct RunningCluster: Sendable {
     /// snapshot restore, which only changes the advice.
     package func objection(toReturnOf own: ClusterPeer, isRestored: Bool = false) -> String? {
         guard members.contains(where: { $0.id == own.id && !$0.clientURLs.isEmpty }) else { return nil }
-        guard isRestored else { return lost(own.id, Bootstrap.InitialMember(name: own.name, peerURLs: own.peerURLs)) }
+        guard isRestored else {
+            return dataLossMessage(own.id, Bootstrap.InitialMember(name: own.name, peerURLs: own.peerURLs))
+        }
         return "member \(own.id) was restored from a snapshot, but its old cluster still runs with the same IDs. "
             + "To go back to the snapshot, stop all members, and restore each of them with a new "
             + "--initial-cluster-token. To keep the data of the running cluster instead, start this member with the "
@@ -104,11 +106,11 @@ package struct RunningCluster: Sendable {
             }
             throw JoiningError(
                 "error validating peerURLs: no member of the cluster \(id) has the peer URLs of \(own.name). "
-                    + (correction ?? "Add it first: ") + addition(of: own))
+                    + (correction ?? "Add it first: ") + addCommand(for: own))
         }
 
         // If that ID has run before, taking it over with an empty log would forget its votes and acknowledgments.
-        guard member.clientURLs.isEmpty else { throw JoiningError(lost(member.id, own)) }
+        guard member.clientURLs.isEmpty else { throw JoiningError(dataLossMessage(member.id, own)) }
 
         // As in etcd, `--initial-cluster` must list exactly the cluster's current members.
         let advice = "Start this member with --initial-cluster=\(list(with: own))"
@@ -145,11 +147,11 @@ package struct RunningCluster: Sendable {
     // MARK: Advice for the operator
 
     /// Builds the error message for a member that has lost its data, including the steps to replace it.
-    private func lost(_ member: MemberID, _ own: Bootstrap.InitialMember) -> String {
+    private func dataLossMessage(_ member: MemberID, _ own: Bootstrap.InitialMember) -> String {
         let voters = members.filter { !$0.isLearner }
         let quorum = voters.count / 2 + 1
         let problem = "member \(member) has already been bootstrapped, but its data directory is empty."
-        let join = "then \(addition(of: own)), then start it with --initial-cluster-state=existing"
+        let join = "then \(addCommand(for: own)), then start it with --initial-cluster-state=existing"
 
         // Removing the member takes a committed entry, so the other voters have to form a quorum without it. If they
         // can't, as in a two-member cluster, the operator has to force a new cluster.
@@ -165,7 +167,7 @@ package struct RunningCluster: Sendable {
             + "directories to `etcdutl recover`"
     }
 
-    private func addition(of own: Bootstrap.InitialMember) -> String {
+    private func addCommand(for own: Bootstrap.InitialMember) -> String {
         "etcdctl member add \(own.name) --peer-urls=\(own.peerURLs.joined(separator: ","))"
     }
 

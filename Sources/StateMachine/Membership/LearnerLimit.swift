@@ -25,7 +25,7 @@ package import Identifiers
 /// The configured learner limit, plus what's needed to repeat earlier decisions during replay.
 package struct LearnerLimit: Sendable {
     /// The value of `--max-learners`.
-    fileprivate var setting = 1
+    fileprivate var maxLearners = 1
     /// The backend's applied index when it was loaded. Entries up to this index are replays.
     fileprivate var storedIndex = LogIndex.zero
     /// Every member the backend knew of at that point, whether current or removed.
@@ -37,7 +37,7 @@ extension Membership {
     package mutating func limitLearners(to count: Int, after backend: borrowing Backend) throws(BoltError) {
         let keys = try Self.keys(of: .members, in: backend) + Self.keys(of: .membersRemoved, in: backend)
         let ids = keys.compactMap { UInt64($0.lossyText, radix: 16) }.map { MemberID(rawValue: $0) }
-        learnerLimit = LearnerLimit(setting: count, storedIndex: backend.applied.index, storedIDs: ids)
+        learnerLimit = LearnerLimit(maxLearners: count, storedIndex: backend.applied.index, storedIDs: ids)
     }
 
     /// Whether the entry at `index` may add `id` as a learner. A nil `index` means a new entry.
@@ -51,7 +51,7 @@ extension Membership {
 
         // A new entry is checked against the limit. While the cluster version is below 3.6, some members may allow only
         // one learner, so we ignore the flag and do the same. If the version is still undecided, the flag applies.
-        let hasSetting = version?.decided.map { Release($0).has(.learners) } ?? true
-        return learners.count < (hasSetting ? learnerLimit.setting : 1)
+        let isConfigurable = version?.decided.map { Release($0).has(.learners) } ?? true
+        return learners.count < (isConfigurable ? learnerLimit.maxLearners : 1)
     }
 }

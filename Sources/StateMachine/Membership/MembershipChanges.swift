@@ -160,7 +160,7 @@ extension Membership {
     package mutating func apply(_ request: V2Request) throws(MembershipError) {
         // QGET is the v2 API's linearizable read. It goes through the log but doesn't change anything.
         if request.method == "QGET" { return }
-        try Self.rejectOldWrite(request)
+        try Self.rejectV2ClientWrite(request)
 
         // With client requests ruled out, that leaves two that etcd makes itself: PUT /0/version and PUT
         // /0/members/ID/attributes.
@@ -183,12 +183,12 @@ extension Membership {
     }
 
     /// Throws if the request would modify or expire client data in etcd's v2 store: keys (under /1) or users (/2).
-    package static func rejectOldWrite(_ request: V2Request) throws(MembershipError) {
+    package static func rejectV2ClientWrite(_ request: V2Request) throws(MembershipError) {
         // This server keeps v2 API keys in the v3 store, so it has no v2 store to apply such a request to. Skipping it
         // would silently lose the user's data, so we report an error with the path instead. SYNC is the request that
         // etcd uses to expire v2 keys.
-        let isOfClient = request.path.hasPrefix("/1") || request.path.hasPrefix("/2")
-        if request.method == "SYNC" || (isOfClient && request.method != "QGET") {
+        let isClientPath = request.path.hasPrefix("/1") || request.path.hasPrefix("/2")
+        if request.method == "SYNC" || (isClientPath && request.method != "QGET") {
             throw .v2Store(found: "the log has the v2 request \(request.method) \(request.path)")
         }
     }

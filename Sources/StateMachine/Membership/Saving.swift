@@ -107,8 +107,8 @@ extension Membership {
         for peer in peers {
             let key = ByteSlice(utf8: peer.id.description)
             let text = peer.json
-            let stored = try backend.get(key.view, in: .members).map { $0 == text.view } ?? false
-            if !stored { unsaved.note(peer.id) }
+            let isUpToDate = try backend.get(key.view, in: .members).map { $0 == text.view } ?? false
+            if !isUpToDate { unsaved.note(peer.id) }
         }
         for id in removed {
             let key = ByteSlice(utf8: id.description)
@@ -116,8 +116,8 @@ extension Membership {
         }
         if let version {
             let text = ByteSlice(utf8: version.description)
-            let stored = try backend.get(ClusterKey.version.view, in: .cluster).map { $0 == text.view } ?? false
-            if !stored { unsaved.version = true }
+            let isUpToDate = try backend.get(ClusterKey.version.view, in: .cluster).map { $0 == text.view } ?? false
+            if !isUpToDate { unsaved.version = true }
             try Self.setStorageVersion(version, in: &backend)
         }
         try save(to: &backend)

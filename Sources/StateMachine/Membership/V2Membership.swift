@@ -44,7 +44,7 @@ extension Membership {
         // We only keep what's under /0. If we ignored v2 keys or users, our next snapshot would silently delete them,
         // so refuse to load the snapshot and tell the operator which path we found.
         let root = try Self.root(of: data)
-        if let path = root.oldKey { throw .v2Store(found: "the snapshot has the v2 key \(path)") }
+        if let path = root.firstV2Key { throw .v2Store(found: "the snapshot has the v2 key \(path)") }
 
         // Collect the current and removed members. The JSON can have them in any order, but both lists must be sorted
         // by ID (Membership-U1).
@@ -82,7 +82,9 @@ extension Membership {
     }
 
     /// Returns the path of some v2 API data (keys, users or roles) in a snapshot, or nil if there is none.
-    package static func oldKey(in data: ByteView) throws(MembershipError) -> String? { try root(of: data).oldKey }
+    package static func firstV2Key(in data: ByteView) throws(MembershipError) -> String? {
+        try root(of: data).firstV2Key
+    }
 
     private static func id(named name: String) throws(MembershipError) -> MemberID {
         guard let number = UInt64(name, radix: 16) else {
@@ -169,7 +171,7 @@ extension JSONValue {
     fileprivate var value: String? { self["Value"]?.string }
 
     /// The path of the first v2 API data under this root, meaning anything other than `/0` and an empty `/1`.
-    fileprivate var oldKey: String? {
+    fileprivate var firstV2Key: String? {
         for (name, node) in children where name != "0" {
             if name == "1", node.children.isEmpty { continue }
             if let (_, child) = node.children.first, let path = child["Path"]?.string { return path }

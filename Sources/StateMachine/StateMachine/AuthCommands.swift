@@ -19,7 +19,7 @@ import Protobuf
 
 extension StateMachine {
     /// Applies a command that changes users or roles, or that enables or disables auth.
-    mutating func changeUsers(
+    mutating func applyAuthChange(
         _ command: Command, _ header: HeaderFields, into bytes: inout ByteBuffer
     ) throws(StopReason) -> Outcome {
         // Make the change in memory, where permission checks look. If it's accepted, save it in the same backend batch
@@ -65,7 +65,7 @@ extension StateMachine {
     }
 
     /// Applies a command that only reads users and roles, or that logs a user in. Neither saves anything.
-    mutating func readUsers(
+    mutating func applyAuthQuery(
         _ command: Command, _ header: ResponseHeader, into bytes: inout ByteBuffer
     ) throws(StopReason) -> Outcome {
         switch command.kind {

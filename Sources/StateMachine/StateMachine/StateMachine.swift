@@ -169,8 +169,8 @@ package struct StateMachine: ~Copyable {
         // Before 3.1, etcd put range requests in the log. They change nothing, and nobody is waiting for them.
         case .nothing, .range: break
         case .authenticate, .authStatus, .authUserGet, .authUserList, .authRoleGet, .authRoleList:
-            return try readUsers(command, header.response(at: store.revision), into: &bytes)
-        case let kind where kind.isAuth: return try changeUsers(command, header, into: &bytes)
+            return try applyAuthQuery(command, header.response(at: store.revision), into: &bytes)
+        case let kind where kind.isAuth: return try applyAuthChange(command, header, into: &bytes)
         default: throw command.unsupported
         }
         return .applied()
@@ -182,7 +182,7 @@ package struct StateMachine: ~Copyable {
     ) throws(StopReason) -> Outcome {
         do throws(StoreError) {
             let result = try body(&self)
-            if store.concernsLeases { attachChangedKeys() }
+            if store.affectsLeases { attachChangedKeys() }
             return .applied(result)
         } catch {
             // A rejection, such as a missing lease, happens on every member, and the store raises it before changing

@@ -140,7 +140,7 @@ extension StateMachine {
             // v2 requests are replayed on every startup, so check them whatever their index. We can apply the ones
             // about membership, but not writes to the keys or users in etcd's v2 store.
             guard command.kind == .v2, let request = try? command.request(V2Request.self) else { continue }
-            do { try Membership.rejectOldWrite(request) } catch { throw StopReason(error.description) }
+            do { try Membership.rejectV2ClientWrite(request) } catch { throw StopReason(error.description) }
         }
     }
 

@@ -139,13 +139,13 @@ extension WatchHub {
     private mutating func gatherReaders(_ store: borrowing Store, _ header: HeaderFields, span: Int) {
         // There may be thousands of unsynced watchers that can't join this slice. Cap the number of streams and
         // watchers we look at, so the search doesn't hold up other requests.
-        var examinations = limits.readersInSlice * 4
-        while scan.readers.count < limits.readersInSlice, examinations > 0, let stream = scan.queue.popFirst() {
+        var visitsLeft = limits.readersInSlice * 4
+        while scan.readers.count < limits.readersInSlice, visitsLeft > 0, let stream = scan.queue.popFirst() {
             guard streams[stream].isOpen else {
                 requeue(stream)
                 continue
             }
-            examinations -= 1
+            visitsLeft -= 1
 
             // Pass over a stream whose client isn't keeping up, since there's no point in reading events we can't send.
             if parkIfClientIsBlocked(stream) { continue }
@@ -155,8 +155,8 @@ extension WatchHub {
             // Offer the slice to this stream's unsynced watchers. One that joins leaves the list, so save its link
             // first.
             var row = streams[stream].unsynced.first
-            while row != .none, scan.readers.count < limits.readersInSlice, examinations > 0 {
-                examinations -= 1
+            while row != .none, scan.readers.count < limits.readersInSlice, visitsLeft > 0 {
+                visitsLeft -= 1
                 let following = watchers[row].after
                 considerReader(row, store, header, span: span)
                 row = following

@@ -101,7 +101,7 @@ struct EventMatch: Comparable {
 struct EventBatch {
     /// The changes that at least one watcher receives.
     var changes: [WatchChange] = []
-    /// Which watcher receives which change. Sorting groups them by watcher, with each one's changes in order (Watch-W1).
+    /// Who gets which change. Sorting groups them by watcher, with each one's changes in order (Watch-W1).
     var matches: [EventMatch] = []
     /// The ranges that contain the current key.
     var ranges: [RangeRow] = []

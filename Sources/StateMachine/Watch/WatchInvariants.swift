@@ -1,8 +1,8 @@
 // WatchInvariants.swift: checking that the hub's lists, counters and watcher states agree.
 //
 // A watcher that ends up in the wrong list may just stop getting events, long after the bug that put it there. To catch
-// that early, tests call `checkRules` after every step. It recounts the watchers from scratch and compares the results
-// with the hub's own bookkeeping.
+// that early, tests call `checkInvariants` after every step. It recounts the watchers from scratch and compares the
+// results with the hub's own bookkeeping.
 //
 // Guarantees about event order can't be checked by looking at a single state. WatchModelTests covers those by comparing
 // every event against a simple model.
@@ -16,7 +16,7 @@ import Identifiers
 
 extension WatchHub {
     /// Crashes the process if an invariant is violated.
-    package func checkRules() {
+    package func checkInvariants() {
         // First count the watchers by scanning the table, which doesn't rely on any list. Then count them again by
         // following the streams' and ranges' lists. A watcher that has dropped out of its list shows up as a mismatch.
         var alive = 0
@@ -66,9 +66,9 @@ extension WatchHub {
                 "Watch-W2: stream \(stream.id.rawValue) has a wrong number of unsynced watchers")
 
             // A stream that has unsynced watchers and isn't blocked must be queued, or they might never catch up.
-            let shouldWait = stream.unsyncedCount > 0 && stream.outstandingBytes <= limits.streamBytes
+            let shouldBeQueued = stream.unsyncedCount > 0 && stream.outstandingBytes <= limits.streamBytes
             precondition(
-                stream.isQueued || !shouldWait, "Watch-W1: stream \(stream.id.rawValue) is not in the queue")
+                stream.isQueued || !shouldBeQueued, "Watch-W1: stream \(stream.id.rawValue) is not in the queue")
         }
         precondition(bytes == memory.eventBytes, "\(bytes) bytes of events are unread, counted \(memory.eventBytes)")
         precondition(

@@ -113,9 +113,9 @@ extension WatchHub {
     private mutating func schedule(_ stream: StreamRow) {
         // Add up to 10% of jitter, so that a thousand streams opened together don't all send at once. This module has
         // no random number generator, so we hash the stream's ID instead.
-        let spread = UInt64(max(limits.progressMilliseconds / 10, 1))
-        let share = (streams[stream].id.rawValue &* 0x9E37_79B9_7F4A_7C15) >> 32
-        let next = progress.now + limits.progressMilliseconds + Int64(share % spread)
+        let maxJitter = UInt64(max(limits.progressMilliseconds / 10, 1))
+        let hash = (streams[stream].id.rawValue &* 0x9E37_79B9_7F4A_7C15) >> 32
+        let next = progress.now + limits.progressMilliseconds + Int64(hash % maxJitter)
         streams[stream].nextProgress = next
         progress.nextDue = min(progress.nextDue ?? next, next)
     }

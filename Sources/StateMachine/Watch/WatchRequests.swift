@@ -35,7 +35,7 @@ extension WatchHub {
         guard let stream = streams.find(id) else { return }
         switch try WatchRequest(decoding: message).requestUnion {
         case .createRequest(let request):
-            if let error { return refuse(error.watchText, on: stream, store, header) }
+            if let error { return reject(error.watchText, on: stream, store, header) }
             create(request, on: stream, store, header)
 
             // If that exceeded the memory limit for watchers, evict some from the client that uses the most.
@@ -66,13 +66,13 @@ extension WatchHub {
         let first: ByteSlice = request.key.isEmpty ? [0] : request.key
         let end = RangeEnd(request.rangeEnd.view)
         if let rejection = rejection(of: request, first, end, on: stream) {
-            return refuse(rejection.rawValue, on: stream, store, header)
+            return reject(rejection.rawValue, on: stream, store, header)
         }
 
         // Acknowledge first, so the client learns the watch ID before any event carries it. The client can pick the ID
         // itself, or send 0 to have us assign one.
         var response = WatchResponse(header: header.response(at: store.revision), created: true)
-        response.watchID = request.watchID == 0 ? freeID(on: stream) : request.watchID
+        response.watchID = request.watchID == 0 ? assignID(on: stream) : request.watchID
         reply(response, to: stream)
 
         var watcher = Watcher()
@@ -103,7 +103,7 @@ extension WatchHub {
     }
 
     /// Tells the client that its create request was rejected.
-    private mutating func refuse(
+    private mutating func reject(
         _ reason: String, on stream: StreamRow, _ store: borrowing Store, _ header: HeaderFields
     ) {
         reply(
@@ -138,7 +138,7 @@ extension WatchHub {
     }
 
     /// Assigns a watch ID that isn't in use on this stream, normally by counting up from 0.
-    private mutating func freeID(on stream: StreamRow) -> Int64 {
+    private mutating func assignID(on stream: StreamRow) -> Int64 {
         var attempts = 0
         var id = streams[stream].nextID
 

@@ -234,7 +234,7 @@ package struct Backend: ~Copyable {
     /// until after a commit. If a compaction didn't wait for that, the file would grow even as its data shrank.
     package var mayCompact: Bool {
         let isWriting = changes > 0 || file.batchesInFlight > 0
-        return !isCongested && !(isWriting && file.replacedTooMuch)
+        return !isCongested && !(isWriting && file.hasTooManyPendingPages)
     }
 
     // MARK: Versions

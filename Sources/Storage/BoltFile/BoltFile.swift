@@ -76,14 +76,14 @@ package struct BoltFile: ~Copyable {
     /// The batches that `freeze` has returned but that aren't durable yet, oldest first.
     var inFlight: [InFlight] = []
     /// The pinned versions, which are snapshots that readers are still using, each with a count of its readers.
-    var pins: [(transaction: UInt64, highWater: UInt64, users: Int)] = []
+    var pins: [(transaction: UInt64, highWater: UInt64, readers: Int)] = []
     /// Set by defragmentation to make the next batch truncate the file as far as it safely can (Commit.swift).
-    var isShortening = false
+    var shouldTruncate = false
     /// Tracks which free pages a defragmentation still has to zero out (Erasing.swift).
     var erasing: Erasing
     /// Truncates the file before it's safe to (violating BoltFile-L1). Only used to verify that the crash tests catch
     /// this bug.
-    var shortensTooEarly = false
+    var truncatesTooEarly = false
     /// The error that ruined the current transaction, if any. It may have left a change half done, so `freeze` refuses
     /// to commit once this is set.
     var failure: BoltError?
@@ -172,11 +172,11 @@ package struct BoltFile: ~Copyable {
     ///
     /// Always false while a version is pinned, since a reader may hold on to the pages for much longer than a commit
     /// takes.
-    package var replacedTooMuch: Bool {
-        pins.isEmpty && freePages.pendingCount > max(Self.fewPages, Int(highWater) / 16)
+    package var hasTooManyPendingPages: Bool {
+        pins.isEmpty && freePages.pendingCount > max(Self.minimumPendingLimit, Int(highWater) / 16)
     }
 
-    private static let fewPages = threshold(1024, atLeast: 4)
+    private static let minimumPendingLimit = threshold(1024, atLeast: 4)
 
     /// The total size of all pages, used or free. This is what etcd reports as the database size.
     package var byteCount: Int { Int(highWater) * pageSize }

@@ -51,13 +51,13 @@ extension BoltFile {
         // Drop the cached path to the last modified leaf. Otherwise the next transaction could follow it and modify
         // pages while they're being written to disk.
         path.forget()
-        guard dirty.count > 0 || isShortening || !erasing.isFinished else { return nil }
+        guard dirty.count > 0 || shouldTruncate || !erasing.isFinished else { return nil }
 
         // Lower the high-water mark past any free pages at the end, and build the meta page that points to the new
         // root. Then work out whether the file needs resizing.
         highWater = freePages.trim(highWater)
         let meta = nextMeta()
-        let length = shorterLength() ?? growth()
+        let length = truncatedLength() ?? growth()
 
         // Make the dirty pages read-only, and remember them so that `becameDurable` can release their memory.
         var writes = frozenPages()
@@ -126,9 +126,9 @@ extension BoltFile {
 
     /// Shrinks `fileLength` as far as is safe and returns it. Returns nil if there's nothing to truncate or we haven't
     /// been asked to. Only the last phase of a defragmentation asks, so you can skip this on a first read.
-    private mutating func shorterLength() -> Int? {
-        guard isShortening else { return nil }
-        isShortening = false
+    private mutating func truncatedLength() -> Int? {
+        guard shouldTruncate else { return nil }
+        shouldTruncate = false
 
         // We can't simply truncate to this commit's high-water mark. A batch resizes the file before writing anything,
         // so a crash could take us back to an earlier commit whose meta page counts more pages than are left, and the
@@ -143,7 +143,7 @@ extension BoltFile {
         var end = max(highWater, durable.highWater)
         for batch in inFlight { end = max(end, batch.meta.highWater) }
         for pin in pins { end = max(end, pin.highWater) }
-        if shortensTooEarly { end = highWater }
+        if truncatesTooEarly { end = highWater }
         guard Int(end) * pageSize < fileLength else { return nil }
         fileLength = Int(end) * pageSize
         return fileLength
@@ -175,7 +175,7 @@ extension BoltFile {
 
     /// Deliberately truncates the file while a crash could still return to a commit with more pages (violating
     /// BoltFile-L1). Only for tests that must catch this bug.
-    package mutating func plantEarlyShortening() { shortensTooEarly = true }
+    package mutating func plantEarlyTruncation() { truncatesTooEarly = true }
 
     /// Makes pending pages reusable once neither crash recovery nor a pinned version can need them (BoltFile-F1).
     mutating func releasePages() {

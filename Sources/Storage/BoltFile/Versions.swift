@@ -61,7 +61,7 @@ extension BoltFile {
         // those is durable yet. Recording a pin makes `releasePages` keep it that way. Readers of the same commit share
         // one pin.
         if let position = pins.firstIndex(where: { $0.transaction == durable.transaction }) {
-            pins[position].users += 1
+            pins[position].readers += 1
         } else {
             pins.append((durable.transaction, durable.highWater, 1))
         }
@@ -73,8 +73,8 @@ extension BoltFile {
         guard let position = pins.firstIndex(where: { $0.transaction == version.meta.transaction }) else {
             preconditionFailure("BoltFile-V1: version \(version.meta.transaction) is not pinned")
         }
-        pins[position].users -= 1
-        if pins[position].users == 0 {
+        pins[position].readers -= 1
+        if pins[position].readers == 0 {
             // That was the last reader, so any pages that were only waiting for this version can now be reused.
             pins.remove(at: position)
             releasePages()

@@ -74,7 +74,7 @@ package struct DataDirectory<Store: Disk> {
     }
 
     /// A hint to append to the error when startup fails and there's no WAL. Empty if there's no database either.
-    package var hintAboutLog: String {
+    package var missingWALHint: String {
         guard (try? disk.status(of: databasePath)) != nil else { return "" }
         return ". But there is a database in \(snapshotDirectory), so perhaps only the log is missing. If it is not "
             + "in \(logDirectory), correct --wal-dir. If its disk is not mounted, mount it. Then start again"
@@ -101,9 +101,9 @@ package struct DataDirectory<Store: Disk> {
     /// check the server would start, only to stop at its next snapshot or WAL segment. The caller must hold the
     /// database lock.
     package func checkIsWritable() throws(DiskError) {
-        let folders = try hasLog() ? [snapshotDirectory, logDirectory] : [snapshotDirectory]
-        for folder in folders {
-            let path = joinPath(folder, "tmp.touch")
+        let directories = try hasLog() ? [snapshotDirectory, logDirectory] : [snapshotDirectory]
+        for directory in directories {
+            let path = joinPath(directory, "tmp.touch")
             _ = try disk.open(path, .replacing)
             try disk.remove(path)
         }
@@ -206,7 +206,7 @@ extension LogError {
     fileprivate var fault: StorageFault? {
         switch self {
         case .corrupt: .logCorrupt
-        case .disordered, .noLog: .logMissing
+        case .inconsistent, .noLog: .logMissing
         case .disk, .inUse, .stopped: nil
         }
     }

@@ -74,9 +74,12 @@ package struct DatabaseFile<Store: Disk> {
 
     /// Opens a backend on this file. The backend reads from `mapping`, so keep this value alive for as long as you use
     /// it.
-    package func backend(_ limits: Backend.Limits = Backend.Limits(), simulatedBy memory: StableBytes? = nil)
-        throws(StorageError) -> Backend
-    {
+    package func backend(_ limits: Backend.Limits = Backend.Limits()) throws(StorageError) -> Backend {
+        try backend(limits, simulatedBy: nil)
+    }
+
+    /// The simulator passes the memory behind its mapping, so that tests can poison free pages (Poison.swift).
+    package func backend(_ limits: Backend.Limits, simulatedBy memory: StableBytes?) throws(StorageError) -> Backend {
         var tree: BoltFile
         do { tree = try BoltFile(mapping: mapping.reserved, fileLength: mapping.count) } catch {
             throw StorageError("\(error)", fault: .databaseCorrupt)

@@ -184,10 +184,10 @@ package struct LogWriter<Store: Disk>: ~Copyable {
     /// WAL segments and `snapshots` snapshot files. `applied` is the applied index of the database on disk.
     package func purge(keepingLogs logs: Int, snapshots: Int, applied: LogIndex) throws(DiskError) -> [String] {
         let disk = directory.disk
-        let folder = directory.snapshotDirectory
+        let snapDirectory = directory.snapshotDirectory
         return try Purge.files(endingIn: ".wal", keeping: logs, in: directory.logDirectory, on: disk)
-            + Purge.files(endingIn: ".snap", keeping: snapshots, in: folder, on: disk)
-            + Purge.receivedDatabases(upTo: applied, in: folder, on: disk)
+            + Purge.files(endingIn: ".snap", keeping: snapshots, in: snapDirectory, on: disk)
+            + Purge.receivedDatabases(upTo: applied, in: snapDirectory, on: disk)
     }
 
     /// Preallocates the next WAL segment. Call it when the writer is idle.

@@ -13,7 +13,7 @@
 //     a WAL with no entries or state     a crash interrupted the first start    writes the first entries again
 //     any other WAL                      the member is restarting               reads the newest snapshot, then the WAL
 //
-// SHOWN BY RandomFaultTests, DamagedLogTests, and DirectoryTests with etcd
+// SHOWN BY RandomFaultTests, CorruptLogTests, and DirectoryTests with etcd
 
 internal import Backend
 internal import Bytes
@@ -56,7 +56,7 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
     /// The member and cluster IDs.
     package let owner: Metadata
     /// The state that Raft starts from: what's in the WAL, plus any planned writes.
-    package private(set) var memory = Raft.PersistentState()
+    package private(set) var persistentState = Raft.PersistentState()
     /// The snapshot that the Raft log starts from, or nil if it goes back to the first entry.
     package private(set) var snapshot: Snapshot?
 
@@ -75,8 +75,8 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         self.log = log
         self.database = database
         owner = first.owner
-        memory.hardState = first.state
-        memory.entries = first.entries
+        persistentState.hardState = first.state
+        persistentState.entries = first.entries
         writes.batch.add(first.entries)
         writes.batch.add(first.state)
     }
@@ -90,33 +90,35 @@ package struct MemberStorage<Store: Disk>: ~Copyable {
         self.log = log
         self.database = database
         owner = stored.owner
-        memory = stored.memory
+        persistentState = stored.persistentState
         snapshot = stored.snapshot
         corruptSnapshots = stored.corrupt
         receivedDatabase = stored.receivedDatabase
     }
 
-    /// Plans to append a snapshot and entries to the WAL, as a restore or `--force-new-cluster` does. `memory` is the
-    /// resulting Raft state.
-    package mutating func append(_ later: Snapshot?, _ entries: [Entry], leadingTo memory: Raft.PersistentState) {
+    /// Plans to append a snapshot and entries to the WAL, as a restore or `--force-new-cluster` does. `persistentState`
+    /// is the resulting Raft state.
+    package mutating func append(
+        _ later: Snapshot?, _ entries: [Entry], leadingTo persistentState: Raft.PersistentState
+    ) {
         if let later { writes.batch.add(later) }
         writes.batch.add(entries)
-        writes.batch.add(memory.hardState)
+        writes.batch.add(persistentState.hardState)
         snapshot = later ?? snapshot
-        self.memory = memory
+        self.persistentState = persistentState
     }
 
-    /// Carries out the plan and returns the WAL's writer. When it returns, `memory` is durable. Call it once, after all
-    /// checks have passed.
+    /// Carries out the plan and returns the WAL's writer. When it returns, `persistentState` is durable. Call it once,
+    /// after all checks have passed.
     package mutating func beginWriting(report: (Repair) -> Void = { _ in }) throws(StorageError) -> LogWriter<Store> {
         let disk = directory.disk
-        let folder = directory.snapshotDirectory
+        let snapDirectory = directory.snapshotDirectory
 
         // Clean up first. Temporary files can be deleted, since we hold the database lock and so no other process is
         // using them. Corrupt snapshot files are evidence, so we only rename those.
-        for name in try onDisk(Purge.leftovers(in: folder, on: disk)) { report(.deletedLeftover(name)) }
+        for name in try onDisk(Purge.leftovers(in: snapDirectory, on: disk)) { report(.deletedLeftover(name)) }
         for corruption in corruptSnapshots {
-            try onDisk(SnapshotFiles.setAside(corruption.file, in: folder, on: disk))
+            try onDisk(SnapshotFiles.setAside(corruption.file, in: snapDirectory, on: disk))
             report(.setSnapshotAside(corruption))
         }
 

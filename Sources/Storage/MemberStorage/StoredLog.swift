@@ -29,7 +29,7 @@ package struct StoredLog {
     /// The snapshot that the Raft log starts from, or nil if it goes back to the first entry.
     package let snapshot: Snapshot?
     /// The state that Raft restarts from.
-    package let memory: Raft.PersistentState
+    package let persistentState: Raft.PersistentState
     /// Where the valid records end, and why.
     package let end: LogEnd
     /// The errors from snapshot files that are newer than `snapshot` but unusable.
@@ -62,7 +62,8 @@ extension DataDirectory {
 
         // The applied index must lie between the snapshot and the last entry. Any lower and we lack the entries to
         // replay, unless a leader's database is waiting to fill the gap. Any higher and the WAL has lost entries.
-        // Startup checks this later, in `Member.checkFit`, because --force-new-cluster may extend the Raft log first.
+        // Startup checks this later, in `Member.checkLogCoversDatabase`, because --force-new-cluster may extend the
+        // Raft log first.
         let mismatch = applied.mismatch(withLogAfter: start.position.index, upTo: contents.last.index)
         guard let mismatch, stored.receivedDatabase == nil else { return stored }
         throw StorageError(mismatch.reason, fault: mismatch.fault, advice: mismatch.advice)
@@ -104,7 +105,8 @@ extension DataDirectory {
         let received = receivedDatabase(start.position.index)
         let awaitsDatabase = try onDisk(hasContent(received)) && applied.index < start.position.index
         return StoredLog(
-            owner: owner, snapshot: start.snapshot, memory: Self.memory(of: contents, after: start.metadata),
+            owner: owner, snapshot: start.snapshot,
+            persistentState: Self.persistentState(of: contents, after: start.metadata),
             end: contents.end, corrupt: start.corrupt, isEmpty: isEmpty,
             receivedDatabase: awaitsDatabase ? received : nil)
     }
@@ -122,7 +124,8 @@ extension DataDirectory {
     }
 
     /// Throws if the database proves that a hole in the WAL is corruption rather than a torn write. This covers a lost
-    /// entry that had overwritten an earlier one. If the WAL is simply too short, `Member.checkFit` notices.
+    /// entry that had overwritten an earlier one. If the WAL is simply too short, `Member.checkLogCoversDatabase`
+    /// notices.
     private func checkHoleWasNotApplied(_ applied: AppliedState, _ contents: LogContents) throws(StorageError) {
         // Say the WAL has entry 7 from term 2, but the database applied entry 7 from term 3. The database on disk never
         // gets an entry before the WAL on disk does (Member-M6), so the newer entry was fsynced and then lost at or
@@ -159,38 +162,40 @@ extension DataDirectory {
     /// Throws if a restore wrote a new WAL to the default directory but `--wal-dir` still points to the old one. The
     /// member would replay the very writes that the restore was meant to undo.
     private func checkIsNotOldLog(_ applied: AppliedState, _ contents: LogContents) throws(StorageError) {
-        let usual = joinPath(memberDirectory, "wal")
+        let defaultWAL = joinPath(memberDirectory, "wal")
 
         // We look for three signs together. The database is still in term 1, which is only used to add the initial
         // members, so no leader has written to it. The configured WAL goes past the database. And the default directory
         // has another WAL that ends exactly where the database does.
-        guard usual != logDirectory, applied.term.rawValue == 1,
+        guard defaultWAL != logDirectory, applied.term.rawValue == 1,
             let last = contents.entries.last, last.index > applied.index,
-            (try? LogReader.read(usual, on: disk))?.entries.last?.index == applied.index
+            (try? LogReader.read(defaultWAL, on: disk))?.entries.last?.index == applied.index
         else { return }
         throw StorageError(
-            "\(path) was restored with a new log in \(usual), but --wal-dir names another one, with entries up to "
+            "\(path) was restored with a new log in \(defaultWAL), but --wal-dir names another one, with entries up to "
                 + "\(last.index).",
             fault: .logMissing,
             advice: "If that log is from before the restore, it would undo the restore: rename \(logDirectory), "
-                + "and move \(usual) to its place. If it is a copy of the new log, remove \(usual).")
+                + "and move \(defaultWAL) to its place. If it is a copy of the new log, remove \(defaultWAL).")
     }
 
     /// Builds the state that Raft restarts from.
-    private static func memory(of contents: LogContents, after snapshot: SnapshotMetadata) -> Raft.PersistentState {
-        var memory = Raft.PersistentState()
-        memory.hardState = contents.state ?? HardState()
+    private static func persistentState(of contents: LogContents, after snapshot: SnapshotMetadata)
+        -> Raft.PersistentState
+    {
+        var persistentState = Raft.PersistentState()
+        persistentState.hardState = contents.state ?? HardState()
 
         // Everything in a snapshot is committed, whatever the last hard state says.
-        memory.hardState.commit = max(memory.hardState.commit, snapshot.index)
-        memory.snapshot = snapshot
-        memory.entries = contents.entries
+        persistentState.hardState.commit = max(persistentState.hardState.commit, snapshot.index)
+        persistentState.snapshot = snapshot
+        persistentState.entries = contents.entries
 
         // Raft resumes from the snapshot even if the database is further along, so it delivers the later committed
         // entries again. The member skips those already in the database, so each takes effect only once (Member-M1).
-        memory.applied = snapshot.index
-        memory.confState = snapshot.confState
-        return memory
+        persistentState.applied = snapshot.index
+        persistentState.confState = snapshot.confState
+        return persistentState
     }
 
     /// Decodes the member and cluster IDs from the WAL's header.

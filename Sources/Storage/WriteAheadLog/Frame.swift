@@ -63,9 +63,9 @@ package enum Frame {
     /// size depends on the checksum, which is stored as a variable-length integer (varint).
     static func recordBytes(checksum: UInt32, dataBytes: Int?) -> Int {
         // The 3 bytes are the type's tag, the type and the checksum's tag. Data adds its own tag and a length.
-        let head = 3 + varintSize(UInt64(checksum))
-        guard let dataBytes else { return head }
-        return head + 1 + varintSize(UInt64(dataBytes)) + dataBytes
+        let headerBytes = 3 + varintSize(UInt64(checksum))
+        guard let dataBytes else { return headerBytes }
+        return headerBytes + 1 + varintSize(UInt64(dataBytes)) + dataBytes
     }
 
     /// Returns whether the part of `body` that lies in any one sector is all zeros, which is the sign of a torn write.
@@ -113,13 +113,13 @@ extension ByteBuffer {
 
         // The record is a protobuf message with a type, a checksum and the data (`Record` in wal.proto). The data can
         // be a megabyte, so we encode the message by hand in order to copy it only once.
-        let padding = appendFrameHead(type, checksum: checksum, dataBytes: data?.count)
+        let padding = appendFrameHeader(type, checksum: checksum, dataBytes: data?.count)
         if let data { append(data) }
         append(zeros: padding)
     }
 
     /// Appends the part of a frame that precedes the data. Returns how many bytes of padding must follow the data.
-    mutating func appendFrameHead(_ type: RecordType, checksum: UInt32, dataBytes: Int?) -> Int {
+    mutating func appendFrameHeader(_ type: RecordType, checksum: UInt32, dataBytes: Int?) -> Int {
         let size = Frame.recordBytes(checksum: checksum, dataBytes: dataBytes)
         append(littleEndian: Frame.lengthWord(recordBytes: size))
 

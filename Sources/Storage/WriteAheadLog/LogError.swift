@@ -22,7 +22,7 @@ package enum LogError: Error, Sendable {
     /// The WAL is corrupt. Includes the row of the recovery table that rejected it (Recovery.swift).
     case corrupt(RecoveryRow, Corruption)
     /// No checksum failed, but records or segments are missing or don't belong together.
-    case disordered(LogInconsistency, file: String, offset: Int)
+    case inconsistent(LogInconsistency, file: String, offset: Int)
     /// Another process has this WAL open for writing.
     case inUse(file: String)
     /// An earlier disk error stopped this WAL, and it has to be reopened.
@@ -71,7 +71,7 @@ extension LogError: CustomStringConvertible {
         case .noLog(let directory): "\(directory) contains no write-ahead log (no file named <16 hex>-<16 hex>.wal)."
         case .corrupt(let row, let corruption):
             "\(corruption.file), byte \(corruption.offset): \(corruption.seen) (\(row.name))."
-        case .disordered(let disorder, let file, let offset): "\(file), byte \(offset): \(disorder.reason)"
+        case .inconsistent(let problem, let file, let offset): "\(file), byte \(offset): \(problem.reason)"
         case .inUse(let file): "\(file) is locked: another process has this write-ahead log open."
         case .stopped(let reason): "the write-ahead log accepts no more records after an earlier error: \(reason)"
         }
@@ -89,11 +89,11 @@ extension LogError: CustomStringConvertible {
             "Check the data directory, or start with an empty one to create a new member. The top directory of a disk "
                 + "is often not empty: use a new directory in it, such as \(joinPath(directory, "wal"))."
         case .corrupt(let row, _): "\(row.meaning) \(row.remedy)"
-        case .disordered(.undecodable, _, _):
+        case .inconsistent(.undecodable, _, _):
             "It was written by a later version of etcd or by another program. Start the program that wrote this "
                 + "directory."
-        case .disordered(.termDecreases, _, _): Recovery.rebuild
-        case .disordered:
+        case .inconsistent(.termDecreases, _, _): Recovery.rebuild
+        case .inconsistent:
             "Put back the files that belong together, or remove this member and add it again with an empty directory."
         case .inUse:
             "Two members must never share a data directory: stop the other process, or give this one its own directory."

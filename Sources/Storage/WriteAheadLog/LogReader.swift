@@ -72,11 +72,11 @@ package enum LogReader {
         _ directory: String, on disk: Store, from start: LogPosition = LogPosition()
     ) throws(LogError) -> LogContents {
         let segments = try segments(in: directory, on: disk, reachingBackTo: start.index)
-        var collector = Collector(start: start)
+        var replayer = Replayer(start: start)
         let end = try walk(segments, in: directory, on: disk) { (file, record) throws(LogError) in
-            try collector.take(record, from: file)
+            try replayer.replay(record, from: file)
         }
-        return try collector.finish(at: end)
+        return try replayer.finish(at: end)
     }
 
     /// Lists the snapshots a member can safely start from, in the order they were recorded.
@@ -113,7 +113,7 @@ package enum LogReader {
         var checksum: UInt32 = 0
         var records = 0
         for segment in segments {
-            let place = segment == segments.last ? SegmentPosition.newestFile : .earlierFile
+            let position = segment == segments.last ? SegmentPosition.newestFile : .earlierFile
             var scanner = try onDisk("reading \(segment)") { () throws(DiskError) in
                 let file = try disk.open(joinPath(directory, segment.description), .reading)
                 return try SegmentScanner(file, continuing: checksum)
@@ -127,14 +127,14 @@ package enum LogReader {
                     // This segment has no more valid records. The recovery table tells us whether that's a clean end, a
                     // torn write or corruption. We never skip a bad record and read on, since it may have held a vote
                     // or an acknowledged entry.
-                    let row = Recovery.row(for: finding, in: place)
+                    let row = Recovery.row(for: finding, in: position)
                     if row.verdict == .reject {
                         throw .corrupt(row, .init(file: segment.description, offset: scanner.offset, seen: seen))
                     }
 
                     // An earlier segment only gets here if it ended cleanly, so move on to the next. In the newest
                     // segment, we've reached the end of the WAL.
-                    if place == .earlierFile { break file }
+                    if position == .earlierFile { break file }
                     return LogEnd(
                         segment: segment, offset: scanner.offset, sizeBytes: scanner.sizeBytes,
                         checksum: scanner.checksum, row: row, records: records)
@@ -159,14 +159,14 @@ package enum LogReader {
         // and 120, a snapshot at 100 only needs the last two.
         if let index {
             guard let first = names.lastIndex(where: { $0.firstIndex <= index }) else {
-                throw .disordered(.startMissing(index), file: oldest.description, offset: 0)
+                throw .inconsistent(.startMissing(index), file: oldest.description, offset: 0)
             }
             names.removeFirst(first)
         }
 
         // From there on, the sequence numbers must be consecutive. A gap among the segments we skipped doesn't matter.
         for (name, next) in zip(names, names.dropFirst()) where next.sequence != name.sequence &+ 1 {
-            throw .disordered(.fileMissing(sequence: name.sequence &+ 1), file: next.description, offset: 0)
+            throw .inconsistent(.fileMissing(sequence: name.sequence &+ 1), file: next.description, offset: 0)
         }
         return names
     }
@@ -178,7 +178,7 @@ package enum LogReader {
         do {
             return try Message(decoding: record.data)
         } catch {
-            throw .disordered(
+            throw .inconsistent(
                 .undecodable(record.type, reason: "\(error)"), file: file.description, offset: record.offset)
         }
     }
@@ -192,7 +192,7 @@ func onDisk<Result: ~Copyable>(
 }
 
 /// Replays WAL records one at a time, following the table at the top of this file.
-private struct Collector {
+private struct Replayer {
     /// The snapshot we're replaying from.
     let start: LogPosition
     var metadata: ByteSlice?
@@ -207,14 +207,14 @@ private struct Collector {
     init(start: LogPosition) { self.start = start }
 
     /// Replays the next record. Throws if it's inconsistent with the earlier ones.
-    mutating func take(_ record: LogRecord, from file: SegmentName) throws(LogError) {
+    mutating func replay(_ record: LogRecord, from file: SegmentName) throws(LogError) {
         switch record.type {
         case .metadata:
             if let metadata, metadata.view != record.data {
-                throw .disordered(.metadataDiffers, file: file.description, offset: record.offset)
+                throw .inconsistent(.metadataDiffers, file: file.description, offset: record.offset)
             }
             if metadata == nil { metadata = ByteSlice(copying: record.data) }
-        case .entry: try take(try LogReader.decode(Entry.self, record, file), at: record.offset, of: file)
+        case .entry: try replay(try LogReader.decode(Entry.self, record, file), at: record.offset, of: file)
         case .state:
             let newer = try LogReader.decode(HardState.self, record, file)
             try check(newer.term, follows: state?.term, at: record.offset, of: file)
@@ -226,7 +226,7 @@ private struct Collector {
             let found = LogPosition(try LogReader.decode(SnapshotRecord.self, record, file))
             guard found.index == start.index else { break }
             guard found.term == start.term else {
-                throw .disordered(
+                throw .inconsistent(
                     .snapshotDiffers(wanted: start, found: found), file: file.description, offset: record.offset)
             }
             foundStart = true
@@ -255,7 +255,7 @@ private struct Collector {
     }
 
     /// Replays an entry record, which replaces any entry at the same index and everything after it.
-    private mutating func take(_ entry: Entry, at offset: Int, of file: SegmentName) throws(LogError) {
+    private mutating func replay(_ entry: Entry, at offset: Int, of file: SegmentName) throws(LogError) {
         guard entry.index > start.index else {
             // The snapshot covers this index, so we don't keep the entry. But writing it still truncated the Raft log,
             // which makes everything we've collected so far obsolete. If it's at exactly the snapshot's index, save its
@@ -268,17 +268,17 @@ private struct Collector {
         // Find where the entry goes in `entries`. It can overwrite an entry or follow the last one, but anything
         // further means entries are missing. We subtract raw integers because a corrupt file can contain any index, and
         // adding could overflow.
-        let place = entry.index.rawValue - start.index.rawValue - 1
-        guard place <= UInt64(entries.count) else {
+        let slot = entry.index.rawValue - start.index.rawValue - 1
+        guard slot <= UInt64(entries.count) else {
             let expected = LogIndex(rawValue: start.index.rawValue &+ UInt64(entries.count) &+ 1)
-            throw .disordered(
+            throw .inconsistent(
                 .entryGap(expected: expected, found: entry.index), file: file.description, offset: offset)
         }
 
         // If we already have this index, a new leader overwrote a conflicting part of the log (Raft paper, section
         // 5.3). The WAL has no record type for truncation, so the repeated index implies it: replaying 4@1 5@1 6@1 5@2
         // leaves 4@1 5@2.
-        entries.removeSubrange(Int(place)...)
+        entries.removeSubrange(Int(slot)...)
         try check(entry.term, follows: entries.last?.term, at: offset, of: file)
         entries.append(entry)
     }
@@ -289,20 +289,20 @@ private struct Collector {
     /// entry into a hard state or vice versa. Its fields are then misread, which usually shows up as a decreasing term.
     private func check(_ term: Term, follows earlier: Term?, at offset: Int, of file: SegmentName) throws(LogError) {
         guard let earlier, term < earlier else { return }
-        throw .disordered(.termDecreases(from: earlier, to: term), file: file.description, offset: offset)
+        throw .inconsistent(.termDecreases(from: earlier, to: term), file: file.description, offset: offset)
     }
 
     /// Checks that nothing essential is missing once all records have been replayed, and returns the result.
     func finish(at end: LogEnd) throws(LogError) -> LogContents {
         let file = end.segment.description
-        guard let metadata else { throw .disordered(.metadataMissing, file: file, offset: end.offset) }
-        guard foundStart else { throw .disordered(.snapshotMissing(start), file: file, offset: end.offset) }
+        guard let metadata else { throw .inconsistent(.metadataMissing, file: file, offset: end.offset) }
+        guard foundStart else { throw .inconsistent(.snapshotMissing(start), file: file, offset: end.offset) }
         let contents = LogContents(start: start, metadata: metadata, state: state, entries: entries, end: end)
 
         // A hard state is written after the entries it commits (WriteAheadLog-A2), and we stop reading at the first bad
         // record. So not even a torn write can leave the commit index past the last entry. If it is, we've lost data.
         if let commit = state?.commit, commit > contents.last.index {
-            throw .disordered(
+            throw .inconsistent(
                 .commitBeyondEnd(commit: commit, last: contents.last.index), file: file, offset: end.offset)
         }
         return contents

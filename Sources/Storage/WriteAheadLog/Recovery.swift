@@ -174,9 +174,9 @@ package enum Recovery {
     ]
 
     /// Looks up the one row that applies to a finding.
-    package static func row(for finding: Finding, in place: SegmentPosition) -> RecoveryRow {
-        let rows = table.filter { $0.findings.contains(finding) && $0.positions.contains(place) }
-        precondition(rows.count == 1, "WriteAheadLog-T1: \(rows.count) rows for \(finding) in the \(place)")
+    package static func row(for finding: Finding, in position: SegmentPosition) -> RecoveryRow {
+        let rows = table.filter { $0.findings.contains(finding) && $0.positions.contains(position) }
+        precondition(rows.count == 1, "WriteAheadLog-T1: \(rows.count) rows for \(finding) in the \(position)")
         return rows[0]
     }
 }

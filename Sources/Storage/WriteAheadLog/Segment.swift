@@ -199,13 +199,14 @@ struct SegmentScanner<File: DiskFile>: ~Copyable {
     /// Decodes and verifies a frame's body, and advances past the frame if it holds a valid record.
     private mutating func checkRecord(_ body: ByteView, recordBytes: Int, paddingBytes: Int) -> Step {
         guard let found = try? Record.View(decoding: body.prefix(recordBytes)) else {
-            return stopInside(body, seen: "these \(recordBytes) bytes are not a record")
+            return classifyInvalidFrame(body, seen: "these \(recordBytes) bytes are not a record")
         }
         if found.type == .crc, offset > 0 {
             // A `crc` record in the middle of a segment is a sync mark (SyncMarks.swift). Its data isn't checksummed,
             // so it just repeats the running checksum.
             guard found.crc == checksum else {
-                return stopInside(body, seen: "a sync mark stores the checksum \(hex(found.crc)), not \(hex(checksum))")
+                return classifyInvalidFrame(
+                    body, seen: "a sync mark stores the checksum \(hex(found.crc)), not \(hex(checksum))")
             }
         } else if found.type == .crc {
             // The `crc` record that starts a segment must match the checksum the previous segment ended with. If this
@@ -222,7 +223,7 @@ struct SegmentScanner<File: DiskFile>: ~Copyable {
             let computed = CRC32C.checksum(found.data, continuing: checksum)
             guard computed == found.crc else {
                 // The record's fields decoded and filled its length exactly, so we can trust the length word.
-                return stopInside(
+                return classifyInvalidFrame(
                     body, hasRightLength: true,
                     seen:
                         "the checksum of the \(found.type) record is \(hex(computed)), but it stores \(hex(found.crc))")
@@ -241,7 +242,7 @@ struct SegmentScanner<File: DiskFile>: ~Copyable {
     }
 
     /// Classifies a frame that fits in the file but doesn't hold a valid record.
-    private func stopInside(_ body: ByteView, hasRightLength: Bool = false, seen: String) -> Step {
+    private func classifyInvalidFrame(_ body: ByteView, hasRightLength: Bool = false, seen: String) -> Step {
         // Rule out a huge, corrupt length first. It can reach far into the segment's preallocated zeros, which we'd
         // then mistake for a torn write's missing sector.
         if body.count >= Frame.unusualBytes, !hasRightLength { return .stop(.lengthAbsurd, seen: seen) }

@@ -15,7 +15,7 @@
 //
 // COST      At most 32 bytes per write. On startup, we also read the unused part of the newest segment.
 // READ NEXT LogReader.swift.
-// SHOWN BY  SyncMarkTests, CrashTests (crashes don't look like corruption), DamagedLogTests (and vice versa).
+// SHOWN BY  SyncMarkTests, CrashTests (crashes don't look like corruption), CorruptLogTests (and vice versa).
 
 package import Bytes
 internal import Disk
@@ -26,7 +26,7 @@ extension ByteBuffer {
     /// itself will be in the segment. The running checksum is stored unchanged.
     mutating func appendSyncMark(at offset: Int, synced: Int, checksum: UInt32) {
         let dataBytes = varintSize(UInt64(offset)) + varintSize(UInt64(synced))
-        let padding = appendFrameHead(.crc, checksum: checksum, dataBytes: dataBytes)
+        let padding = appendFrameHeader(.crc, checksum: checksum, dataBytes: dataBytes)
         append(varint: UInt64(offset))
         append(varint: UInt64(synced))
         append(zeros: padding)
@@ -44,18 +44,18 @@ enum Remains: Equatable {
 
     /// Scans from the offset `hole` to the end of the file, stopping at the first proof of an fsync.
     init(of file: some DiskFile, after hole: Int) throws(DiskError) {
-        let partBytes = 256 << 10
+        let chunkBytes = 256 << 10
         var search = SyncEvidenceSearch(hole: hole)
         var buffer = ByteBuffer()
         self = .zeros
-        for start in stride(from: hole, to: try file.size(), by: partBytes) {
+        for start in stride(from: hole, to: try file.size(), by: chunkBytes) {
             buffer.removeAll()
 
             // Read a little past each chunk, so we don't miss a frame header that straddles two chunks.
-            _ = try file.read(partBytes + FrameHead.longestBytes, at: start, into: &buffer)
+            _ = try file.read(chunkBytes + FrameHeader.longestBytes, at: start, into: &buffer)
             if buffer.view.isAllZero { continue }
             self = .unsynced
-            if let proof = search.proof(in: buffer.view, at: start, before: start + min(partBytes, buffer.count)) {
+            if let proof = search.proof(in: buffer.view, at: start, before: start + min(chunkBytes, buffer.count)) {
                 self = .synced(provedAt: proof)
                 return
             }
@@ -102,18 +102,18 @@ private struct SyncEvidenceSearch {
         // broke their chain, so we recognize a frame by its header alone.
         let first = start + Frame.paddingBytes(after: start)
         for offset in stride(from: first, to: end, by: 8) {
-            if let head = FrameHead(bytes.dropFirst(offset - start)), isProof(head, at: offset) { return offset }
+            if let header = FrameHeader(bytes.dropFirst(offset - start)), isProof(header, at: offset) { return offset }
         }
         return nil
     }
 
     /// Whether this frame, together with the ones before it, proves that the hole had been fsynced.
-    private mutating func isProof(_ head: FrameHead, at offset: Int) -> Bool {
+    private mutating func isProof(_ header: FrameHeader, at offset: Int) -> Bool {
         // A sync mark is proof if the fsync it reports went past the start of the hole. The mark also has to be at the
         // offset it claims, or we'd be fooled by a client that stored a copy of a WAL as a value. A value crafted for
         // its exact offset can still fool us, but that only makes the member refuse to repair a torn write.
-        if head.type == .crc {
-            var data = ByteCursor(head.data)
+        if header.type == .crc {
+            var data = ByteCursor(header.data)
             guard (try? data.readVarint()) == UInt64(offset), let synced = try? data.readVarint() else { return false }
             return synced > UInt64(hole)
         }
@@ -131,14 +131,14 @@ private struct SyncEvidenceSearch {
         // mark, which was handled above. A torn write can match if a client's value contains an etcd WAL. The member
         // then refuses to start, but no data is lost.
         if offset == writeEnd { return true }
-        if head.type == .state, offset == entryEnd { writeEnd = offset + head.frameBytes }
-        if head.type == .entry { entryEnd = offset + head.frameBytes }
+        if header.type == .state, offset == entryEnd { writeEnd = offset + header.frameBytes }
+        if header.type == .entry { entryEnd = offset + header.frameBytes }
         return false
     }
 }
 
 /// A frame's header (its length word and the fields before its data), parsed without verifying the checksum.
-package struct FrameHead {
+package struct FrameHeader {
     /// Enough bytes to hold any frame header, or a whole sync mark.
     static let longestBytes = 64
 

@@ -45,7 +45,7 @@ package struct WriteAheadLog<Store: Disk>: ~Copyable {
     package let metadata: ByteSlice
 
     /// The segments we hold locks on, oldest first. The last is the current segment, where new records go.
-    private var held: [Held]
+    private var held: [LockedSegment]
     /// The file that will become the next segment, if it has been preallocated.
     private var spare: Spare?
     /// False if preallocating the spare failed, so we don't keep retrying. The next `cut` resets it.
@@ -72,7 +72,7 @@ package struct WriteAheadLog<Store: Disk>: ~Copyable {
     /// The disk error that stopped the WAL, if any.
     private var failure: String?
 
-    fileprivate struct Held {
+    fileprivate struct LockedSegment {
         let name: SegmentName
         let file: Store.File
     }
@@ -87,7 +87,7 @@ package struct WriteAheadLog<Store: Disk>: ~Copyable {
 }
 
 extension WriteAheadLog: Sendable where Store: Sendable, Store.File: Sendable {}
-extension WriteAheadLog.Held: Sendable where Store.File: Sendable {}
+extension WriteAheadLog.LockedSegment: Sendable where Store.File: Sendable {}
 extension WriteAheadLog.Spare: Sendable where Store.File: Sendable {}
 
 // MARK: - Creating and opening
@@ -109,9 +109,9 @@ extension WriteAheadLog {
             let file = try reserve(joinPath(temporary, name.description), bytes: limit, on: disk).file
             var log = WriteAheadLog(
                 disk: disk, directory: directory, limitBytes: limit, metadata: metadata,
-                held: [Held(name: name, file: file)], offset: 0, checksum: 0, appended: LogPosition(),
+                held: [LockedSegment(name: name, file: file)], offset: 0, checksum: 0, appended: LogPosition(),
                 durable: LogPosition())
-            log.appendHead()
+            log.appendHeader()
 
             // Record an empty snapshot at index 0 for replay to start from. If a new WAL had no snapshot record, a
             // reader couldn't tell it from a corrupt one.
@@ -141,8 +141,8 @@ extension WriteAheadLog {
         // Lock the segments before reading them, so that another process can't append to them or purge them while we
         // read. Segments before the one containing `start` aren't needed, and stay unlocked.
         let names = try LogReader.segments(in: directory, on: disk, reachingBackTo: start.index)
-        var held: [Held] = []
-        for name in names { held.append(try hold(name, in: directory, on: disk)) }
+        var held: [LockedSegment] = []
+        for name in names { held.append(try lockSegment(name, in: directory, on: disk)) }
         let contents = try LogReader.read(directory, on: disk, from: start)
         let end = contents.end
         precondition(end.segment == names[names.count - 1], "the log changed although its files are locked")
@@ -167,14 +167,16 @@ extension WriteAheadLog {
     }
 
     /// Opens and locks a segment. Throws instead of waiting if someone else holds the lock.
-    private static func hold(_ name: SegmentName, in directory: String, on disk: Store) throws(LogError) -> Held {
+    private static func lockSegment(
+        _ name: SegmentName, in directory: String, on disk: Store
+    ) throws(LogError) -> LockedSegment {
         let path = joinPath(directory, name.description)
         let (file, locked) = try onDisk("locking \(name)") { () throws(DiskError) in
             let file = try disk.open(path, .writing)
             return (file, try file.tryLock(.openFileDescription))
         }
         guard locked else { throw .inUse(file: path) }
-        return Held(name: name, file: file)
+        return LockedSegment(name: name, file: file)
     }
 
     /// Finishes crash recovery by removing a torn (partly saved) write, if there is one, and making everything that
@@ -191,18 +193,18 @@ extension WriteAheadLog {
                 try disk.replace(copy, with: corrupt.view)
                 report(end, copy)
             }
-            try clearEnd()
+            try zeroAfterLastRecord()
         } catch { throw stop(error, "repairing \(end.segment)") }
     }
 
     /// Zeroes everything after the last valid record, and makes everything up to there durable.
-    private mutating func clearEnd() throws(DiskError) {
+    private mutating func zeroAfterLastRecord() throws(DiskError) {
         let newest = held[held.count - 1].file
 
         // Load the last, partly filled page, because the next append will write that whole page again.
         let pageStart = offset - offset % Self.pageBytes
-        let got = try newest.read(offset - pageStart, at: pageStart, into: &tail)
-        guard got == offset - pageStart else { throw DiskError(.read, newest.path, .inputOutput) }
+        let bytesRead = try newest.read(offset - pageStart, at: pageStart, into: &tail)
+        guard bytesRead == offset - pageStart else { throw DiskError(.read, newest.path, .inputOutput) }
 
         // Zero the rest of the segment by truncating it and extending it again. Sectors can reach the disk in any
         // order, so a torn write may have left data beyond its hole. If a new record happened to end right before that
@@ -379,17 +381,17 @@ extension WriteAheadLog {
         spare = nil
         mayPrepare = true
         let name = SegmentName(sequence: full.name.sequence + 1, firstIndex: appended.index.next)
-        held.append(Held(name: name, file: next.file))
+        held.append(LockedSegment(name: name, file: next.file))
         tail.removeAll()
         offset = 0
 
         // Write and fsync the header: the running checksum, the metadata and the latest hard state. Older segments will
         // be purged eventually, and without this copy they could take the only record of the term and vote with them.
-        appendHead()
+        appendHeader()
         if let state {
-            var head = LogBatch()
-            head.add(state)
-            frame(head)
+            var header = LogBatch()
+            header.add(state)
+            frame(header)
         }
         try writeTail()
         try next.file.syncData()
@@ -424,7 +426,7 @@ extension WriteAheadLog {
 
     /// Buffers the two records that start every segment: the running checksum, which links it to the previous segment,
     /// and the metadata.
-    private mutating func appendHead() {
+    private mutating func appendHeader() {
         tail.appendFrame(.crc, nil, continuing: &checksum)
         tail.appendFrame(.metadata, metadata.view, continuing: &checksum)
     }

@@ -185,7 +185,7 @@ extension HTTP2Session {
 
     /// Validates a request's head, and its `content-length` if there is no body.
     private func isProper(_ stream: HTTP2Stream, _ list: HeaderList, isEnd: Bool) -> Bool {
-        let verdict = list.verdict ?? HeadRules.judge(list)
+        let verdict = list.verdict ?? HeadRules.validate(list)
         guard case .proper(let contentLength) = verdict else { return false }
         receiver.remember(list, verdict)
         stream.awaitedBytes = contentLength

@@ -34,7 +34,7 @@ enum HeadVerdict: Equatable {
 }
 
 enum HeadRules {
-    static func judge(_ list: HeaderList) -> HeadVerdict {
+    static func validate(_ list: HeaderList) -> HeadVerdict {
         var seen: UInt8 = 0
         var length: Int?
         var isPastPseudo = false

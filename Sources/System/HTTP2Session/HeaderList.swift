@@ -32,7 +32,7 @@ package final class HeaderList {
     private var used = 0
     package private(set) var count = 0
 
-    /// The result of `HeadRules.judge`. A list with a verdict may be shared by requests and must not change
+    /// The result of `HeadRules.validate`. A list with a verdict may be shared by requests and must not change
     /// (HTTP2Session-L1).
     var verdict: HeadVerdict?
     /// Whether several requests had this same head, so that it is worth caching what was parsed from it.

@@ -49,11 +49,11 @@ package struct TraceNames: Sendable {
     }
 
     package func traceFiles(on disk: some Disk) throws(DiskError) -> [String] {
-        var places: [(epoch: BootEpoch, number: Int)] = []
+        var positions: [(epoch: BootEpoch, number: Int)] = []
         for name in try disk.list(directory) {
-            if let position = position(ofFileNamed: name) { places.append(position) }
+            if let position = position(ofFileNamed: name) { positions.append(position) }
         }
-        return places.sorted { ($0.epoch, $0.number) < ($1.epoch, $1.number) }.map { traceFile($0.epoch, $0.number) }
+        return positions.sorted { ($0.epoch, $0.number) < ($1.epoch, $1.number) }.map { traceFile($0.epoch, $0.number) }
     }
 
     /// Starts a new epoch, creating the directory if necessary. The epoch is durable when this returns.

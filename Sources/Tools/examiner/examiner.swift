@@ -59,7 +59,7 @@ struct Examiner {
         let stages = Stage.allCases.filter { $0.rawValue == numbers["--stage"] ?? $0.rawValue }
         if stages.isEmpty || numbers["--seed"] != nil && stages.count > 1 { Self.quit("give a --stage from 1 to 9") }
         let (runs, depth) = (numbers["--runs"] ?? (isThorough ? 3000 : 200), isThorough ? 5 : 3)
-        let processes = StudentProcesses(script: joinPath(folder, "run-raft"), patience: numbers["--patience"]!)
+        let processes = StudentProcesses(script: joinPath(folder, "run-raft"), timeoutSeconds: numbers["--patience"]!)
         defer { processes.end() }
         if printsCost { return printCost(Exam(.replication, of: processes.programs, depth: 0)) }
         for stage in stages {
@@ -171,12 +171,12 @@ extension StudentCluster.Exchange {
 /// The processes of a student's program. Each is started when it gets its first input.
 private final class StudentProcesses {
     private let script: String
-    private let patience: Int
+    private let timeoutSeconds: Int
     private var running: [Int: PipedProcess] = [:]
 
-    init(script: String, patience: Int) {
+    init(script: String, timeoutSeconds: Int) {
         self.script = script
-        self.patience = patience
+        self.timeoutSeconds = timeoutSeconds
     }
 
     var programs: Programs { Programs(ask: ask, end: end) }
@@ -185,7 +185,7 @@ private final class StudentProcesses {
 
     private func ask(_ number: Int, _ line: String) throws(BrokenRule) -> (String, String) {
         // The script may have to compile the program first.
-        let seconds = running[number] == nil ? patience + 120 : patience
+        let seconds = running[number] == nil ? timeoutSeconds + 120 : timeoutSeconds
         let process = running[number] ?? start()
         running[number] = process
         do { return (try process.ask(line, seconds: seconds), process.takeErrors()) } catch {

@@ -81,11 +81,11 @@ final class Session {
 
     /// Waits until the members have a leader.
     func leader() throws(Problem) -> MemberStatus {
-        var (leader, patience): (MemberStatus?, Patience) = (nil, Patience())
+        var (leader, waitNotice): (MemberStatus?, WaitNotice) = (nil, WaitNotice())
         _ = wait(upTo: 15_000_000_000, every: 50_000_000) {
             // An old leader that is cut off from the others has an earlier term.
             leader = statuses().filter(\.isLeader).max { $0.term < $1.term }
-            if leader == nil { patience.check(self) }
+            if leader == nil { waitNotice.check(self) }
             return leader != nil
         }
         guard let leader else { throw Problem("there is no leader: more than half of the members must be running") }

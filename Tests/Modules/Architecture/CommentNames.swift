@@ -54,10 +54,10 @@ struct CommentNames {
             }
             var names = text.split { !(Self.isPartOfWord($0) || "./+<>".contains($0)) }.filter(isMissingFile)
             let parts = text.split(separator: "`", omittingEmptySubsequences: false)
-            for (place, part) in parts.enumerated() {
-                if place > 0 { isQuoted.toggle() }
+            for (partIndex, part) in parts.enumerated() {
+                if partIndex > 0 { isQuoted.toggle() }
                 // The first and the last part may be incomplete: text in backticks can continue on the next line.
-                if isQuoted, place > 0, place + 1 < parts.count, isMissing(part) { names.append(part) }
+                if isQuoted, partIndex > 0, partIndex + 1 < parts.count, isMissing(part) { names.append(part) }
             }
             violations += names.map {
                 Violation(rule: "A10", path: file.path, line: index + 1, what: "there is no \($0) in this project")

@@ -26,7 +26,7 @@ struct ModuleTable {
         "Base", "Wire", "Consensus", "Storage", "StateMachine", "Member", "Simulation", "Recovery",
     ]
     /// Prefixes of the paths where `unsafe` is allowed.
-    static let unsafePlaces = [
+    static let unsafePaths = [
         "Sources/Base/Bytes/", "Sources/Base/Containers/", "Sources/System/", "Visualizer/Drawing/Graphviz/",
         "Visualizer/Page/EmbeddedFiles/", "Tests/Processes/Fuzzing/",
         "Tests/Processes/WholeServer/SimulatedKernel/",

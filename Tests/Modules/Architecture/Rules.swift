@@ -82,7 +82,7 @@ enum Rules {
             if module == "FoundationEssentials", file.path == userOfData { return nil }
             if system.contains(module) {
                 if table.isPure(file.path) { return found("A1", file, index, "a pure module must build on any system") }
-                if ModuleTable.unsafePlaces.contains(where: file.path.hasPrefix) { return nil }
+                if ModuleTable.unsafePaths.contains(where: file.path.hasPrefix) { return nil }
                 return found("A1", file, index, "only wrappers import the C library, and \(importer.name) is not one")
             }
             return found("A1", file, index, "Package.swift does not let \(importer.name) import \(module)")
@@ -151,7 +151,7 @@ enum Rules {
     private static let reachAbove = 12, reachBelow = 4
 
     static func memory(_ file: SourceText) -> [Violation] {
-        let allowed = ModuleTable.unsafePlaces.contains { file.path.hasPrefix($0) }
+        let allowed = ModuleTable.unsafePaths.contains { file.path.hasPrefix($0) }
         return file.code.enumerated().compactMap { index, line in
             let unchecked = line.has("@unchecked")
             guard unchecked || line.has("unsafe") && SourceText.words(of: line).contains("unsafe") else { return nil }
@@ -232,10 +232,10 @@ enum Rules {
         }
         guard text.hasPrefix("//") else { return nil }
         let words = text.drop { $0 == "/" }.split(separator: " ", omittingEmptySubsequences: false)
-        guard let place = words.firstIndex(where: { $0.contains("-") && isRuleName($0) }), place > 1,
-            words[place - 1].isEmpty, place + 2 < words.count, words[place + 1].isEmpty, !words[place + 2].isEmpty
+        guard let index = words.firstIndex(where: { $0.contains("-") && isRuleName($0) }), index > 1,
+            words[index - 1].isEmpty, index + 2 < words.count, words[index + 1].isEmpty, !words[index + 2].isEmpty
         else { return nil }
-        return words[place]
+        return words[index]
     }
 
     /// Returns the rule at the beginning of a message, as in `"Raft-D1: ...`.
@@ -294,11 +294,11 @@ enum Rules {
             }
             guard line.has(").view") || line.has(")?.view") || line.has(")!.view") else { return [] }
             let text = Array(line)
-            return text.indices.compactMap { place -> Violation? in
-                guard line.dropFirst(place).hasPrefix(".view"),
-                    text.count == place + 5 || !(text[place + 5].isLetter || text[place + 5].isNumber)
+            return text.indices.compactMap { offset -> Violation? in
+                guard line.dropFirst(offset).hasPrefix(".view"),
+                    text.count == offset + 5 || !(text[offset + 5].isLetter || text[offset + 5].isNumber)
                 else { return nil }
-                var end = place - 1
+                var end = offset - 1
                 if end >= 0, text[end] == "?" || text[end] == "!" { end -= 1 }
                 guard end >= 0, text[end] == ")" else { return nil }
                 var depth = 0

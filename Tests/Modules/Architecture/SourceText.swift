@@ -66,47 +66,47 @@ extension String {
 /// Copies code and comments to separate texts, and replaces everything else with spaces.
 private struct Blanker {
     private let text: [Unicode.Scalar]
-    private var place = 0
+    private var position = 0
     private(set) var output = String.UnicodeScalarView()
     private(set) var comments = String.UnicodeScalarView()
 
     init(_ text: [Unicode.Scalar]) { self.text = text }
 
     private func sees(_ pattern: String) -> Bool {
-        text.dropFirst(place).starts(with: pattern.unicodeScalars)
+        text.dropFirst(position).starts(with: pattern.unicodeScalars)
     }
 
     private mutating func keep(_ count: Int = 1) {
-        for scalar in text[place..<min(place + count, text.count)] {
+        for scalar in text[position..<min(position + count, text.count)] {
             output.append(scalar)
             comments.append(scalar == "\n" ? "\n" : " ")
         }
-        place += count
+        position += count
     }
 
     /// Replaces characters with spaces, except line breaks. Those of a comment remain in `comments`.
     private mutating func blank(_ count: Int = 1, isComment: Bool = false) {
-        for scalar in text[place..<min(place + count, text.count)] {
+        for scalar in text[position..<min(position + count, text.count)] {
             let space: Unicode.Scalar = scalar == "\n" ? "\n" : " "
             output.append(space)
             comments.append(isComment ? scalar : space)
         }
-        place += count
+        position += count
     }
 
     /// Copies code until the end of the file, or until the parenthesis that ends an interpolation.
     mutating func code(untilParenthesis: Bool) {
         var depth = 0
-        while place < text.count {
-            if text[place] == "/", sees("//") {
-                while place < text.count, text[place] != "\n" { blank(isComment: true) }
-            } else if text[place] == "/", sees("/*") {
+        while position < text.count {
+            if text[position] == "/", sees("//") {
+                while position < text.count, text[position] != "\n" { blank(isComment: true) }
+            } else if text[position] == "/", sees("/*") {
                 blockComment()
-            } else if text[place] == "\"" || (text[place] == "#" && hashesBeforeQuote() > 0) {
+            } else if text[position] == "\"" || (text[position] == "#" && hashesBeforeQuote() > 0) {
                 literal()
             } else {
-                if text[place] == "(" { depth += 1 }
-                if text[place] == ")" {
+                if text[position] == "(" { depth += 1 }
+                if text[position] == ")" {
                     if untilParenthesis, depth == 0 { return }
                     depth -= 1
                 }
@@ -127,14 +127,14 @@ private struct Blanker {
             } else {
                 blank(isComment: true)
             }
-        } while depth > 0 && place < text.count
+        } while depth > 0 && position < text.count
     }
 
     /// The number of #'s at this position if a quotation mark follows them, otherwise 0.
     private func hashesBeforeQuote() -> Int {
-        var end = place
+        var end = position
         while end < text.count, text[end] == "#" { end += 1 }
-        return end < text.count && text[end] == "\"" ? end - place : 0
+        return end < text.count && text[end] == "\"" ? end - position : 0
     }
 
     private mutating func literal() {
@@ -142,13 +142,13 @@ private struct Blanker {
         keep(hashes.count)
         let quote = sees("\"\"\"") ? "\"\"\"" : "\""
         keep(quote.count)
-        while place < text.count {
-            if text[place] != "\\", text[place] != "\"" {
+        while position < text.count {
+            if text[position] != "\\", text[position] != "\"" {
                 blank()
             } else if sees("\\" + hashes + "(") {
                 keep(2 + hashes.count)
                 code(untilParenthesis: true)
-                if place < text.count { keep() }
+                if position < text.count { keep() }
             } else if sees("\\" + hashes) {
                 blank(2 + hashes.count)
             } else if sees(quote + hashes) {

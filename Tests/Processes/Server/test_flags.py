@@ -63,7 +63,7 @@ ELSEWHERE = {
     "discovery": ("Tests/Processes/Compatibility/test_v2_removals.py", "--discovery="),
     "force-new-cluster": ("Tests/Processes/Cluster/test_reconfiguration.py", "--force-new-cluster"),
     "corrupt-check-time": ("Tests/Processes/Cluster/test_damaged_database.py", "corrupt-check-time"),
-    "compact-hash-check-time": ("Tests/Modules/Member/MemberTests/DataCheckTests.swift", "compactionCheckMilliseconds"),
+    "compact-hash-check-time": ("Tests/Modules/Member/MemberTests/CorruptionCheckerTests.swift", "compactionCheckMilliseconds"),
     "feature-gates": ("Tests/Modules/Server/EtcdServerTests/FlagTests.swift", "--feature-gates=InitialCorruptCheck=true"),
     **dict.fromkeys(["discovery-srv", "discovery-srv-name"], ("Tests/Processes/Cluster/test_discovery.py", "--discovery-srv")),
     **dict.fromkeys(["cert-file", "key-file", "client-cert-auth", "trusted-ca-file", "client-crl-file", "client-cert-allowed-hostname",

@@ -63,10 +63,10 @@ def test_the_claim_of_each_caption_is_true(browser):
     assert len(browser.texts("#contents li a")) == len(lengths) + 1, "the list of stories, and the challenges"
     assert browser.evaluate("site.stories.every(({ steps }) => steps.every((step) => step.until || step.claim))"), "a caption has no claim"
     assert browser.evaluate("site.stories.every(({ steps }) => steps.some((step) => step.ask))"), "a story asks nothing"
-    for (name, count), sequel in zip(lengths, [f"story={name}&step=1" for name, _ in lengths[1:]] + ["challenges"]):
+    for (name, count), target in zip(lengths, [f"story={name}&step=1" for name, _ in lengths[1:]] + ["challenges"]):
         browser.tell(name, count)
         browser.click("#next")
-        browser.wait_for(f"location.hash === '#{sequel}'")
+        browser.wait_for(f"location.hash === '#{target}'")
 
 
 def test_a_story_that_contradicts_its_caption_shows_a_problem(browser):

@@ -19,7 +19,7 @@ package struct LogMap {
         fileprivate let data: ByteSlice
     }
 
-    /// The files that were read, oldest first. Only the last one can be damaged, because reading ends there.
+    /// The files that were read, oldest first. Only the last one can be corrupt, because reading ends there.
     package private(set) var files: [(name: String, records: Int, bytes: Int)] = []
     /// The valid records in the last `shownBytes` of the last of them.
     package private(set) var records: [Record] = []
@@ -27,7 +27,7 @@ package struct LogMap {
     package private(set) var ending = ""
     /// Whether a start would remove a torn write there, and whether it would refuse.
     package private(set) var isTorn = false
-    package private(set) var isDamaged = false
+    package private(set) var isCorrupt = false
 
     package static let sectorBytes = Frame.sectorBytes
     private static let shownBytes = 4096
@@ -50,7 +50,7 @@ package struct LogMap {
             }
             (ending, isTorn) = (end.row.meaning, end.row.verdict == .repair)
         } catch {
-            (ending, isDamaged) = (error.description, true)
+            (ending, isCorrupt) = (error.description, true)
             if case .corrupt(_, let corruption) = error, corruption.file != files.last?.name {
                 files.append((corruption.file, 0, 0))
                 read = []
@@ -61,7 +61,7 @@ package struct LogMap {
     }
 
     /// The length that the frame at the beginning of these bytes claims, even if its checksum is wrong.
-    package static func frameBytes(of bytes: ByteView) -> Int? { FrameHead(bytes)?.frameBytes }
+    package static func frameBytes(of bytes: ByteView) -> Int? { FrameHeader(bytes)?.frameBytes }
 }
 
 extension LogMap.Record {

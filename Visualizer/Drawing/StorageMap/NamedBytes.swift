@@ -119,8 +119,8 @@ package struct NamedBytes {
         for index in 0..<node.count {
             let (child, element) = (node.child(index), node.element(index))
             guard let key = child?.firstKey ?? element?.key else { return }
-            let place = child.map { "page \($0.page)" } ?? "at byte \(key.offset(in: whole))"
-            add(node.bytes[16 * (index + 1)..<16 * (index + 2)], "element \(index)", place)
+            let location = child.map { "page \($0.page)" } ?? "at byte \(key.offset(in: whole))"
+            add(node.bytes[16 * (index + 1)..<16 * (index + 2)], "element \(index)", location)
             if let stored = StoredKey(key) {
                 add(key, stored.isTombstone ? "tombstone" : "revision", stored.revision.description)
                 if let element { addMessage("mvccpb.KeyValue", element.value) }

@@ -59,8 +59,8 @@ struct SpaceUse {
     /// The first two folders of a key, such as `/registry/pods/`. Without a folder, what comes before the first digit.
     private static func prefix(of key: ByteSlice) -> ByteSlice {
         var (end, folders) = (0, 0)
-        for place in 1..<key.count where folders < 2 && key[place] == UInt8(ascii: "/") {
-            (end, folders) = (place + 1, folders + 1)
+        for offset in 1..<key.count where folders < 2 && key[offset] == UInt8(ascii: "/") {
+            (end, folders) = (offset + 1, folders + 1)
         }
         return key.prefix(end > 0 ? end : (1..<key.count).first { (48...57).contains(key[$0]) } ?? key.count)
     }

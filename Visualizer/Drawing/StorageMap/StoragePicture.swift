@@ -30,7 +30,7 @@ extension StorageMap {
     }
 
     private func headline(_ space: SpaceUse?) -> String {
-        if log?.isDamaged == true { return "The log cannot be read to its end" }
+        if log?.isCorrupt == true { return "The log cannot be read to its end" }
         guard let tree, let space else { return "There is a log, but no database" }
         guard tree.current != nil else { return "This is no database, or both meta pages are damaged" }
         guard tree.problems.isEmpty else { return "The database is damaged" }
@@ -52,7 +52,7 @@ extension StorageMap {
 
     private func shape(ofMeta page: Int, in tree: TreeMap) -> TreeShape {
         guard let meta = tree.metas[page] else {
-            return TreeShape(title: "meta page \(page)", detail: "damaged", isDamaged: true)
+            return TreeShape(title: "meta page \(page)", detail: "damaged", isCorrupt: true)
         }
         let isCurrent = page == tree.current
         return TreeShape(
@@ -72,13 +72,13 @@ extension StorageMap {
             let rows = index.sorted { $0.key < $1.key }.map { key, rows in
                 let last = rows.suffix(Self.mostRows).map { "\($0.revision)" + ($0.isTombstone ? " (tombstone)" : "") }
                 let earlier = rows.count > last.count ? ["\(rows.count - last.count) earlier ones"] : []
-                return (Lettering.printable(key, limit: 200), (earlier + last).joined(separator: ", "))
+                return (Lettering.printable(key.view, limit: 200), (earlier + last).joined(separator: ", "))
             }
             return ("The index, from keys to revisions", rows)
         }
         let rows = space.prefixes.prefix(Self.mostRows).map {
             (
-                Lettering.printable($0.name, limit: 200),
+                Lettering.printable($0.name.view, limit: 200),
                 "\(Lettering.counted($0.keys, "key")), \(size($0.currentBytes)) current, \(size($0.oldBytes)) old"
             )
         }
@@ -126,17 +126,17 @@ extension StorageMap {
         for line in lines(of: log) { page.paragraph(line, indent: 2, start: "  ") }
         for record in log.records.suffix(Self.mostRows) {
             let start = record.range.lowerBound
-            let place = TextPage.fitted("    sector \(start / LogMap.sectorBytes), byte \(start)", 34)
-            page.paragraph("\(record.words.kind) \(record.words.title)", indent: 34, start: place)
+            let location = TextPage.fitted("    sector \(start / LogMap.sectorBytes), byte \(start)", 34)
+            page.paragraph("\(record.words.kind) \(record.words.title)", indent: 34, start: location)
         }
-        page.paragraph(log.ending, log.isDamaged || log.isTorn ? .failure : .quiet, indent: 2, start: "  ")
+        page.paragraph(log.ending, log.isCorrupt || log.isTorn ? .failure : .quiet, indent: 2, start: "  ")
         page.line()
     }
 
     private func write(_ shape: TreeShape, depth: Int, to page: inout TextPage) {
         let start = String(repeating: "  ", count: min(depth, 8)) + (depth > 1 ? "└ " : "")
         page.paragraph(
-            "\(shape.title) (\(shape.detail))", shape.isDamaged ? .failure : .plain, indent: start.count, start: start)
+            "\(shape.title) (\(shape.detail))", shape.isCorrupt ? .failure : .plain, indent: start.count, start: start)
         for child in shape.children { write(child, depth: depth + 1, to: &page) }
     }
 
@@ -152,7 +152,7 @@ extension StorageMap {
             sheet.write(Self.logTerms)
             for line in lines(of: log) { sheet.write(line) }
             sheet.draw(log.records)
-            sheet.write(log.ending, isFailure: log.isDamaged || log.isTorn)
+            sheet.write(log.ending, isFailure: log.isCorrupt || log.isTorn)
         }
         guard let tree, let space else { return sheet.canvas }
         sheet.heading(title(of: tree))
@@ -250,7 +250,7 @@ private struct StorageSheet {
     private mutating func draw(
         _ shape: TreeShape, at middle: Point, childrenAround x: Double, step: Double, width: Double
     ) -> Double {
-        let look = shape.isDamaged ? Palette.harm : shape.detail.hasSuffix("older") ? Palette.head : Self.used
+        let look = shape.isCorrupt ? Palette.harm : shape.detail.hasSuffix("older") ? Palette.head : Self.used
         let lines = [shape.title, shape.detail].flatMap { Lettering.wrapped($0, width: width - 12, size: 9) }
         canvas.box(at: middle, width: width - 6, height: 46, look, words: Words(lines.joined(separator: "\n")))
         var (left, bottom) = (x - step * Double(shape.leaves) / 2, middle.y)

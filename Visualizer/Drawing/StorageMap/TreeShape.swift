@@ -10,7 +10,7 @@ import Diagrams
 struct TreeShape {
     var title: String
     var detail: String
-    var isDamaged = false
+    var isCorrupt = false
     var children: [TreeShape] = []
 
     /// The width of the picture, in boxes.
@@ -24,7 +24,7 @@ extension TreeShape {
     init(_ page: Int, bucket: String? = nil, in tree: TreeMap, boxes: Int = mostLeaves, above: [Int] = []) {
         let name = "page \(page)" + (bucket.map { " of `\($0)`" } ?? "")
         guard let node = tree.nodes[page], !above.contains(page), above.count < 32 else {
-            self.init(title: name, detail: "cannot be read", isDamaged: true)
+            self.init(title: name, detail: "cannot be read", isCorrupt: true)
             return
         }
         let kind = node.kind == .buckets ? "root" : node.kind.rawValue
@@ -45,7 +45,7 @@ extension TreeShape {
             let title = Lettering.counted(nodes.reduce(0) { $0 + $1.pages }, noun)
             let lost = nodes.count < pages.count ? ", and \(pages.count - nodes.count) unreadable" : ""
             levels.append(
-                TreeShape(title: title + lost, detail: Self.detail(of: nodes, in: tree), isDamaged: !lost.isEmpty))
+                TreeShape(title: title + lost, detail: Self.detail(of: nodes, in: tree), isCorrupt: !lost.isEmpty))
             pages = nodes.flatMap { $0.children.map(\.page) }
         }
         for var level in levels.reversed() {

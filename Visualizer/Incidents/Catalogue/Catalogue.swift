@@ -12,7 +12,7 @@
 //     ! replace                                     the member may need a new identity; `rejoin` if it was removed
 //
 // A phrase matches anywhere in a line, in upper or lower case. ` ... ` skips text, and a last part `not: TEXT` excludes
-// lines. A number after the name is the entry's `patienceSeconds`. An entry without phrases is used by a rule. Words in
+// lines. A number after the name is the entry's `graceSeconds`. An entry without phrases is used by a rule. Words in
 // capitals in a command are filled in from the evidence. No entry gives advice that can lose data: that is left to Gate.swift.
 //
 // READ NEXT  Phrases.swift
@@ -36,7 +36,7 @@ package final class KnownMessage: Sendable {
     package let rank: Rank
     package let name: String
     /// For how long a healthy cluster may write this message: a password is mistyped, or DNS is late.
-    package let patienceSeconds: Double
+    package let graceSeconds: Double
     package let meaning: String
     package let causes: [String]
     package let commands: [String]
@@ -59,7 +59,7 @@ package final class KnownMessage: Sendable {
         self.section = section
         name = words[1]
         template = String(head[1].dropFirst())
-        patienceSeconds = words.last.flatMap(Double.init) ?? 0
+        graceSeconds = words.last.flatMap(Double.init) ?? 0
         meaning = marked("=")[0]
         causes = marked("-")
         commands = marked("$")

@@ -1,4 +1,4 @@
-// Absences.swift: members that went away without a word.
+// Absences.swift: members that became unavailable without logging why.
 //
 // Their own logs just end, so the evidence is what the others and the kernel have seen. A member that still answers, but has
 // no leader or applies nothing, shows it in its status.

@@ -29,7 +29,7 @@ extension Diagnosis {
 
     /// Two causes end in the words of others, and only the lines before tell them apart.
     private func meaning(of failure: Fact) -> KnownMessage? {
-        // etcd mistakes some damage for an interrupted write, and cuts the log there. Then it misses entries.
+        // etcd mistakes some corruption for an interrupted write, and cuts the log there. Then it misses entries.
         if failure.entry?.name == "lost-entries", !evidence[.logRepaired].of(failure.member).isEmpty {
             return Catalogue["log-damaged"]
         }
@@ -50,9 +50,9 @@ extension Diagnosis {
     private func isPassing(_ entry: KnownMessage, _ facts: [Fact]) -> Bool {
         let removal = evidence[.memberRemoved].first { peer(of: $0) == culprit(entry, facts[0]) }
         guard entry.name == "removed-peer", let removal else {
-            return roster.isHealthy && facts.period < entry.patienceSeconds
+            return roster.isHealthy && facts.period < entry.graceSeconds
         }
-        return facts[facts.count - 1].time - removal.time < entry.patienceSeconds
+        return facts[facts.count - 1].time - removal.time < entry.graceSeconds
     }
 
     /// Healthy members write hints now and then. If all are healthy, only the trouble of a client counts.
@@ -102,7 +102,7 @@ extension Diagnosis {
         }
     }
 
-    /// The value for the place in a title, if the line tells it.
+    /// The value for the placeholder in a title, if the line tells it.
     private func culprit(_ entry: KnownMessage, _ fact: Fact) -> String? {
         let value: String? =
             switch entry.culprit {
@@ -155,7 +155,7 @@ extension Diagnosis {
         if context >= .unknownProgram { return ["a sign that etcd or its client wrote it"] }
         if entry.rank != .cause { return ["what tells its causes apart"] }
         if context == .unknownOperation { return ["what it means for the member that this operation has failed"] }
-        let isBrief = facts.period < entry.patienceSeconds && facts.allSatisfy { $0.kind == .complaint }
+        let isBrief = facts.period < entry.graceSeconds && facts.allSatisfy { $0.kind == .complaint }
         return isBrief ? ["lines which show that it lasts"] : []
     }
 

@@ -18,7 +18,7 @@ extension Diagnosis {
                 || !typed.between(run.start - 60, run.start).isEmpty
         }
         guard let run = restored.last, !isBlamed(run.member) else { return }
-        let snapshot = evidence.stores.last { $0.isSnapshot && $0.databaseDamage == nil }
+        let snapshot = evidence.stores.last { $0.isSnapshot && $0.databaseCorruption == nil }
         let status = evidence[.output].saying("\"totalKey\"").last(before: run.start)
         let revision =
             run[.storeOpened].first?.number("current-rev") ?? snapshot?.revision

@@ -113,7 +113,7 @@ extension Diagnosis {
 
     /// The doubtful ones count only if there is no clear one.
     var differences: [Difference] {
-        let stores = evidence.stores.filter { !$0.isSnapshot && $0.databaseDamage == nil }
+        let stores = evidence.stores.filter { !$0.isSnapshot && $0.databaseCorruption == nil }
         let all =
             stores.flatMap { one in stores.compactMap { difference(one, $0) } }
             + differences(among: tellingStatuses)

@@ -94,7 +94,7 @@ extension Diagnosis {
     /// Nil unless the sources are two intact snapshots and nothing else.
     package var difference: Explanation? {
         guard evidence.runs.isEmpty, evidence.metrics.isEmpty, evidence.complaints.isEmpty, evidence.stores.count == 2,
-            evidence.stores.allSatisfy({ $0.isSnapshot && $0.databaseDamage == nil })
+            evidence.stores.allSatisfy({ $0.isSnapshot && $0.databaseCorruption == nil })
         else { return nil }
         let (old, new) = (evidence.stores[0], evidence.stores[1])
         let (before, after) = (old.liveKeys, new.liveKeys)

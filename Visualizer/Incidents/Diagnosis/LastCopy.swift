@@ -52,7 +52,7 @@ extension Diagnosis {
 
     /// One for each member, the highest revision first.
     private var holdings: [Holding] {
-        let stored = evidence.stores.filter { !$0.isSnapshot && $0.databaseDamage == nil }.map { store in
+        let stored = evidence.stores.filter { !$0.isSnapshot && $0.databaseCorruption == nil }.map { store in
             Holding(
                 member: store.member, cluster: store.cluster, revision: store.revision, index: store.lastEntry.index,
                 term: nil, fact: store.cite("the database is at revision \(store.revision)")[0])

@@ -100,7 +100,7 @@ extension Diagnosis {
         }
     }
 
-    /// An ordinary election leaves all members without a leader, and is over within two seconds. A shorter spell counts
+    /// An ordinary election leaves all members without a leader, and is over within two seconds. A shorter gap counts
     /// if the member returned to the leader that it had, in the same term.
     private func isAlone(_ interval: LeaderlessInterval) -> Bool {
         let own = leadership[interval.member] ?? []

@@ -28,7 +28,7 @@ extension Diagnosis {
         let (alarms, told) = (evidence[.noSpace], evidence[.output].saying("database space exceeded", "alarm:NOSPACE"))
         let store = evidence.stores.last { $0.hasSpaceAlarm }
         guard !alarms.isEmpty || !told.isEmpty || store != nil else { return }
-        let measured = store ?? evidence.stores.last { !$0.isSnapshot && $0.databaseDamage == nil }
+        let measured = store ?? evidence.stores.last { !$0.isSnapshot && $0.databaseCorruption == nil }
         guard let usage = measured.map(usage(of:)) ?? newestMetrics.last.map(usage(on:)) else { return }
         let location = usage.prefix.map { " under \($0)" } ?? ""
         let (title, steps): (String, [String]) =

@@ -59,7 +59,7 @@ package struct StoredData {
     package internal(set) var member = ""
     package private(set) var cluster = ""
     /// Why the database cannot be read to its end.
-    package private(set) var databaseDamage: String?
+    package private(set) var databaseCorruption: String?
     /// What a start would find wrong with the directory, and the name of that in the catalogue.
     private(set) var startProblem: (reason: String, entry: String)?
     package private(set) var (fileBytes, databaseBytes, usedBytes) = (0, 0, 0)
@@ -78,10 +78,12 @@ package struct StoredData {
     package var revision: Int { max(changes.last?.revision ?? 1, compacted) }
 
     var databaseProblem: (reason: String, entry: String)? {
-        guard let databaseDamage else { return nil }
-        guard isSnapshot else { return (databaseDamage, "database-damaged") }
+        guard let databaseCorruption else { return nil }
+        guard isSnapshot else { return (databaseCorruption, "database-damaged") }
         // The server appends a checksum of 32 bytes to whole pages.
-        return ("\(fileBytes) bytes: \(databaseDamage)", fileBytes % 512 == 32 ? "snapshot-damaged" : "snapshot-cut")
+        return (
+            "\(fileBytes) bytes: \(databaseCorruption)", fileBytes % 512 == 32 ? "snapshot-damaged" : "snapshot-cut"
+        )
     }
 
     /// The last change of each key that exists.
@@ -91,7 +93,7 @@ package struct StoredData {
 
     package func cite(_ text: String) -> [Fact] { [Fact(.measured, text, file: file, member: member)] }
 
-    /// Throws only if the files are locked or forbidden. Damage is evidence, not an error.
+    /// Throws only if the files are locked or forbidden. Corruption is evidence, not an error.
     init(database: String, member folder: String?, file: String) throws(CommandFailure) {
         self.file = file
         isSnapshot = folder == nil
@@ -111,8 +113,8 @@ package struct StoredData {
         } catch let failure as CommandFailure {
             if failure.message.has("in use by", "ermission denied") { throw failure }
             let reason = failure.message.has("sha256") ? "its checksum is wrong" : failure.hint ?? failure.message
-            databaseDamage = reason.text(after: database + ", ", until: ".") ?? reason.cut(to: 200)
-        } catch { databaseDamage = "\(error)" }
+            databaseCorruption = reason.text(after: database + ", ", until: ".") ?? reason.cut(to: 200)
+        } catch { databaseCorruption = "\(error)" }
         guard let folder else { return }
         member = file
         // What the log has before a fault is still evidence.
@@ -145,8 +147,8 @@ package struct StoredData {
         switch fault {
         case .logCorrupt: (reason, "log-damaged")
         case .logMissing: (reason, "log-missing")
-        // A damaged database was checked as an empty one, and is reported already.
-        case .databaseOld: databaseDamage == nil ? (reason, "database-old") : nil
+        // A corrupt database was checked as an empty one, and is reported already.
+        case .databaseOld: databaseCorruption == nil ? (reason, "database-old") : nil
         case .databaseCorrupt: (reason, "database-damaged")
         }
     }

@@ -1,7 +1,7 @@
 // PodColumn.swift: the pods of a story, as a row of small squares next to each step that changes one.
 //
-// Each pod keeps its place, and pods with the same owner have the same colour. In a rolling update, the squares of one
-// colour fill up while those of the other disappear.
+// Each pod keeps its position, and pods with the same owner have the same colour. In a rolling update, the squares of
+// one colour fill up while those of the other disappear.
 //
 // READ NEXT  StoryPage.swift
 

@@ -31,7 +31,7 @@ export class Challenge {
       "follow-hint": () => this.followHint(),
       "with-rule": () => (this.isRepair ? sandbox.again() : sandbox.switchRule()),
       "other-fault": () => this.go(this.task, (this.task.seed + 1) % 1e9),
-      "next-challenge": () => (this.sequel ? this.go(this.sequel, this.task.seed) : sandbox.go(["challenges", ""])),
+      "next-challenge": () => (this.nextUp ? this.go(this.nextUp, this.task.seed) : sandbox.go(["challenges", ""])),
     };
     for (const [id, action] of Object.entries(actions)) {
       control(id).addEventListener("click", () => sandbox.film && action());
@@ -42,7 +42,7 @@ export class Challenge {
     this.sandbox.go(["challenge", name], ["seed", seed]);
   }
 
-  get sequel() {
+  get nextUp() {
     return challenges[challenges.findIndex(({ name }) => name === this.task.name) + 1];
   }
 

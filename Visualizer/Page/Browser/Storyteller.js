@@ -99,11 +99,11 @@ export class Storyteller {
     if (!this.isAsking && direction > 0 && this.story.steps[number]?.ask) return this.ask(number);
     if (number >= 0 && number < this.story.steps.length) return this.show(number, direction > 0);
     if (direction > 0 && !control("next").disabled) {
-      location.hash = this.sequel ? link(["story", this.sequel.name]) : link(["challenges", ""]);
+      location.hash = this.nextStory ? link(["story", this.nextStory.name]) : link(["challenges", ""]);
     }
   }
 
-  get sequel() {
+  get nextStory() {
     return stories[stories.indexOf(this.story) + 1];
   }
 
@@ -190,7 +190,7 @@ export class Storyteller {
     );
     control("back").disabled = number === 0;
     const endsHere = document.body.matches(".is-embedded") || Boolean(this.story.text);
-    const words = !isLast || endsHere ? "Next" : `Next: ${this.sequel?.title ?? "Challenges"}`;
+    const words = !isLast || endsHere ? "Next" : `Next: ${this.nextStory?.title ?? "Challenges"}`;
     Object.assign(control("next"), { textContent: words, disabled: isLast && endsHere });
     document.body.dataset.step = number + 1;
     history.replaceState(null, "", this.address(number));

@@ -41,7 +41,7 @@ struct Script: Sendable {
 
     func step(of event: Int?) -> Int? { event.flatMap { steps[$0] < 0 ? nil : steps[$0] } }
 
-    /// The place of a member from left to right, or -1 if the traces know nothing about it.
+    /// The position of a member from left to right, or -1 if the traces know nothing about it.
     func column(of member: MemberID) -> Int { columns[member] ?? -1 }
 
     /// Microseconds since the first step. Without times, the length of the longest chain of causes.

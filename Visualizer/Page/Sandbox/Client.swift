@@ -59,7 +59,7 @@ extension Sandbox {
             requests[request.rawValue] = line
         }
         guard setup.style != .manual || lines[line].isAutomatic else { return }
-        cluster.plan(after: Self.patience) { end(.error("context deadline exceeded")) }
+        cluster.plan(after: Self.commandTimeout) { end(.error("context deadline exceeded")) }
     }
 
     private func receive(_ reply: VisitorReply, to call: Call, for line: Int) {

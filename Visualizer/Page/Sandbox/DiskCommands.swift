@@ -1,4 +1,4 @@
-// DiskCommands.swift: the commands that cut the power of a member, or damage its files.
+// DiskCommands.swift: the commands that cut the power of a member, or corrupt its files.
 //
 // READ NEXT  DiskFilm.swift
 
@@ -31,7 +31,7 @@ extension Sandbox {
     }
 
     /// `flip`, `zero` and `wipe`.
-    func damageDisk(of id: MemberID, _ command: TypedCommand) throws(Mistake) {
+    func corruptDisk(of id: MemberID, _ command: TypedCommand) throws(Mistake) {
         try checkRaftMayBeBypassed()
         guard command.name != "wipe" else {
             cluster.crash(id)
@@ -69,6 +69,6 @@ extension Sandbox {
     }
 
     private func changeDisk(of id: MemberID, _ change: (SimulatedDisk) throws(DiskError) -> Void) throws(Mistake) {
-        do { try cluster.damageDisk(of: id, change) } catch { throw Mistake(error.description) }
+        do { try cluster.corruptDisk(of: id, change) } catch { throw Mistake(error.description) }
     }
 }

@@ -49,7 +49,7 @@ struct DiskFilm {
     private var stills: [(time: Int, json: String, pieces: [Piece])] = []
     private var inspected: (disk: SimulatedDisk, changes: Int)?
     private var isStale = false
-    /// The pieces of the last still and of the one in progress, by their kind and place.
+    /// The pieces of the last still and of the one in progress, by their kind and offset.
     private var pieces: [String: Piece] = [:]
     private var taken: [String: Piece] = [:]
     private var unsynced: [Int] = []
@@ -121,8 +121,8 @@ struct DiskFilm {
     private mutating func piece(
         _ kind: String, _ range: Range<Int>, of file: File, describe: (inout JSONWriter) -> NamedBytes?
     ) -> Int {
-        let (place, bytes) = ("\(kind) \(range.lowerBound)", file.bytes.view[range])
-        var piece = pieces[place]
+        let (cacheKey, bytes) = ("\(kind) \(range.lowerBound)", file.bytes.view[range])
+        var piece = pieces[cacheKey]
         if piece?.bytes.view != bytes {
             pieceCount += 1
             let json = Self.object { json in
@@ -140,7 +140,7 @@ struct DiskFilm {
             }
             piece = Piece(pieceCount, ByteSlice(copying: bytes), json: json)
         }
-        taken[place] = piece
+        taken[cacheKey] = piece
         if !file.isSynced(range) { unsynced.append(piece!.id) }
         return piece!.id
     }
@@ -154,7 +154,7 @@ struct DiskFilm {
                 return NamedBytes(record: file.bytes.view[record.range])
             }
         }
-        guard log.isTorn || log.isDamaged else { return ids }
+        guard log.isTorn || log.isCorrupt else { return ids }
         let start = log.records.last?.range.upperBound ?? 0
         let rest = file.bytes.view.dropFirst(start)
         let written = start + min(4096, rest.withoutLastZeros.count)

@@ -71,16 +71,16 @@ extension Sandbox {
     private var labels: [(position: Raft.Position, text: String)] {
         let asked = entries.map { (position: $0.position, text: lines[$0.line].label) }
         let leases = trace.records.compactMap { EntryApplied.payload(of: $0.event) }.filter { $0.method == .lease }
-        let places = Set(leases.map { Raft.Position(index: $0.index, term: $0.term) }).subtracting(
+        let positions = Set(leases.map { Raft.Position(index: $0.index, term: $0.term) }).subtracting(
             asked.map(\.position))
-        return asked + places.sorted { $0.index < $1.index }.map { ($0, "revoke") }
+        return asked + positions.sorted { $0.index < $1.index }.map { ($0, "revoke") }
     }
 
     /// The entry that each request has become. A follower that forwards a request learns this when it applies the entry.
     var entries: [(line: Int, position: Raft.Position)] {
         var asked: [MemberID: [EventSequence: Int]] = [:]
         var proposed: [UInt64: Int] = [:]
-        var places: [Int: Raft.Position] = [:]
+        var positions: [Int: Raft.Position] = [:]
         for record in trace.records {
             switch record.event {
             case .requestReceived(let request):
@@ -88,13 +88,17 @@ extension Sandbox {
             case .requestProposed(let proposal):
                 guard let line = asked[record.member]?[proposal.request] else { continue }
                 proposed[proposal.id] = line
-                if proposal.index > .zero { places[line] = Raft.Position(index: proposal.index, term: proposal.term) }
+                if proposal.index > .zero {
+                    positions[line] = Raft.Position(index: proposal.index, term: proposal.term)
+                }
             case .entryApplied(let entry):
-                if let line = proposed[entry.id] { places[line] = Raft.Position(index: entry.index, term: entry.term) }
+                if let line = proposed[entry.id] {
+                    positions[line] = Raft.Position(index: entry.index, term: entry.term)
+                }
             default: break
             }
         }
-        return places.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+        return positions.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
     }
 
     func forgetOldEvents() {

@@ -50,7 +50,7 @@ extension Sandbox {
             done(reply)
         }
         _ = cluster.call(method, request, at: leader) { [unowned self] reply in cluster.plan(after: 0) { end(reply) } }
-        cluster.plan(after: Self.patience) { end(.error("context deadline exceeded")) }
+        cluster.plan(after: Self.commandTimeout) { end(.error("context deadline exceeded")) }
     }
 
     // MARK: Adding a member

@@ -34,7 +34,7 @@ extension Sandbox {
         case "mend-disk": mendDisk(of: ids[0])
         case "disk": diskFilm.member = ids.first
         case "power-cut": try cutPower(of: ids[0], words)
-        case "flip", "zero", "wipe": try damageDisk(of: ids[0], command)
+        case "flip", "zero", "wipe": try corruptDisk(of: ids[0], command)
         case "cut", "mend": setLink(ids[0], ids[1], isCut: command.name == "cut")
         case "isolate": for other in present where other != ids[0] { setLink(ids[0], other, isCut: true) }
         case "partition": cluster.network.partition(words.split(separator: "|").map { members(in: $0) })
@@ -108,7 +108,7 @@ extension Sandbox {
 
     private func setLink(_ one: MemberID, _ other: MemberID, isCut: Bool) {
         for link in [Link(from: one, to: other), Link(from: other, to: one)] {
-            if isCut { cluster.network.cut(link) } else { cluster.network.mend(link) }
+            if isCut { cluster.network.cut(link) } else { cluster.network.restore(link) }
         }
     }
 }

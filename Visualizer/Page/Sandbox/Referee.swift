@@ -1,7 +1,8 @@
 // Referee.swift: notices when a confirmed write is lost.
 //
-// An OK promises that the write keeps its place in the log forever. The promise is broken as soon as any member commits
-// another entry in that place: this member will never apply the write, and a client that reads there will not find it.
+// An OK promises that the write keeps its position in the log forever. The promise is broken as soon as any member
+// commits another entry at that index: this member will never apply the write, and a client that reads there will not
+// find it.
 //
 // READ NEXT  DiskCommands.swift
 

@@ -46,7 +46,7 @@ package final class Sandbox {
     static let latency = 80
     static let syncTime = 60
     /// The default of etcdctl's `--command-timeout`.
-    static let patience = 5000
+    static let commandTimeout = 5000
     /// What operators type, or the server recommends, and what to use instead.
     private static let missingCommands = [
         "etcd": "use `start n1`, or `start n1 --force-new-cluster`",

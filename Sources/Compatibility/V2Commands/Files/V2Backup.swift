@@ -125,13 +125,16 @@ extension StoppedMember {
         let database = try files.openDatabase().get()
         var storage = try files.open(database, beginningWith: nil)
         let forced = ForcedCluster(
-            storage.memory, try Membership(of: storage.owner, storage.snapshot), peerURLs: ["http://localhost:2380"],
+            storage.persistentState, try Membership(of: storage.owner, storage.snapshot),
+            peerURLs: ["http://localhost:2380"],
             database: try database.backend().applied)
         guard let forced else { throw CommandFailure("this member was removed from its cluster; copy another one") }
-        var memory = forced.memory
-        memory.hardState.commit = memory.hardState.commit.next
-        let entry = Entry(type: .normal, term: memory.hardState.term, index: memory.hardState.commit, data: deletion)
-        storage.append(forced.snapshot, forced.entries + [entry], leadingTo: memory)
+        var persistentState = forced.persistentState
+        persistentState.hardState.commit = persistentState.hardState.commit.next
+        let entry = Entry(
+            type: .normal, term: persistentState.hardState.term, index: persistentState.hardState.commit, data: deletion
+        )
+        storage.append(forced.snapshot, forced.entries + [entry], leadingTo: persistentState)
         _ = try storage.beginWriting()
     }
 

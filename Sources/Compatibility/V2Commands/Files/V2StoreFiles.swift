@@ -31,7 +31,7 @@ extension Command {
         let member = try StoppedMember.named(by: invocation)
         let other = invocation["wal-dir"]
         let log = try StoppedMember.log(of: member.directory, elsewhere: other.isEmpty ? nil : other)
-        if let found = try attempt({ try member.oldKey(log: log) }) {
+        if let found = try attempt({ try member.firstV2Key(log: log) }) {
             throw CommandFailure(
                 "detected custom content in v2store",
                 hint: "\(found)\n\(Command.importAdvice)")
@@ -42,9 +42,9 @@ extension Command {
 
 extension StoppedMember {
     /// Says where the first key of the old API is. Nil if it has no such key.
-    fileprivate func oldKey(log: String) throws -> String? {
+    fileprivate func firstV2Key(log: String) throws -> String? {
         let (snapshot, contents) = try read(log: log)
-        if let snapshot, let path = try Membership.oldKey(in: snapshot.data.view) {
+        if let snapshot, let path = try Membership.firstV2Key(in: snapshot.data.view) {
             return "The newest snapshot file has the key \(path)."
         }
         for entry in contents.entries {

@@ -28,17 +28,18 @@ package struct ForcedCluster: Sendable {
     /// The membership changes to append to the log. Empty if `snapshot` is set.
     package private(set) var entries: [Entry] = []
     /// The resulting log and hard state, which Raft starts from.
-    package private(set) var memory: Raft.PersistentState
+    package private(set) var persistentState: Raft.PersistentState
 
     /// Works out the changes, or returns nil if this member has been removed from the cluster. `peerURLs` is only used
     /// if the log doesn't list this member.
-    package init?(_ memory: Raft.PersistentState, _ membership: Membership, peerURLs: [String], database: AppliedState)
-    {
-        self.memory = memory
+    package init?(
+        _ persistentState: Raft.PersistentState, _ membership: Membership, peerURLs: [String], database: AppliedState
+    ) {
+        self.persistentState = persistentState
 
         // The whole log is about to be committed, so count every membership change in it. Otherwise we'd forget to
         // remove a member that an uncommitted entry adds.
-        var members = membership.after(memory.entries)
+        var members = membership.after(persistentState.entries)
         guard !members.wasRemoved(members.ownID) else { return nil }
         let changes = Self.changes(of: members, peerURLs)
         for change in changes { _ = members.apply(change) }
@@ -49,7 +50,7 @@ package struct ForcedCluster: Sendable {
         //
         //     log before    1 ... 42                          the database has applied entry 900
         //     log after     snapshot at 900: member 1
-        let last = memory.entries.last?.index ?? memory.snapshot.index
+        let last = persistentState.entries.last?.index ?? persistentState.snapshot.index
         if database.index > last { start(after: database, members) } else { append(changes, after: last) }
     }
 
@@ -74,25 +75,25 @@ package struct ForcedCluster: Sendable {
 
     /// Appends the changes after index `last` and marks the whole log as committed.
     private mutating func append(_ changes: [ConfChange], after last: LogIndex) {
-        let term = max(memory.hardState.term, 1)
+        let term = max(persistentState.hardState.term, 1)
         entries = changes.enumerated().map { number, change in
             Entry(type: .confChange, term: term, index: last + (number + 1), data: change.encoded())
         }
-        memory.entries += entries
-        memory.hardState.term = term
+        persistentState.entries += entries
+        persistentState.hardState.term = term
 
         // This also commits the entries past the old commit index (41 and 42 in the diagram), which etcd drops. We keep
         // them because a follower hears of a commit slightly later than the leader, so they may include writes that
         // were already acknowledged to clients.
-        memory.hardState.commit = last + changes.count
+        persistentState.hardState.commit = last + changes.count
     }
 
     /// Replaces the log with a snapshot of `members` at the database's applied index.
     private mutating func start(after database: AppliedState, _ members: Membership) {
         // The term must never go backward. If it stays the same we also keep the vote, because a member may only vote
         // once per term (Raft paper, section 5.2).
-        let term = max(memory.hardState.term, database.term)
-        let vote = term == memory.hardState.term ? memory.hardState.vote : .none
+        let term = max(persistentState.hardState.term, database.term)
+        let vote = term == persistentState.hardState.term ? persistentState.hardState.vote : .none
 
         // The snapshot only carries the new membership, since the keys are already in the database. Raft starts with an
         // empty log right after it, and nothing left to apply.
@@ -100,10 +101,10 @@ package struct ForcedCluster: Sendable {
         snapshot.data = members.snapshotData
         snapshot.metadata = SnapshotMetadata(confState: members.confState, index: database.index, term: term)
         self.snapshot = snapshot
-        memory = Raft.PersistentState()
-        memory.hardState = HardState(term: term, vote: vote, commit: database.index)
-        memory.snapshot = snapshot.metadata
-        memory.applied = database.index
-        memory.confState = members.confState
+        persistentState = Raft.PersistentState()
+        persistentState.hardState = HardState(term: term, vote: vote, commit: database.index)
+        persistentState.snapshot = snapshot.metadata
+        persistentState.applied = database.index
+        persistentState.confState = members.confState
     }
 }

@@ -45,7 +45,7 @@ struct LeaderCalls {
     /// When to recheck the waiting requests, or `.max` if no check is scheduled.
     private var nextAttempt = Int64.max
     /// Whether the shell (the I/O code that drives the member) has requested a shutdown that we haven't started yet.
-    private var mustStop = false
+    private var isStopRequested = false
     /// When this member started transferring leadership in order to shut down.
     private var stoppingSince: Int64?
 
@@ -98,7 +98,7 @@ struct LeaderCalls {
 
     // MARK: Shutting down
 
-    mutating func beginStopping() { mustStop = true }
+    mutating func beginStopping() { isStopRequested = true }
 
     /// Advances a shutdown requested with `beginStopping`. Returns true, once, when the database may be closed: either
     /// there's no leadership to hand over, or the transfer has succeeded or failed.
@@ -107,8 +107,8 @@ struct LeaderCalls {
     {
         // If the leader simply exited, the cluster couldn't commit writes until a follower's election timeout expired.
         // So it hands over leadership first (Raft thesis, section 3.10). A follower can stop immediately.
-        if mustStop {
-            mustStop = false
+        if isStopRequested {
+            isStopRequested = false
             guard shared.isLeader, let target = transferee(shared, consensus) else { return true }
             stoppingSince = shared.now
             consensus.step(.transferLeadership(to: target), into: &output)
@@ -178,7 +178,7 @@ struct LeaderCalls {
             case .promote(let learner, _) where shared.isLeader:
                 // The leader checks the learner's progress itself. From here on it's an ordinary membership change.
                 shared.waiting.take(id)
-                let change = MemberChanges(shared).promotion(of: learner, whichHas: consensus.match(of: learner))
+                let change = MemberChanges(shared).promotion(of: learner, match: consensus.match(of: learner))
                 Self.queue(change, of: request.call, &proposals, &shared, into: &output)
                 continue
             case .promote(_, isForwarded: true): break

@@ -129,7 +129,7 @@ struct MemberChanges {
 
     /// Returns the change that makes a learner a voter. `match` is the last log index the learner has acknowledged.
     /// Only the leader tracks that, so only the leader can call this.
-    func promotion(of learner: MemberID, whichHas match: LogIndex) -> Result<ConfChange, APIError> {
+    func promotion(of learner: MemberID, match: LogIndex) -> Result<ConfChange, APIError> {
         guard members[learner] != nil else { return .failure(.memberNotFound) }
 
         // A voter that's far behind can't acknowledge new entries, so commits that need it would stall until it caught
@@ -157,7 +157,7 @@ struct MemberChanges {
         // Raft's configuration has to match the member list. If the state machine rejected the change, clear its member
         // ID, which makes it a no-op for Raft too.
         if case .rejected = outcome { change.nodeID = .none }
-        consensus.step(.appliedChange(Raft.Change.single(change).meaning, at: entry.index), into: &output)
+        consensus.step(.appliedChange(Raft.Change.single(change).asV2, at: entry.index), into: &output)
     }
 
     /// Applies a joint consensus change, which can replace several voters at once (Raft thesis, section 4.3). Returns
@@ -172,7 +172,7 @@ struct MemberChanges {
             shared.fail("entry \(entry.index) is a membership change that cannot be decoded", into: &output)
             return false
         }
-        consensus.step(.appliedChange(change.meaning, at: entry.index), into: &output)
+        consensus.step(.appliedChange(change.asV2, at: entry.index), into: &output)
         shared.applied = entry.index
 
         // When we replay the log after a restart, the database may already include this entry. An entry must change the

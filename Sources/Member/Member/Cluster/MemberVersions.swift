@@ -33,7 +33,7 @@ package struct Versions: Sendable {
     /// The value of `--cluster-version`, if it's set.
     private let setting: ClusterVersion?
     /// The highest cluster version seen since startup. Initially it comes from the database or, failing that, the log.
-    private var found: ClusterVersion?
+    private var highestSeen: ClusterVersion?
     /// Whether this member is one of the cluster's initial members or has applied the entry that adds it.
     private var isMember: Bool
     /// The current cluster version. Nil until it has been decided and log replay has caught up with the database.
@@ -54,7 +54,7 @@ package struct Versions: Sendable {
     /// The cluster version as of the last applied entry. Unlike `cluster`, it passes through old values during replay.
     private var replayed: ClusterVersion?
     /// The index of the last entry that lowered the cluster version.
-    private var lastLowering = LogIndex.zero
+    private var lastDowngradeIndex = LogIndex.zero
     /// Whether we've seen an entry in the v2 form, a sign that the cluster has had members older than 3.6.
     private var hasV2Entries = false
 
@@ -65,26 +65,26 @@ package struct Versions: Sendable {
         // Peers can ask for our version before we've replayed the log, so start from what's on disk. Only trust the
         // database if it lists this member. One that's still joining may have just the early part of the cluster's
         // history, with a version that's long out of date.
-        if try members.isStored(in: backend) { found = try Membership.storedVersion(in: backend)?.decided }
+        if try members.isStored(in: backend) { highestSeen = try Membership.storedVersion(in: backend)?.decided }
 
         // A cluster's initial members are added by the bootstrap entries, which have term 1.
         isMember = members.after(Array(log.prefix { $0.term.rawValue == 1 })).own != nil
         downgrade = try Membership.storedDowngrade(in: backend)
         replayed = members.version
-        guard found == nil else { return }
+        guard highestSeen == nil else { return }
 
         // After a crash, the first announcements may have reached the WAL but not the database. Look for them there, or
         // we could mistake an existing cluster for a new one and announce too high a version.
         var logged = members.after(log)
         for entry in log where logged.readAnnouncement(entry) == .v2 { hasV2Entries = true }
-        if logged.own != nil { found = logged.version?.decided }
+        if logged.own != nil { highestSeen = logged.version?.decided }
     }
 
     /// The version this member reports to clients and peers.
     package var announced: Release {
         let lowest = ClusterVersion.supported.lowerBound
         let highest = ClusterVersion.supported.upperBound
-        guard let found else {
+        guard let highestSeen else {
             // We don't know the cluster version yet. Unless the operator chose one, an initial member that has seen no
             // sign of older peers announces the highest version. Any other member announces the lowest, which is safe
             // because it can't trigger an upgrade.
@@ -93,14 +93,14 @@ package struct Versions: Sendable {
 
         // Without `--cluster-version`, stick to a version the cluster has had (Member-V1). With it, go at most one
         // minor version higher, since an upgrade must not skip one. Never announce less than the cluster version.
-        let wanted = setting.map { min($0, found.next) } ?? found
+        let wanted = setting.map { min($0, highestSeen.next) } ?? highestSeen
         return Release(max(wanted, cluster ?? lowest, lowest))
     }
 
     /// The form in which this member publishes its attributes. While the cluster may have 3.4 members, that's the v2
     /// form, since they can't read any other.
     var form: Release.Form {
-        let mayHaveOldMembers = (cluster ?? found).map { !Release($0).reads.contains(.v3) } ?? hasV2Entries
+        let mayHaveOldMembers = (cluster ?? highestSeen).map { !Release($0).reads.contains(.v3) } ?? hasV2Entries
         return mayHaveOldMembers ? .v2 : announced.writes
     }
 
@@ -133,7 +133,7 @@ package struct Versions: Sendable {
         for (row, release) in Release.all.enumerated() {
             if !release.reads.contains(form) || newVersion ?? .oldest > release.version { lastUnreadable[row] = index }
         }
-        if let version, let replayed, version < replayed { lastLowering = index }
+        if let version, let replayed, version < replayed { lastDowngradeIndex = index }
     }
 
     /// Picks up the cluster version from `members`, and works out which snapshot it requires. `isCurrent` says whether
@@ -148,17 +148,17 @@ package struct Versions: Sendable {
         guard let version = members.version?.decided else { return }
 
         // The first current version overrides what we read at startup, because a database restored from a backup holds
-        // another cluster's version. After that, `found` only goes up: like an etcd binary, a running member keeps its
+        // another cluster's version. After that, `highestSeen` only rises: as in etcd, a running member keeps its
         // version. A downgrade therefore lowers only the cluster version, and canceling it undoes that as long as no
         // member has been restarted (Downgrades.swift).
-        found = cluster == nil ? version : max(version, found ?? version)
+        highestSeen = cluster == nil ? version : max(version, highestSeen ?? version)
         cluster = version
 
         // The log has to be readable by etcd at the cluster version, and at the next one so that an upgrade can start.
         // That takes a snapshot covering every entry either would panic on. It must cover the last downgrade too, since
         // an earlier snapshot could itself contain the higher version. MemberSnapshots.swift saves it.
         lastOutdated = lastUnreadable(by: [version, version.next])
-        neededSnapshot = max(lastOutdated, lastLowering)
+        neededSnapshot = max(lastOutdated, lastDowngradeIndex)
     }
 
     /// Advances the storage version if the snapshot on disk at `index` is recent enough. Returns whether it changed.

@@ -26,7 +26,7 @@ import StateMachine
 /// Tracks the entries a member proposes on its own behalf, and decides when it's ready for clients.
 struct Publishing {
     /// A proposal in flight: its request number and the time it was queued.
-    private struct OwnEntry {
+    private struct PendingEntry {
         let number: UInt64
         let since: Int64
     }
@@ -37,9 +37,9 @@ struct Publishing {
     /// Whether something has changed since `publish` last checked.
     private var isStale = true
     /// The proposal with this member's attributes, until it's applied or times out.
-    private var nameEntry: OwnEntry?
+    private var attributesEntry: PendingEntry?
     /// Likewise, the proposal that sets the cluster version or ends a downgrade.
-    private var versionEntry: OwnEntry?
+    private var versionEntry: PendingEntry?
     /// When to poll the members' versions next, or nil if no poll is scheduled.
     private var nextVersionRequest: Int64?
     private(set) var isReady = false
@@ -51,9 +51,9 @@ struct Publishing {
     /// Records that the entry with this request number has been applied.
     mutating func noteApplied(_ number: UInt64) { forgetEntries { $0.number == number } }
 
-    private mutating func forgetEntries(where isOver: (OwnEntry) -> Bool) {
-        if let entry = nameEntry, isOver(entry) {
-            nameEntry = nil
+    private mutating func forgetEntries(where isOver: (PendingEntry) -> Bool) {
+        if let entry = attributesEntry, isOver(entry) {
+            attributesEntry = nil
             isStale = true
         }
         if let entry = versionEntry, isOver(entry) {
@@ -74,7 +74,7 @@ struct Publishing {
 
     /// The next time a proposal times out or a version poll is due.
     func nextWake(_ shared: borrowing SharedState) -> Int64? {
-        let since = min(nameEntry?.since ?? .max, versionEntry?.since ?? .max)
+        let since = min(attributesEntry?.since ?? .max, versionEntry?.since ?? .max)
         guard since < .max else { return nextVersionRequest }
         return min(since + shared.options.requestMilliseconds, nextVersionRequest ?? .max)
     }
@@ -105,9 +105,9 @@ struct Publishing {
         isStale = false
 
         // Propose what's missing. Applying those entries brings us back here, and once nothing is missing we're ready.
-        let isNamed = publishName(hasLog: consensus.isOfCurrentTerm(shared.raft.durable), &proposals, &shared)
+        let isPublished = publishName(hasLog: consensus.isOfCurrentTerm(shared.raft.durable), &proposals, &shared)
         checkVersion(&proposals, &shared, into: &output)
-        if isNamed, shared.state.membership.version != nil, !isReady {
+        if isPublished, shared.state.membership.version != nil, !isReady {
             isReady = true
             output.effects.append(.ready)
         }
@@ -116,7 +116,7 @@ struct Publishing {
     /// Proposes this member's name and client URLs, or returns true if the cluster already has them. `hasLog` says
     /// whether this member has fsynced an entry from the current term.
     private mutating func publishName(hasLog: Bool, _ proposals: inout Proposals, _ shared: inout SharedState) -> Bool {
-        if nameEntry != nil { return false }
+        if attributesEntry != nil { return false }
         let members = shared.state.membership
         let form = shared.versions.form
 
@@ -137,7 +137,7 @@ struct Publishing {
             let command = members.attributesCommand(
                 name: shared.options.name, clientURLs: shared.options.clientURLs, requestID: number, as: form)
         else { return true }
-        nameEntry = OwnEntry(number: number, since: shared.now)
+        attributesEntry = PendingEntry(number: number, since: shared.now)
         proposals.queueOwnCommand(command, number)
         return false
     }
@@ -197,7 +197,7 @@ struct Publishing {
                 from: members.version, downgrade: shared.versions.downgrade, servers: servers)
         else { return }
         let number = shared.numbers.next()
-        versionEntry = OwnEntry(number: number, since: shared.now)
+        versionEntry = PendingEntry(number: number, since: shared.now)
         switch step {
         case .set(let version):
             // Every member has to apply this entry, so write it in the form that the oldest known member uses.

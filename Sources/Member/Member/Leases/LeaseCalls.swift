@@ -69,7 +69,7 @@ struct LeaseCall {
     /// Whether this is a keepalive that arrived in time, so its lease mustn't expire while it waits (Member-L3).
     var keepsLeaseAlive = false
     /// The index to apply and the leadership confirmation to wait for. Set when the call first reaches `readBarrier`.
-    fileprivate var needed: (index: LogIndex, confirmation: Int)?
+    fileprivate var barrier: (index: LogIndex, confirmation: Int)?
     /// Set on a follower once the leader has answered this TimeToLive request.
     fileprivate(set) var response: LeaderResponse?
 
@@ -160,7 +160,7 @@ extension Member {
     }
 
     /// Hands a TimeToLive or list request to the serving half, which checks read permissions and responds.
-    private mutating func answer(_ question: LeaseCall, _ state: AppliedLeases, into output: inout Output)
+    private mutating func answer(_ call: LeaseCall, _ state: AppliedLeases, into output: inout Output)
         -> LeaseCall.Outcome
     {
         guard !isBusy else { return .waits(for: .job) }
@@ -168,10 +168,10 @@ extension Member {
         // The leader may have listed the keys at a revision this follower hasn't reached. Catch up first, because a
         // read must never see data newer than the permissions it's checked against (Member-C3). Otherwise a user who
         // just lost access could see keys that were added afterward.
-        if state.authRevision != nil, case .found(_, let revision)? = question.response, revision > state.revision {
+        if state.authRevision != nil, case .found(_, let revision)? = call.response, revision > state.revision {
             return .waits(for: .apply)
         }
-        servingIfAvailable?.answer(question, lessor.expiry.clock, &lessor.budget, into: &output)
+        servingIfAvailable?.answer(call, lessor.expiry.clock, &lessor.budget, into: &output)
         return .answered
     }
 
@@ -187,7 +187,7 @@ extension Member {
         // late and the lease is being revoked, wait for that entry, so the keys are gone by the time the client hears
         // that the lease has ended. A pending checkpoint makes us wait in the same way.
         var wait: LeaseQueue.Wait?
-        if let lease, !lessor.expiry.renew(call.lease, lease, at: now, applied: state.applied) { wait = .revocation }
+        if let lease { wait = lessor.expiry.renew(call.lease, lease, at: now, applied: state.applied) }
 
         // Most keepalives skip the read barrier, unless that optimization is turned off. But an unknown lease may have
         // been granted by an unapplied entry or a newer leader, and "no such lease" would make the client give it up.
@@ -204,7 +204,7 @@ extension Member {
         // A partitioned leader mustn't keep renewing a lease that its successor is about to revoke. It doesn't need a
         // round trip per keepalive, though. A confirmation within the last election timeout is enough, because a new
         // leader adds that much to every lease (LeaseClock.swift).
-        guard consensus.hasRecentMajority(into: &output) else { return .waits(for: .quorum) }
+        guard consensus.hasRecentQuorum(into: &output) else { return .waits(for: .quorum) }
         if lease != nil {
             lessor.expiry.countRenewal()
             trace.emit(LeaseRenewed(lease: call.lease), because: call.client.arrival)
@@ -220,18 +220,18 @@ extension Member {
     {
         // This is ReadIndex (Raft thesis, section 6.4). First, record the commit index. We only do that once, or on a
         // busy cluster each retry would move the target.
-        let needed = call.needed ?? (committed, consensus.nextConfirmation)
-        call.needed = needed
+        let barrier = call.barrier ?? (committed, consensus.nextConfirmation)
+        call.barrier = barrier
 
         // Next, have a quorum confirm that this member is still the leader, so no one else can have committed more. A
         // round that was already in flight doesn't count, because its responses may predate the call.
-        guard consensus.status.isOnlyVoter || consensus.status.lastConfirmation >= needed.confirmation else {
+        guard consensus.status.isOnlyVoter || consensus.status.lastConfirmation >= barrier.confirmation else {
             consensus.confirmLeadership(into: &output)
             return .quorum
         }
 
         // Finally, wait for the state machine to reach the recorded index.
-        return state.applied >= needed.index ? nil : .apply
+        return state.applied >= barrier.index ? nil : .apply
     }
 
     /// Responds to a keepalive. A missing lease is reported as a TTL of 0 rather than an error.

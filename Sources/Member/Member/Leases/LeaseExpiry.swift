@@ -196,21 +196,22 @@ struct LeaseExpiry {
 
     // MARK: Renewal and expiry
 
-    /// Restarts a lease's TTL unless it's being revoked. Returns false if the keepalive can't be answered until a
-    /// revocation or checkpoint entry has been applied.
-    mutating func renew(_ id: LeaseID, _ lease: Leases.Lease, at now: Int64, applied: LogIndex) -> Bool {
+    /// Restarts a lease's TTL unless it's being revoked. Returns what the response has to wait for, if anything.
+    mutating func renew(_ id: LeaseID, _ lease: Leases.Lease, at now: Int64, applied: LogIndex) -> LeaseQueue.Wait? {
+        guard clock.renew(id, until: now + lease.ttl * 1000) else { return .revocation }
+
         // An unapplied checkpoint entry might include this lease. Until it's applied, we can't trust `lease.remaining`
         // to tell us whether the lease has a checkpoint.
-        guard clock.renew(id, until: now + lease.ttl * 1000), applied >= lastCheckpoint else { return false }
+        guard applied >= lastCheckpoint else { return .checkpoint }
 
         // A checkpoint has to be deleted, through Raft, before we acknowledge the keepalive. Suppose a one-hour lease
         // was checkpointed with 10 minutes left. The client would count on another hour, but after an election the new
         // leader would give it only those 10 minutes.
         guard lease.remaining <= 0 else {
             checkpointsToDelete.insert(id)
-            return false
+            return .checkpoint
         }
-        return true
+        return nil
     }
 
     mutating func countRenewal() { counts.renewed += 1 }
@@ -226,7 +227,7 @@ struct LeaseExpiry {
         // Suppose this leader was paused for a minute and another was elected. When it resumes, the leases have expired
         // by its clock, although their clients have been renewing them at the new leader. So it first checks that a
         // quorum has confirmed its leadership recently. It also needs to know about every committed revocation.
-        guard consensus.hasRecentMajority(into: &output), searched >= consensus.status.committed else { return }
+        guard consensus.hasRecentQuorum(into: &output), searched >= consensus.status.committed else { return }
 
         // Spare a lease if a keepalive that arrived in time is still waiting (Member-L3). Also spare it if a client's
         // revocation is already committed. A later entry may grant the same ID again, and a second revocation would
@@ -311,7 +312,7 @@ struct LeaseExpiry {
     }
 
     /// Describes a violated invariant, if there is one (MemberInvariants.swift). This is slow: it visits every lease.
-    func brokenRule(_ state: AppliedLeases, _ consensus: borrowing ConsensusHalf) -> String? {
+    func violatedInvariant(_ state: AppliedLeases, _ consensus: borrowing ConsensusHalf) -> String? {
         guard isRunning(for: consensus.status) else { return nil }
         if clock.count != state.leases.count { return "\(clock.count) leases in its clock" }
         for id in state.leases.ids {

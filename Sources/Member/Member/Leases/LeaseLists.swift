@@ -46,7 +46,7 @@ struct LeaseCheck {
             from: &nextKey, at: revision ?? shared.state.store.revision, in: shared.state.backend, &budget, into: &keys,
             currentLease: leases.lease(of:))
         for (key, itsLease) in keys where lease == nil || itsLease == lease {
-            if shared.checksUsers, let error = shared.state.auth.rejection(of: identity.caller, access, key) {
+            if shared.isAuthEnabled, let error = shared.state.auth.rejection(of: identity.caller, access, key) {
                 throw .rejected(error)
             }
             body(key)
@@ -67,7 +67,7 @@ final class LeaseList: LongRead {
     private let reply = ReplyParts()
 
     init(for identity: Identity, _ clock: LeaseClock, _ shared: borrowing SharedState) {
-        check = shared.checksUsers ? LeaseCheck(lease: nil, access: .read, identity: identity) : nil
+        check = shared.isAuthEnabled ? LeaseCheck(lease: nil, access: .read, identity: identity) : nil
         rest = (shared.state.leases.idsInParts, clock)
         LeaseLeasesResponse(header: shared.responseHeader).encode(into: &reply.bytes)
     }
@@ -180,7 +180,7 @@ final class LeaseKeys: LongRead {
         case .leader(var rest, let body):
             while !budget.isSpent, let key = rest.next() {
                 budget.spend(bytes: key.count)
-                if shared.checksUsers, let error = shared.state.auth.rejection(of: identity.caller, .read, key) {
+                if shared.isAuthEnabled, let error = shared.state.auth.rejection(of: identity.caller, .read, key) {
                     throw .rejected(error)
                 }
                 add(key)

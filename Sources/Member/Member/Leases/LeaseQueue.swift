@@ -40,8 +40,10 @@ struct LeaseQueue {
         case apply
         /// The client's token comes from a login that this member hasn't applied yet.
         case login
-        /// The lease is being revoked, or a checkpoint entry has to be applied first (`LeaseExpiry.renew`).
+        /// The lease is being revoked.
         case revocation
+        /// A checkpoint entry has to be applied first (`LeaseExpiry.renew`).
+        case checkpoint
         /// The serving half is busy with a background job, or with the inputs that queued up during one.
         case job
         /// Forwarding to the leader failed, and will be retried after a delay.
@@ -54,7 +56,7 @@ struct LeaseQueue {
     }
 
     /// The member state that blocked calls depend on. When any of it changes, they're worth retrying.
-    struct Situation: Equatable {
+    struct RetryTrigger: Equatable {
         private let applied: LogIndex
         private let leader: MemberID
         private let confirmations: Int
@@ -69,20 +71,20 @@ struct LeaseQueue {
     }
 
     /// A pool of connections to the leader, each of which carries one call at a time.
-    private struct Connections {
+    private struct ConnectionPool {
         static let minimum = threshold(32, atLeast: 1)
 
         var limit = minimum
         var waiting = FairQueue<UInt64, RequestID>()
         /// The calls in flight, each with the time it was sent and how many others were in flight then.
-        var users: [RequestID: (sentAt: Int64, others: Int)] = [:]
+        var inFlight: [RequestID: (sentAt: Int64, others: Int)] = [:]
         /// The number of leader responses still queued here. They can be large, so they count toward the limit too.
         var responseCount = 0
 
         /// Gives a free connection to the next call, and returns that call.
         mutating func occupy(at now: Int64) -> RequestID? {
-            guard users.count + responseCount < limit, let (_, id) = waiting.popFirst() else { return nil }
-            users[id] = (now, users.count)
+            guard inFlight.count + responseCount < limit, let (_, id) = waiting.popFirst() else { return nil }
+            inFlight[id] = (now, inFlight.count)
             return id
         }
     }
@@ -103,8 +105,8 @@ struct LeaseQueue {
     // `calls`, and its ID is skipped when it reaches the front.
     private var due = FairQueue<UInt64, RequestID>()
     private var blocked = Queue<RequestID>()
-    private var forRenewals = Connections()
-    private var forOthers = Connections()
+    private var forRenewals = ConnectionPool()
+    private var forOthers = ConnectionPool()
 
     private let maxRenewalConnections: Int
     /// The estimated round-trip time to the leader, in milliseconds.
@@ -117,7 +119,7 @@ struct LeaseQueue {
     /// How many calls at the front of `blocked` are left to retry in the current round.
     private var retryCount = 0
     private var nextRetry: Int64 = 0
-    private var situation: Situation?
+    private var lastTrigger: RetryTrigger?
 
     init(_ options: Member.Options) {
         limit = options.waitingRequests
@@ -151,7 +153,8 @@ struct LeaseQueue {
         count(call, +1)
         switch wait {
         case .turn: due.append(id, of: owner)
-        case .election, .leaseTakeover, .quorum, .apply, .login, .revocation, .job, .retry: blocked.append(id)
+        case .election, .leaseTakeover, .quorum, .apply, .login, .revocation, .checkpoint, .job, .retry:
+            blocked.append(id)
         case .connection(forRenewals: true): forRenewals.waiting.append(id, of: owner)
         case .connection(forRenewals: false): forOthers.waiting.append(id, of: owner)
         case .leaderResponse: break
@@ -180,11 +183,11 @@ struct LeaseQueue {
     }
 
     /// Marks up to `limit` blocked calls as ready to run, if the member's state has changed or a retry is due.
-    mutating func retryBlocked(in new: Situation, at now: Int64, limit: Int) {
+    mutating func retryBlocked(in new: RetryTrigger, at now: Int64, limit: Int) {
         // We don't track which event each call needs. Any change starts a round that retries them all, and those that
         // are still stuck get queued again. The timer covers everything else, such as timeouts and failed forwarding.
-        if new != situation || now >= nextRetry {
-            situation = new
+        if new != lastTrigger || now >= nextRetry {
+            lastTrigger = new
             nextRetry = now + Self.retryMilliseconds
             retryCount = blocked.count
         }
@@ -210,8 +213,8 @@ struct LeaseQueue {
     }
 
     mutating func freeConnection(of id: RequestID) {
-        forRenewals.users[id] = nil
-        forOthers.users[id] = nil
+        forRenewals.inFlight[id] = nil
+        forOthers.inFlight[id] = nil
     }
 
     /// Grows the keepalive pool if the backlog needs it. Call it before `freeConnection`. You can skip this tuning on a
@@ -221,12 +224,12 @@ struct LeaseQueue {
     /// with a round-trip time of 200 ms they'd carry only 160 keepalives per second, and leases would expire in this
     /// queue.
     mutating func noteResponse(to id: RequestID, at now: Int64) {
-        guard let (sentAt, others) = forRenewals.users[id] else { return }
+        guard let (sentAt, others) = forRenewals.inFlight[id] else { return }
 
         // Estimate the round-trip time from the fastest response in each quarter of a second. We skip keepalives that
         // were sent behind a crowd of others. On a saturated link, their latency would make us open more connections,
         // which would raise the latency even further.
-        if others < Connections.minimum {
+        if others < ConnectionPool.minimum {
             fastest.latency = min(fastest.latency, now - sentAt)
             if now >= fastest.until { (roundTrip, fastest) = (fastest.latency, (now - sentAt, now + 250)) }
         }
@@ -240,11 +243,11 @@ struct LeaseQueue {
     /// Records the current leader. If it has changed, resets the keepalive pool and retries the keepalives in flight.
     mutating func follow(_ new: MemberID) {
         guard new != .none, exchange(&leader, with: new) != new else { return }
-        forRenewals.limit = Connections.minimum
+        forRenewals.limit = ConnectionPool.minimum
 
         // Don't wait for the old leader. If its machine lost power, these keepalives would occupy every connection
         // until they timed out, which can take longer than a TTL. Sorting them keeps runs deterministic.
-        for id in exchange(&forRenewals.users, with: [:]).keys.sorted(by: { $0.rawValue < $1.rawValue }) {
+        for id in exchange(&forRenewals.inFlight, with: [:]).keys.sorted(by: { $0.rawValue < $1.rawValue }) {
             if let call = take(id) { add(call, waitingFor: .turn) }
         }
     }

@@ -35,7 +35,7 @@ extension ServingHalf {
         guard method == .leaseGrant else {
             // A revocation only needs a valid user for now. Permissions for the lease's keys are checked when the entry
             // is applied, since more keys may be attached before then.
-            let error = shared.checksUsers ? shared.state.auth.rejectionUnlessUser(call.identity.caller) : nil
+            let error = shared.isAuthEnabled ? shared.state.auth.rejectionUnlessUser(call.identity.caller) : nil
             return try proposals.queueRequest(.leaseRevoke, message, of: call, unless: error, &shared, into: &output)
         }
         var request = try LeaseGrantRequest(decoding: message)
@@ -105,62 +105,61 @@ extension ServingHalf {
 
     /// Answers a TimeToLive or list request, from the leader's response if it was forwarded and otherwise from this
     /// member's data. A large response is finished later, in slices.
-    mutating func answer(_ question: LeaseCall, _ clock: LeaseClock, _ budget: inout Budget, into output: inout Output)
-    {
-        let client = question.client
+    mutating func answer(_ call: LeaseCall, _ clock: LeaseClock, _ budget: inout Budget, into output: inout Output) {
+        let client = call.client
         budget.spend(Cost.request)
-        switch question.response {
-        case nil where question.kind == .list:
+        switch call.response {
+        case nil where call.kind == .list:
             let list = LeaseList(for: client.identity, clock, shared)
             longReads.begin(list, for: client, because: client.arrival, &shared, into: &output)
-        case nil: answerAsLeader(question, clock, &budget, into: &output)
-        case .notFound: reply(to: question, nil, into: &output)
+        case nil: answerAsLeader(call, clock, &budget, into: &output)
+        case .notFound: reply(to: call, nil, into: &output)
         case .found(let body, _):
             if body.count > LeaseKeys.shortBytes,
                 let keys = try? LeaseKeys(forwarded: body, for: client.identity, shared.responseHeader)
             {
                 return longReads.enqueue(keys, for: client, &shared)
             }
-            reply(to: question, try? LeaseInternalResponse(decoding: body).leaseTimeToLiveResponse, into: &output)
+            reply(to: call, try? LeaseInternalResponse(decoding: body).leaseTimeToLiveResponse, into: &output)
         }
     }
 
     /// Answers a TimeToLive request from the leader's own clock. The call must have passed `readBarrier`.
     private mutating func answerAsLeader(
-        _ question: LeaseCall, _ clock: LeaseClock, _ budget: inout Budget, into output: inout Output
+        _ call: LeaseCall, _ clock: LeaseClock, _ budget: inout Budget, into output: inout Output
     ) {
-        guard let lease = shared.state.leases[question.lease] else { return reply(to: question, nil, into: &output) }
+        guard let lease = shared.state.leases[call.lease] else { return reply(to: call, nil, into: &output) }
 
         // Subtract 1 ms and round down to whole seconds, so a fresh 10 s lease reports 9 s left, as it does in etcd.
-        let left = (clock.deadline(of: question.lease) ?? shared.now) - shared.now - 1
+        let left = (clock.deadline(of: call.lease) ?? shared.now) - shared.now - 1
         var response = LeaseTimeToLiveResponse(
-            header: shared.responseHeader, id: question.lease, ttl: max(0, left) / 1000, grantedTTL: lease.ttl)
-        guard question.kind == .timeToLive(listsKeys: true) else { return reply(to: question, response, into: &output) }
+            header: shared.responseHeader, id: call.lease, ttl: max(0, left) / 1000, grantedTTL: lease.ttl)
+        guard call.kind == .timeToLive(listsKeys: true) else { return reply(to: call, response, into: &output) }
 
         // The client wants the keys too. If there aren't many and they fit in 1 MiB, sort and send them right away.
         // Otherwise list them in slices, so other requests can run in between.
         if lease.keyCount <= shared.options.work.slice {
-            let keys = shared.state.leases.keys(of: question.lease).map { shared.state.store.key($0) }
+            let keys = shared.state.leases.keys(of: call.lease).map { shared.state.store.key($0) }
             let byteCount = keys.reduce(0) { $0 + $1.count }
             if byteCount <= 1 << 20 {
                 budget.spend(8 * keys.count, bytes: 8 * byteCount)
                 response.keys = keys.sorted().map { ByteSlice(copying: $0) }
-                return reply(to: question, response, into: &output)
+                return reply(to: call, response, into: &output)
             }
         }
-        let keys = LeaseKeys(of: question.lease, after: response, for: question.client.identity, &shared.state.store)
-        longReads.enqueue(keys, for: question.client, &shared)
+        let keys = LeaseKeys(of: call.lease, after: response, for: call.client.identity, &shared.state.store)
+        longReads.enqueue(keys, for: call.client, &shared)
     }
 
     /// Sends a TimeToLive response, provided the user may read the keys in it. Pass nil if the lease doesn't exist,
     /// which is reported as a TTL of -1 rather than an error.
-    private func reply(to question: LeaseCall, _ lease: LeaseTimeToLiveResponse?, into output: inout Output) {
-        var response = lease ?? LeaseTimeToLiveResponse(id: question.lease, ttl: -1)
-        if shared.checksUsers, let error = rejection(of: question.client.identity, reading: response.keys) {
-            return shared.reject(question.client, error, into: &output)
+    private func reply(to call: LeaseCall, _ lease: LeaseTimeToLiveResponse?, into output: inout Output) {
+        var response = lease ?? LeaseTimeToLiveResponse(id: call.lease, ttl: -1)
+        if shared.isAuthEnabled, let error = rejection(of: call.client.identity, reading: response.keys) {
+            return shared.reject(call.client, error, into: &output)
         }
         response.header = shared.responseHeader
-        shared.reply(to: question.client, with: response, because: question.client.arrival, into: &output)
+        shared.reply(to: call.client, with: response, because: call.client.arrival, into: &output)
     }
 
     private func rejection(of user: Identity, reading keys: [ByteSlice]) -> APIError? {

@@ -54,7 +54,7 @@ struct AppliedLeases {
         applied = shared.applied
         revision = shared.state.store.revision
         leases = shared.state.leases
-        authRevision = shared.checksUsers ? shared.state.auth.revision : nil
+        authRevision = shared.isAuthEnabled ? shared.state.auth.revision : nil
         rejection = shared.rejection()
     }
 }
@@ -104,7 +104,7 @@ extension Member {
 
     /// Does the lessor's end-of-turn work: resumes waiting calls, revokes expired leases and writes checkpoints.
     /// Returns the number of work units spent.
-    mutating func finishTurnOfLessor(into output: inout Output) -> Int {
+    mutating func finishLessorTurn(into output: inout Output) -> Int {
         let state = appliedLeases
 
         // Bring the timers up to date with the Raft log and any leader change. They have their own budget, so a burst
@@ -115,8 +115,8 @@ extension Member {
 
         // Retry the blocked calls, serve as many as the budget allows, and forward those that need the leader.
         if !lessor.queue.isEmpty {
-            let situation = LeaseQueue.Situation(state, consensus.status, isBusy: isBusy)
-            lessor.queue.retryBlocked(in: situation, at: now, limit: options.work.turn)
+            let trigger = LeaseQueue.RetryTrigger(state, consensus.status, isBusy: isBusy)
+            lessor.queue.retryBlocked(in: trigger, at: now, limit: options.work.turn)
             while !lessor.budget.isSpent, let call = lessor.queue.takeDue() { attempt(call, state, into: &output) }
             forwardLeaseCalls(into: &output)
         }

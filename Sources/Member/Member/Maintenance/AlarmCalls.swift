@@ -23,7 +23,7 @@ enum AlarmCalls {
         if case .unrecognized = request.alarm { return .unknownAlarm }
 
         // Any user can list alarms, but only root can raise or clear one.
-        guard shared.checksUsers, request.action != .get else { return nil }
+        guard shared.isAuthEnabled, request.action != .get else { return nil }
         return shared.state.auth.rejectionUnlessRoot(call.identity.caller)
     }
 

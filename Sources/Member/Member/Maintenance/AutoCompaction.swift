@@ -45,13 +45,13 @@ struct AutoCompaction {
     /// Milliseconds between checks.
     private let interval: Int64
     /// When the next check is due, or nil until `target` is first called.
-    private var next: Int64?
+    private var nextCheck: Int64?
     /// In periodic mode, the store's revision at each recent check, oldest first.
-    private var records: [Revision] = []
+    private var samples: [Revision] = []
     /// The compaction attempted at the previous check, if any. The next check finds out whether it succeeded.
     private var attempt: (time: Int64, revision: Revision)?
     /// When the last successful compaction was attempted, or when the member started if there hasn't been one.
-    private var last: Int64 = 0
+    private var lastSuccess: Int64 = 0
     /// Whether this member has attempted a periodic compaction since it started.
     private var hasTried = false
 
@@ -67,15 +67,15 @@ struct AutoCompaction {
     /// Returns the revision to compact at, or nil if no compaction is due. Call it on every turn of the event loop with
     /// the store's current and compacted revisions.
     mutating func target(at now: Int64, _ revision: Revision, compacted: Revision, isLeader: Bool) -> Revision? {
-        guard retention != .everything, now >= next ?? .min else { return nil }
-        let isStart = next == nil
-        next = now + interval
-        if isStart { last = now }
+        guard retention != .everything, now >= nextCheck ?? .min else { return nil }
+        let isStart = nextCheck == nil
+        nextCheck = now + interval
+        if isStart { lastSuccess = now }
 
         // A proposal can be lost, for example when the cluster loses its leader, so the previous attempt only counts if
         // the store has really been compacted that far. If it hasn't, the compaction is still due and the leader
         // retries it below. Checks are at most 6 minutes apart.
-        if let attempt, compacted >= attempt.revision { last = attempt.time }
+        if let attempt, compacted >= attempt.revision { lastSuccess = attempt.time }
         attempt = nil
 
         // Only the leader proposes compactions, but followers take samples too. Otherwise a newly elected leader would
@@ -90,7 +90,7 @@ struct AutoCompaction {
             // The first compaction waits a full period, because until then even the oldest sample is too recent. After
             // that, compact at least hourly so that expired history doesn't pile up.
             let wait = hasTried ? min(period, Self.hour) : period
-            guard now - last >= wait, let oldest = records.first else { return nil }
+            guard now - lastSuccess >= wait, let oldest = samples.first else { return nil }
             hasTried = true
             target = oldest
         }
@@ -104,8 +104,8 @@ struct AutoCompaction {
     /// Adds a sample to the sliding window, dropping the oldest once the window spans more than a period.
     private mutating func record(_ revision: Revision) {
         guard case .period(let period) = retention else { return }
-        records.append(revision)
-        if records.count > Int(period / interval) + 1 { records.removeFirst() }
+        samples.append(revision)
+        if samples.count > Int(period / interval) + 1 { samples.removeFirst() }
     }
 
     mutating func proposeIfDue(_ proposals: inout Proposals, _ shared: inout SharedState) {

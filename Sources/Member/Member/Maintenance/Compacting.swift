@@ -34,7 +34,7 @@ struct PhysicalCompaction {
 
 /// Rate limits compaction slices. It works like a token bucket, but stores a time instead of a token count: the further
 /// `next` is in the past, the more slices can run right away.
-private struct CompactionPace {
+private struct CompactionRateLimiter {
     /// How many slices can run back to back.
     private static let burst = Int64(threshold(32, atLeast: 1))
     /// Milliseconds between slices once the burst is used up.
@@ -64,7 +64,7 @@ private struct CompactionPace {
 
 /// Drives the store's compaction and tracks the clients waiting for it.
 struct Compacting {
-    private var pace = CompactionPace()
+    private var limiter = CompactionRateLimiter()
     /// When the current compaction ran its first slice.
     private var since: Int64?
     /// Physical compaction requests whose revisions haven't all been deleted yet.
@@ -75,7 +75,7 @@ struct Compacting {
     /// When the next slice is due, or nil if there's no compaction or it's blocked on a read or the disk.
     func nextWake(_ shared: borrowing SharedState) -> Int64? {
         guard shared.state.store.isCompacting else { return nil }
-        guard pace.isDue(at: shared.now) else { return pace.next }
+        guard limiter.isDue(at: shared.now) else { return limiter.next }
         if shared.state.store.isCompactionWaiting { return nil }
         return shared.state.backend.mayCompact ? .atOnce : nil
     }
@@ -87,11 +87,11 @@ struct Compacting {
         // Any entry applied in this turn counts as write traffic. Besides the rate limit, we respect backpressure from
         // the backend: deleting copies pages, and the old copies can't be reused until a commit. Running too far ahead
         // of the disk would grow the file while its contents shrink.
-        if shared.turn.entries.spent > 0 { pace.noteWrites(at: now) }
-        guard shared.state.store.isCompacting, shared.state.backend.mayCompact, pace.isDue(at: now) else {
+        if shared.turn.entries.spent > 0 { limiter.noteWrites(at: now) }
+        guard shared.state.store.isCompacting, shared.state.backend.mayCompact, limiter.isDue(at: now) else {
             return .unfinished
         }
-        pace.countSlice(at: now, isBehind: shared.state.store.isCompactionQueued)
+        limiter.countSlice(at: now, isBehind: shared.state.store.isCompactionQueued)
         since = since ?? now
         output.hasCompacted = true
         var slice = shared.turn.slice

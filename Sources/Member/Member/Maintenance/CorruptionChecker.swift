@@ -23,7 +23,7 @@
 //
 // IN ETCD    server/etcdserver/corrupt.go: corruptionChecker.
 // READ NEXT  Lessor.swift
-// SHOWN BY   DataCheckTests, and the simulator's random runs, which must never raise a false alarm
+// SHOWN BY   CorruptionCheckerTests; random runs of the simulator, in which no alarm may be raised
 
 import Alarms
 import EtcdAPI
@@ -52,31 +52,31 @@ struct CorruptionChecker {
         }
     }
 
-    private var newest: Schedule
-    private var compactions: Schedule
+    private var fullCheck: Schedule
+    private var compactionCheck: Schedule
     /// The full check's hash, while it's being computed.
     private var hash: HashCursor?
 
     init(_ options: Member.Options) {
-        newest = Schedule(every: options.dataCheckMilliseconds)
-        compactions = Schedule(every: options.compactionCheckMilliseconds)
+        fullCheck = Schedule(every: options.corruptCheckMilliseconds)
+        compactionCheck = Schedule(every: options.compactionCheckMilliseconds)
     }
 
     func nextWake(_ shared: borrowing SharedState) -> Int64? {
         if hash != nil { return .atOnce }
-        return shared.isLeader ? min(newest.next, compactions.next) : nil
+        return shared.isLeader ? min(fullCheck.next, compactionCheck.next) : nil
     }
 
     /// Starts any checks that are due and continues the hash in progress. The peers' hashes arrive later, in `compare`.
     mutating func check(_ shared: inout SharedState, into output: inout Output) {
-        let isNewestDue = newest.isDue(at: shared.now)
-        let areCompactionsDue = compactions.isDue(at: shared.now)
+        let isFullCheckDue = fullCheck.isDue(at: shared.now)
+        let isCompactionCheckDue = compactionCheck.isDue(at: shared.now)
 
         // Only the leader starts checks. Its compaction hash is ready to compare, but the full check has to compute one
         // first. Revision zero means the latest.
-        if isNewestDue || areCompactionsDue, shared.isLeader, shared.state.membership.peers.count > 1 {
-            if areCompactionsDue { Self.compareCompaction(before: nil, shared, into: &output) }
-            if isNewestDue, hash == nil { hash = try? shared.state.store.openHash(at: .zero) }
+        if isFullCheckDue || isCompactionCheckDue, shared.isLeader, shared.state.membership.peers.count > 1 {
+            if isCompactionCheckDue { Self.compareCompaction(before: nil, shared, into: &output) }
+            if isFullCheckDue, hash == nil { hash = try? shared.state.store.openHash(at: .zero) }
         }
 
         // Hashing the whole keyspace at once would hold up requests and heartbeats, so do one slice (a bounded piece of

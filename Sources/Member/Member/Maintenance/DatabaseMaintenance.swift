@@ -59,14 +59,14 @@ extension ServingHalf {
 
     /// Resumes the operations whose batch is durable. After the final batch, it also traces the shutdown.
     private mutating func continueOperations(into output: inout Output) {
-        for due in pages.takeDue(shared) { perform(due.operation, due.members, into: &output) }
+        for due in pages.takeDue(shared) { perform(due.operation, due.snapshot, into: &output) }
         guard pages.isClosed else { return }
         shared.trace.cause = .none
         shared.trace.emit(MemberStopped(reason: "shutdown"))
     }
 
-    /// Resumes one operation. For `offer` and `save`, `members` is the Raft snapshot captured with its batch.
-    private mutating func perform(_ operation: PageOperation, _ members: Snapshot?, into output: inout Output) {
+    /// Resumes one operation. For `offer` and `save`, `snapshot` is the Raft snapshot captured with its batch.
+    private mutating func perform(_ operation: PageOperation, _ snapshot: Snapshot?, into output: inout Output) {
         switch operation {
         case .copy(let id):
             guard takeReader(id, of: .snapshot, into: &output) != nil else { return }
@@ -78,10 +78,10 @@ extension ServingHalf {
             } catch { shared.readFailed(.file(error), for: call, into: &output) }
         case .offer(let message, let event):
             // If the file has moved past the snapshot's index, requeue the operation to capture a fresh snapshot.
-            if !snapshots.offer(message, event, members, &shared, into: &output) { pages.wait(to: operation) }
+            if !snapshots.offer(message, event, snapshot, &shared, into: &output) { pages.wait(to: operation) }
         case .save:
-            guard let members else { return }
-            output.effects.append(.saveSnapshot(members))
+            guard let snapshot else { return }
+            output.effects.append(.saveSnapshot(snapshot))
         case .reply(let id): Compacting.reply(to: id, &shared, into: &output)
         case .defragmentation: defragmenting.noteBatch()
         }

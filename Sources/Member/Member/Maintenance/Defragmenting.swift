@@ -36,7 +36,7 @@ struct Defragmenting {
     /// The requests to answer when it finishes.
     private var clients: [RequestID] = []
     /// Whether the next slice has to wait for a page batch.
-    private var isWriting = false
+    private var awaitsBatch = false
     /// Whether we're blocked by a reader, such as a backup, that has pinned pages we need (PinnedVersions.swift). We
     /// retry on every turn, but `mayContinue` doesn't ask for extra turns, which would be a busy loop.
     private var isBlocked = false
@@ -100,14 +100,16 @@ struct Defragmenting {
 
     /// Whether the next turn can run a slice.
     func mayContinue(_ pages: PageBatches, _ shared: borrowing SharedState) -> Bool {
-        guard isInProgress, !isWriting, !isBlocked, !pages.isClosing else { return false }
+        guard isInProgress, !awaitsBatch, !isBlocked, !pages.isClosing else { return false }
         return pages.mayIssue(shared)
     }
 
     /// Runs the next slice if possible, and answers the waiting clients if it was the last.
     mutating func runSlice(_ pages: inout PageBatches, _ shared: inout SharedState, into output: inout Output) {
         beginIfFull(shared)
-        guard isInProgress, !isWriting, pages.mayIssue(shared), !pages.isClosing, var work = work.take() else { return }
+        guard isInProgress, !awaitsBatch, pages.mayIssue(shared), !pages.isClosing, var work = work.take() else {
+            return
+        }
         var slice = shared.turn.slice
         defer { shared.turn.count(slice) }
         do throws(BoltError) {
@@ -119,12 +121,12 @@ struct Defragmenting {
         // has them pinned, or before the move is durable: a crash would bring back the tree that still points to them.
         // In the second case, request a batch and pause until `noteBatch`.
         isBlocked = work.pause == .forReaders
-        isWriting = work.pause == .forCommit
-        if isWriting { pages.wait(to: .defragmentation) }
+        awaitsBatch = work.pause == .forCommit
+        if awaitsBatch { pages.wait(to: .defragmentation) }
     }
 
     /// Resumes the work now that the batch it was waiting for is durable.
-    mutating func noteBatch() { isWriting = false }
+    mutating func noteBatch() { awaitsBatch = false }
 
     private mutating func end(_ shared: inout SharedState, into output: inout Output) {
         output.effects.append(

@@ -44,7 +44,7 @@ struct MemberSnapshots {
     /// The last result of `catchUpLimit`.
     private var limit: LogIndex?
     /// Entries up to this index can be removed from memory, unless a follower needs them to catch up.
-    private var mayCompact = LogIndex.zero
+    private var compactable = LogIndex.zero
     /// The applied index of the database on disk when we last checked the log's size.
     private var examined = LogIndex.zero
 
@@ -84,7 +84,7 @@ struct MemberSnapshots {
         // Recovery no longer needs the WAL up to the snapshot. In memory, though, we hold on to `keptEntries` entries
         // before it, so a follower that's only slightly behind can catch up without being sent the whole database.
         let kept = UInt64(shared.options.keptEntries)
-        mayCompact = max(mayCompact, LogIndex(rawValue: index.rawValue > kept ? index.rawValue - kept : 1))
+        compactable = max(compactable, LogIndex(rawValue: index.rawValue > kept ? index.rawValue - kept : 1))
         output.effects.append(.releaseLog(upTo: index))
     }
 
@@ -93,7 +93,7 @@ struct MemberSnapshots {
         // Normally we go as far as allowed, stopping short of entries a follower needs to catch up. The exception is
         // outdated entries, which would crash etcd after a version change (MemberVersions.swift). Those go as soon as a
         // stored snapshot covers them, even if a follower then needs a snapshot. Unapplied entries always stay.
-        min(max(min(mayCompact, limit ?? mayCompact), min(shared.versions.lastOutdated, stored)), shared.applied)
+        min(max(min(compactable, limit ?? compactable), min(shared.versions.lastOutdated, stored)), shared.applied)
     }
 
     func mayCompactLog(_ shared: borrowing SharedState) -> Bool {
@@ -110,11 +110,11 @@ struct MemberSnapshots {
         // trim the log toward `keptBytes`, although a leader stops at the first entry that a follower is missing.
         if examined != shared.state.backend.durableApplied.index {
             examined = shared.state.backend.durableApplied.index
-            mayCompact = max(mayCompact, consensus.lastEntry(beyond: shared.options.keptBytes, upTo: examined))
+            compactable = max(compactable, consensus.lastEntry(beyond: shared.options.keptBytes, upTo: examined))
         }
 
         // On the leader, hold back the entries that followers still need to catch up.
-        if mayCompact > shared.raft.compacted { limit = catchUpLimit(shared, consensus, into: &output) }
+        if compactable > shared.raft.compacted { limit = catchUpLimit(shared, consensus, into: &output) }
         guard mayCompactLog(shared) else { return }
 
         // Freeing a long log all at once would stall the event loop, so drop one slice (a bounded piece of work) per
@@ -148,18 +148,18 @@ struct MemberSnapshots {
         return limit
     }
 
-    /// Sends a follower the database file along with `members`, its Raft snapshot. Returns false if the two are no
+    /// Sends a follower the database file along with `snapshot`, its Raft snapshot. Returns false if the two are no
     /// longer at the same index, in which case the caller should retry after another batch.
     func offer(
-        _ request: Message, _ event: EventSequence, _ members: Snapshot?, _ shared: inout SharedState,
+        _ request: Message, _ event: EventSequence, _ snapshot: Snapshot?, _ shared: inout SharedState,
         into output: inout Output
     ) -> Bool {
         // The follower takes its membership and log position from the snapshot and its keys from the file, so both must
         // describe exactly the same point in the log. They won't if a later batch has become durable since the snapshot
         // was captured.
-        guard let members, members.metadata.index == shared.state.backend.durableApplied.index else { return false }
+        guard let snapshot, snapshot.metadata.index == shared.state.backend.durableApplied.index else { return false }
         var message = request
-        message.snapshot = members
+        message.snapshot = snapshot
 
         // Pin this version of the file so that the leader's writes can't overwrite its pages during the transfer.
         let version = shared.pins.pin(&shared.state.backend)

@@ -53,7 +53,7 @@ struct PageBatches {
         /// The transaction that must be durable first, or nil until the open batch is committed.
         var transaction: UInt64?
         /// For `offer` and `save`, the Raft snapshot captured when the batch was committed.
-        var members: Snapshot?
+        var snapshot: Snapshot?
     }
 
     private var waiting: [Waiting] = []
@@ -69,10 +69,10 @@ struct PageBatches {
     private var events: [EventSequence] = []
     /// Whether the member is shutting down and has to write a final batch.
     private(set) var isClosing = false
-    private var closingIsIssued = false
+    private var isFinalBatchIssued = false
 
     /// Whether the final batch is on disk.
-    var isClosed: Bool { isClosing && inFlight == 0 && closingIsIssued }
+    var isClosed: Bool { isClosing && inFlight == 0 && isFinalBatchIssued }
 
     // MARK: Waiting
 
@@ -150,18 +150,18 @@ struct PageBatches {
             case .offer, .save:
                 // Capture the snapshot now, while the state in memory matches the batch. By the time the batch is
                 // durable, the applied index and the membership may have moved on.
-                waiting[position].members = Snapshot(
+                waiting[position].snapshot = Snapshot(
                     data: shared.state.membership.snapshotData, metadata: consensus.metadata(at: shared.applied))
             case .copy, .hash, .reply, .defragmentation: break
             }
         }
-        if isClosing { closingIsIssued = true }
+        if isClosing { isFinalBatchIssued = true }
         return (inFlight > before, true)
     }
 
     /// Returns the reason to force a commit now, or nil if there's none.
     private func reason(_ shared: borrowing SharedState) -> TraceCommitReason? {
-        if isClosing, !closingIsIssued { return .stop }
+        if isClosing, !isFinalBatchIssued { return .stop }
 
         // After a restart, in-memory state such as the membership can be behind the database until the entries in
         // between have been replayed. A snapshot captured then wouldn't match the file, so wait for the replay to

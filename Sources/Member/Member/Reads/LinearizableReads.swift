@@ -55,7 +55,7 @@ struct LinearizableReads {
     }
 
     /// A batch that can be answered once `index` has been applied.
-    private struct Known {
+    private struct ResolvedBatch {
         var index: LogIndex
         var readers: ArraySlice<RequestID>
         var event: EventSequence
@@ -75,7 +75,7 @@ struct LinearizableReads {
     /// megabyte of entries for every heartbeat response from a follower that it's probing.
     var isLeaderEtcd = false
     /// Batches waiting for their index to be applied. Failed batches go at the front.
-    private var known: [Known] = []
+    private var known: [ResolvedBatch] = []
     /// Metrics. `failed` counts batches that never got a ReadIndex, and `slow` counts late responses and timeouts.
     private(set) var indexCounts = (failed: 0, slow: 0)
     /// The number of waiting reads and the total size of their messages.
@@ -208,7 +208,7 @@ struct LinearizableReads {
         for request in requested[..<covered] {
             let event = shared.trace.emit(
                 ReadIndexKnown(batch: request.batch, index: index, applied: shared.applied), because: request.event)
-            known.append(Known(index: index, readers: request.readers[...], event: event))
+            known.append(ResolvedBatch(index: index, readers: request.readers[...], event: event))
         }
         requested.removeFirst(covered)
         return true
@@ -225,7 +225,7 @@ struct LinearizableReads {
 
         // The batch may be huge, so let `takeDue` send the errors a few at a time. Putting it at the front with index
         // zero makes it due immediately.
-        known.insert(Known(index: .zero, readers: request.readers[...], event: .none, error: error), at: 0)
+        known.insert(ResolvedBatch(index: .zero, readers: request.readers[...], event: .none, error: error), at: 0)
         return true
     }
 

@@ -80,7 +80,7 @@ struct LongReads {
     /// The total memory that reads are holding between slices.
     private(set) var heldBytes = 0
     /// When reads started blocking a compaction, or nil if they aren't blocking one.
-    private var compactionWaitsSince: Int64?
+    private var compactionBlockedSince: Int64?
     /// When to next look for timeouts. There can be thousands of reads, so we only scan them once per tick.
     private var nextCheck = Int64.min
 
@@ -206,8 +206,8 @@ struct LongReads {
         // On its own, that would let one greedy client fill the memory and make everyone else's reads fail. So if this
         // read's connection has only a few short requests, and the read needs no more than half the limit, we go after
         // the heaviest users instead. Add up each connection's memory, and put the reads of the largest ones first.
-        if call.connection.holdsLittle, grown.heldBytes <= limit / 2 {
-            victims = inOrder(shared).filter { $0.read.heldBytes > 0 }
+        if call.connection.hasFewRequests, grown.heldBytes <= limit / 2 {
+            victims = sortedReads(shared).filter { $0.read.heldBytes > 0 }
             var bytes: [UInt64: Int] = [:]
             for (call, read) in victims { bytes[call.connection.number, default: 0] += read.heldBytes }
             victims.sort { bytes[$0.call.connection.number, default: 0] > bytes[$1.call.connection.number, default: 0] }
@@ -227,8 +227,8 @@ struct LongReads {
     /// Aborts reads that have exceeded one of the timeouts in the file header.
     private mutating func endSlowReads(_ shared: inout SharedState, into output: inout Output) {
         // Track how long reads have been blocking a compaction. The timer resets as soon as it's unblocked.
-        let isAwaited = shared.state.store.isCompacting && shared.state.store.isCompactionWaiting
-        compactionWaitsSince = isAwaited ? compactionWaitsSince ?? shared.now : nil
+        let isCompactionBlocked = shared.state.store.isCompacting && shared.state.store.isCompactionWaiting
+        compactionBlockedSince = isCompactionBlocked ? compactionBlockedSince ?? shared.now : nil
         guard !all.isEmpty, shared.now >= nextCheck else { return }
         nextCheck = shared.now + shared.options.tickMilliseconds
 
@@ -251,7 +251,7 @@ struct LongReads {
 
         // The stricter timeouts only apply if this read is blocking a compaction, by needing a revision older than the
         // compaction's target.
-        guard let since = compactionWaitsSince, let history = read.operation.history,
+        guard let since = compactionBlockedSince, let history = read.operation.history,
             history.oldest < shared.state.store.compacted
         else { return nil }
 
@@ -275,7 +275,7 @@ struct LongReads {
 
     /// Aborts every read. Call it when a leader's snapshot replaces the database they were reading.
     mutating func endAll(_ shared: inout SharedState, into output: inout Output) {
-        for (call, _) in inOrder(shared) {
+        for (call, _) in sortedReads(shared) {
             end(call.id, &shared)
             shared.reject(call, .leaderChanged, into: &output)
         }
@@ -290,7 +290,7 @@ struct LongReads {
     }
 
     /// Returns all reads sorted by request ID, which keeps simulations deterministic.
-    private func inOrder(_ shared: borrowing SharedState) -> [(call: Call, read: Read)] {
+    private func sortedReads(_ shared: borrowing SharedState) -> [(call: Call, read: Read)] {
         var reads: [(call: Call, read: Read)] = []
         for id in all.sorted(by: { $0.rawValue < $1.rawValue }) {
             if let request = shared.waiting[id], case .slices(let read) = request.work {

@@ -43,14 +43,14 @@ struct Watchers: ~Copyable {
     private var closing: [WatchStreamID] = []
     /// Whether the next revision's events are too expensive for the event loop, so a background job has to produce
     /// them.
-    private(set) var needJob = false
+    private(set) var needsJob = false
 
     init(_ hub: consuming WatchHub) { self.hub = hub }
 
     /// The memory used by the watchers and by a large revision's partly built responses.
     var heldBytes: Int { hub.watcherBytes + hub.collectedBytes }
     /// Whether catching up has stalled because clients have left too many events unread.
-    var lackMemory: Bool { hub.lacksMemory }
+    var lacksMemory: Bool { hub.lacksMemory }
     var closingCount: Int { closing.count }
     var counts: WatcherCounts {
         WatcherCounts(
@@ -59,7 +59,7 @@ struct Watchers: ~Copyable {
             pendingEvents: hub.counts.pendingEvents)
     }
 
-    func checkRules() { hub.checkRules() }
+    func checkInvariants() { hub.checkInvariants() }
     mutating func report(to tracer: Tracer) { hub.trace = tracer }
     mutating func storeReplaced(_ shared: borrowing SharedState) { hub.storeReplaced(shared.state.store) }
 
@@ -77,9 +77,9 @@ struct Watchers: ~Copyable {
         if shared.options.flaws.contains(.watchesFromNow), let flawed = Member.Flaws.withoutStartRevision(message) {
             return withExtendedLifetime(flawed) { request(flawed.view, on: stream, by: user, &shared, into: &output) }
         }
-        var slice = Budget(shared.turn.isOverworked ? 0 : shared.options.work.expensive)
+        var slice = Budget(shared.turn.isOverloaded ? 0 : shared.options.work.expensive)
         do throws(WireError) {
-            let error = shared.checksUsers ? try Self.rejection(of: message, by: user, shared.state.auth) : nil
+            let error = shared.isAuthEnabled ? try Self.rejection(of: message, by: user, shared.state.auth) : nil
             try hub.request(message, on: stream, unless: error, shared.state.store, shared.header, &slice)
         } catch {
             output.effects.append(.malformedWatch(stream, error))
@@ -118,7 +118,7 @@ struct Watchers: ~Copyable {
 
     /// When `update` next needs to run. Nil if nothing is scheduled or we're waiting for a background job.
     func nextWake(_ shared: borrowing SharedState) -> Int64? {
-        guard !needJob else { return nil }
+        guard !needsJob else { return nil }
         let hasWork = hub.notified < shared.state.store.revision || hub.hasWork || hub.isSendingProgress
         return hasWork || !hub.replies.isEmpty || !closing.isEmpty ? .atOnce : hub.nextWakeMilliseconds
     }
@@ -146,7 +146,7 @@ struct Watchers: ~Copyable {
     /// Whether the hub may produce more events and notifications. It pauses while a background job is pending, and
     /// afterward until most of the job's potentially huge backlog of responses has been sent.
     private func mayAddReplies(_ shared: borrowing SharedState) -> Bool {
-        !needJob && hub.replies.count < shared.options.work.slice
+        !needsJob && hub.replies.count < shared.options.work.slice
     }
 
     /// Queues new events for the synced watchers, as far as this turn's budget allows. `.finished` means they have
@@ -158,22 +158,22 @@ struct Watchers: ~Copyable {
         defer { shared.turn.count(slice) }
         do throws(StoreError) {
             let limit = shared.options.work.expensive
-            let progress = try hub.notify(shared.state.store, shared.state.backend, shared.header, &slice, limit: limit)
-            needJob = progress == .expensive
-            return progress
+            let result = try hub.notify(shared.state.store, shared.state.backend, shared.header, &slice, limit: limit)
+            needsJob = result == .expensive
+            return result
         } catch { Self.fail(error, &shared, into: &output) }
         return .unfinished
     }
 
     /// Queues the events that `notify` found too expensive. This runs in a background job, so there's no size limit.
     mutating func notifyInJob(_ shared: borrowing SharedState) -> StoreError? {
-        guard needJob else { return nil }
-        needJob = false
+        guard needsJob else { return nil }
+        needsJob = false
 
         // A budget of one unit stops the hub after a single revision, leaving the rest to the event loop.
-        var one = Budget(1)
+        var oneRevision = Budget(1)
         do throws(StoreError) {
-            _ = try hub.notify(shared.state.store, shared.state.backend, shared.header, &one, limit: .max)
+            _ = try hub.notify(shared.state.store, shared.state.backend, shared.header, &oneRevision, limit: .max)
         } catch { return error }
         return nil
     }

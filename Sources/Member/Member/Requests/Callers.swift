@@ -181,7 +181,7 @@ struct Admission {
     /// Returns an error if auth is enabled and the credentials don't belong to a user with the root role. Unlike
     /// `admit`, this never waits for a login to be applied.
     static func rejectionUnlessRoot(_ credentials: Credentials, _ shared: inout SharedState) -> APIError? {
-        guard shared.checksUsers else { return nil }
+        guard shared.isAuthEnabled else { return nil }
         guard let identity = identify(credentials, &shared) else { return .invalidAuthToken }
         return shared.state.auth.rejectionUnlessRoot(identity.caller)
     }
@@ -247,12 +247,12 @@ extension Member.Method {
     package init?(_ call: CallSchema) {
         // First look for a method with the same name as the call. For example, `deleteRange` serves KV/DeleteRange.
         let name = call.names.method.lowercased()
-        let own: [Self] = [
+        let methods: [Self] = [
             .range, .rangeStream, .put, .deleteRange, .txn, .compact, .memberList, .memberAdd, .memberRemove,
             .memberUpdate, .memberPromote, .status, .hash, .hashKV, .snapshot, .alarm, .moveLeader, .downgrade,
             .defragment, .leaseGrant, .leaseRevoke, .leaseKeepAlive, .leaseTimeToLive, .leaseLeases,
         ]
-        if let method = own.first(where: { "\($0)".lowercased() == name }) {
+        if let method = methods.first(where: { "\($0)".lowercased() == name }) {
             self = method
         } else if let kind = Command.Kind.allCases.first(where: {
             [name, "auth" + name].contains("\($0)".lowercased())

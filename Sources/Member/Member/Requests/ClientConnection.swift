@@ -20,13 +20,13 @@ package struct ClientConnection: Sendable {
     /// Identifies the connection. Any number will do, as long as no other client has it.
     package let number: UInt64
     /// Whether the connection had only a few short requests in flight when this one arrived.
-    package let holdsLittle: Bool
+    package let hasFewRequests: Bool
 
-    package init(number: UInt64 = 0, holdsLittle: Bool = false) {
+    package init(number: UInt64 = 0, hasFewRequests: Bool = false) {
         self.number = number
-        self.holdsLittle = holdsLittle
+        self.hasFewRequests = hasFewRequests
     }
 
     /// Returns the limit that applies to this request in a shared queue whose normal limit is `usual`.
-    package func limit(_ usual: Int) -> Int { holdsLittle ? 16 * usual : usual }
+    package func limit(_ usual: Int) -> Int { hasFewRequests ? 16 * usual : usual }
 }

@@ -59,15 +59,15 @@ extension WaitingRequests.Request {
         // Otherwise, see whether the network is to blame. To get an entry committed, a leader has to reach a quorum
         // (counting itself), and a follower has to reach the leader. A connection only counts if it has been up the
         // whole time, because messages can be lost during a reconnect.
-        let isReached: Bool
+        let stayedConnected: Bool
         switch raft.leader {
         case .none: return .timeout
         case id:
             let members = shared.state.membership.peers.map(\.id)
-            let reached = members.filter { $0 == id || raft.isConnected(to: $0, since: since) }
-            isReached = reached.count >= members.count / 2 + 1
-        default: isReached = raft.isConnected(to: raft.leader, since: since)
+            let connected = members.filter { $0 == id || raft.isConnected(to: $0, since: since) }
+            stayedConnected = connected.count >= members.count / 2 + 1
+        default: stayedConnected = raft.isConnected(to: raft.leader, since: since)
         }
-        return isReached ? .timeout : .timeoutConnectionLost
+        return stayedConnected ? .timeout : .timeoutConnectionLost
     }
 }

@@ -62,7 +62,7 @@ extension ServingHalf {
 
         // With auth enabled, find out who's calling (Callers.swift). If their token comes from a login we haven't
         // applied yet, the request is queued, and `continueEarlyRequests` brings it back here later.
-        if shared.checksUsers {
+        if shared.isAuthEnabled {
             let request = Admission.Request(kind: .call(method, id), credentials: credentials, connection: connection)
             switch admission.admit(request, message, &shared) {
             case .admitted(let identity): call = Call(id, by: identity, over: connection)
@@ -70,24 +70,24 @@ extension ServingHalf {
             case .rejected(let error):
                 // The cluster version and learner errors (checks 1 and 2) take precedence over an auth error, except
                 // for the four calls that a learner can serve.
-                let first = [.range, .rangeStream, .status, .snapshot].contains(method) ? nil : shared.rejection()
+                let priorError = [.range, .rangeStream, .status, .snapshot].contains(method) ? nil : shared.rejection()
                 shared.recordArrival(of: &call, method.traced, message)
-                return shared.reject(call, first ?? error, into: &output)
+                return shared.reject(call, priorError ?? error, into: &output)
             }
         }
         do throws(WireError) {
-            try dispatch(method, message, &call, isOwn: credentials.isServer, into: &output)
+            try dispatch(method, message, &call, isInternal: credentials.isServer, into: &output)
         } catch {
             output.effects.append(.malformed(id, error))
         }
     }
 
-    /// Routes a request to its handler. `isOwn` is true if it comes from the server itself rather than a client.
+    /// Routes a request to its handler. `isInternal` is true if it comes from the server itself rather than a client.
     private mutating func dispatch(
-        _ method: Member.Method, _ message: ByteView, _ call: inout Call, isOwn: Bool, into output: inout Output
+        _ method: Member.Method, _ message: ByteView, _ call: inout Call, isInternal: Bool, into output: inout Output
     ) throws(WireError) {
         switch method {
-        case .range, .rangeStream: try range(method, message, &call, isOwn: isOwn, into: &output)
+        case .range, .rangeStream: try range(method, message, &call, isInternal: isInternal, into: &output)
         case .put: try put(message, &call, into: &output)
         case .txn: try txn(message, &call, into: &output)
         case .deleteRange: try deleteRange(message, &call, into: &output)
@@ -108,7 +108,7 @@ extension ServingHalf {
             try command(kind, message, call, into: &output)
         case .memberList, .status, .hash, .hashKV, .downgrade, .defragment, .alarm:
             shared.recordArrival(of: &call, method.traced, message)
-            try maintain(method, message, call, isOwn: isOwn, into: &output)
+            try serveMaintenance(method, message, call, isInternal: isInternal, into: &output)
         case .leaseKeepAlive, .leaseTimeToLive, .leaseLeases: preconditionFailure("the lessor serves these calls")
         }
     }
@@ -133,7 +133,7 @@ extension ServingHalf {
         // isn't allowed to write the key mustn't be able to trigger that, so they get a permission error instead.
         guard Quota.hasSpace(for: Quota.cost(request), shared) else {
             let denied =
-                shared.checksUsers ? shared.state.auth.rejection(of: call.identity.caller, .write, request.key) : nil
+                shared.isAuthEnabled ? shared.state.auth.rejection(of: call.identity.caller, .write, request.key) : nil
             return Quota.reject(call, unless: denied, &proposals, &shared, into: &output)
         }
 
@@ -147,7 +147,7 @@ extension ServingHalf {
 
         // Encode the entry with a request number, which lets us find this client again when it's applied. `Command.put`
         // is the fastest encoder, but it can't record a user, so with auth enabled we take the general path.
-        if shared.checksUsers { return try proposals.queueRequest(.put, message, of: call, &shared, into: &output) }
+        if shared.isAuthEnabled { return try proposals.queueRequest(.put, message, of: call, &shared, into: &output) }
         let number = shared.numbers.next()
         proposals.queueEntry(Command.put(request, number: number), number, of: call, &shared, into: &output)
     }
@@ -176,7 +176,7 @@ extension ServingHalf {
         // etcd, so does a nested transaction (Applying.swift). Only writes are subject to the quota.
         let isRead = RequestCheck.isReadOnly(request)
         guard isRead || Quota.hasSpace(for: request, bytes: message.count, shared) else {
-            return Quota.reject(call, unless: denial(of: request, call), &proposals, &shared, into: &output)
+            return Quota.reject(call, unless: permissionError(of: request, call), &proposals, &shared, into: &output)
         }
         if let error = shared.rejection()
             ?? RequestCheck.check(request, maximumOperations: shared.options.txnOperations)
@@ -198,7 +198,7 @@ extension ServingHalf {
 
         // Second, if the transaction has a read that its user isn't allowed to make, etcd only rejects it on the member
         // that proposed it (StateMachine/AuthRules.swift).
-        let error = lacksSpace ? .noSpace : denial(of: request, call)
+        let error = lacksSpace ? .noSpace : permissionError(of: request, call)
 
         // Third, it may read a revision that the store doesn't have (DisputedWrites.swift). This member could just be
         // behind, so it catches up as it would for a linearizable read, and then `serveRead` decides.
@@ -207,8 +207,8 @@ extension ServingHalf {
     }
 
     /// Returns the error if the call's user lacks permission for the transaction's keys, or nil.
-    private func denial(of txn: TxnRequest.View, _ call: Call) -> APIError? {
-        shared.checksUsers ? shared.state.auth.rejection(of: call.identity.caller, txn) : nil
+    private func permissionError(of txn: TxnRequest.View, _ call: Call) -> APIError? {
+        shared.isAuthEnabled ? shared.state.auth.rejection(of: call.identity.caller, txn) : nil
     }
 
     private mutating func compact(_ message: ByteView, _ call: inout Call, into output: inout Output) throws(WireError)
@@ -224,10 +224,10 @@ extension ServingHalf {
 
     // MARK: Reads
 
-    /// Validates a range request, then serves it or queues it for a ReadIndex. `isOwn` is true for the server's own
-    /// requests, such as health checks. Those are the only linearizable reads a learner serves.
+    /// Validates a range request, then serves it or queues it for a ReadIndex. `isInternal` is true for the server's
+    /// own requests, such as health checks. Those are the only linearizable reads a learner serves.
     private mutating func range(
-        _ method: Member.Method, _ message: ByteView, _ call: inout Call, isOwn: Bool, into output: inout Output
+        _ method: Member.Method, _ message: ByteView, _ call: inout Call, isInternal: Bool, into output: inout Output
     ) throws(WireError) {
         let request = try RangeRequest.View(decoding: message)
         let id = call.id.rawValue
@@ -236,8 +236,8 @@ extension ServingHalf {
             RequestReceivedOf(
                 method: .range, call: id, key: request.key, rangeEnd: request.rangeEnd, revision: request.revision,
                 serializable: request.serializable, sizeBytes: message.count))
-        let problem = method == .rangeStream ? RequestCheck.checkStream(request) : RequestCheck.check(request)
-        if let error = shared.rejection(isSerializable: request.serializable || isOwn) ?? problem {
+        let validationError = method == .rangeStream ? RequestCheck.checkStream(request) : RequestCheck.check(request)
+        if let error = shared.rejection(isSerializable: request.serializable || isInternal) ?? validationError {
             return shared.reject(call, error, into: &output)
         }
 
@@ -301,7 +301,7 @@ extension ServingHalf {
             serve(method, try RangeRequest.View(decoding: message), call, because: cause, into: &output)
         case .txn:
             let txn = try TxnRequest.View(decoding: message)
-            let denied = denial(of: txn, call)
+            let denied = permissionError(of: txn, call)
 
             // A transaction that writes only gets here if it seemed to read a missing revision (see `txn`). Now that
             // this member has caught up, we can reject it if it really would fail, and propose it otherwise.
@@ -328,7 +328,7 @@ extension ServingHalf {
         into output: inout Output
     ) {
         // Check key permissions now rather than on arrival, so they're as recent as the data we read (Member-C3).
-        if shared.checksUsers, let error = shared.state.auth.rejection(of: call.identity.caller, request) {
+        if shared.isAuthEnabled, let error = shared.state.auth.rejection(of: call.identity.caller, request) {
             return shared.reject(call, error, into: &output)
         }
 
@@ -367,7 +367,7 @@ extension ServingHalf {
             if admission.postpone(request, message, until: shared.applied, &shared) { return }
             return output.effects.append(.rejectWatch(stream, .tooManyRequests))
         }
-        switch shared.checksUsers ? admission.admit(request, message, &shared) : .admitted(Identity()) {
+        switch shared.isAuthEnabled ? admission.admit(request, message, &shared) : .admitted(Identity()) {
         case .admitted(let user): watchers.request(message, on: stream, by: .success(user), &shared, into: &output)
         case .rejected(let error): watchers.request(message, on: stream, by: .failure(error), &shared, into: &output)
         case .waits: break
@@ -429,15 +429,15 @@ extension ServingHalf {
     }
 
     /// Serves the maintenance calls and MemberList.
-    private mutating func maintain(
-        _ method: Member.Method, _ message: ByteView, _ call: Call, isOwn: Bool, into output: inout Output
+    private mutating func serveMaintenance(
+        _ method: Member.Method, _ message: ByteView, _ call: Call, isInternal: Bool, into output: inout Output
     ) throws(WireError) {
         // Even a request with no fields has to be valid protobuf. Decoding it as an empty message checks that.
         _ = try StatusRequest(decoding: message)
 
         // A learner only serves Status and internal HashKV requests. It needs the latter because the leader's
         // corruption check covers learners too.
-        if let error = shared.rejection(isSerializable: method == .status || method == .hashKV && isOwn) {
+        if let error = shared.rejection(isSerializable: method == .status || method == .hashKV && isInternal) {
             return shared.reject(call, error, into: &output)
         }
         switch method {

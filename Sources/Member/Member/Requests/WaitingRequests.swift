@@ -158,9 +158,9 @@ struct WaitingRequests {
     /// When the oldest request with a deadline started waiting. It's the next one to time out.
     var oldestSince: Int64? { oldest == Self.end ? nil : slots[Int(oldest)].request?.since }
 
-    /// Removes and returns the oldest request with a deadline, if it started waiting at or before the time `limit`.
-    mutating func takeOldest(since limit: Int64) -> Request? {
-        guard let since = oldestSince, since <= limit, let id = slots[Int(oldest)].request?.call.id else { return nil }
+    /// Removes and returns the oldest request with a deadline, if it started waiting at or before the time `cutoff`.
+    mutating func takeOldest(since cutoff: Int64) -> Request? {
+        guard let since = oldestSince, since <= cutoff, let id = slots[Int(oldest)].request?.call.id else { return nil }
         return take(id)
     }
 

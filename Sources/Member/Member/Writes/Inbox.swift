@@ -35,7 +35,7 @@ struct Inbox {
     }
 
     /// A queued input. It's a class so `inputs` and `calls` can share it.
-    private final class Waiting {
+    private final class QueuedInput {
         let kind: Kind
         /// Nil once the input has timed out or been taken.
         var message: (input: Input, byteCount: Int)?
@@ -46,14 +46,14 @@ struct Inbox {
         }
     }
 
-    private var inputs = Queue<Waiting>()
+    private var inputs = Queue<QueuedInput>()
     /// The total size of the queued client messages.
     private(set) var byteCount = 0
     /// Watch streams that the serving half hasn't been told about. Each is opened when its first message arrives, so
     /// empty streams can't fill the inbox.
     var unopenedStreams: Set<UInt64> = []
     /// The calls in `inputs` that haven't timed out, oldest first, so the first one is the next to expire.
-    private var calls: ArraySlice<(id: RequestID, since: Int64, waiting: Waiting)> = []
+    private var calls: ArraySlice<(id: RequestID, since: Int64, waiting: QueuedInput)> = []
 
     // These are only set during a job.
 
@@ -61,7 +61,7 @@ struct Inbox {
     /// The serving half's summary from when the job started (Summary.swift).
     private(set) var summary: Member.Summary?
     /// A copy of the requests that were in progress when the job started. At their deadline, they move to `overdue`.
-    private var table: WaitingRequests?
+    private var requestsBeforeJob: WaitingRequests?
     /// Requests from that copy that have passed their deadline but haven't been rejected yet.
     private var overdue: [WaitingRequests.Request] = []
     /// The ones we've rejected, which the serving half has to forget when it returns.
@@ -76,7 +76,7 @@ struct Inbox {
     }
 
     mutating func add(_ kind: Kind = .other, byteCount: Int = 0, _ input: @escaping Input) {
-        let waiting = Waiting(kind, input, byteCount: byteCount)
+        let waiting = QueuedInput(kind, input, byteCount: byteCount)
         if case .call(let id, let since) = kind { calls.append((id, since, waiting)) }
         inputs.append(waiting)
         self.byteCount += byteCount
@@ -100,7 +100,7 @@ struct Inbox {
     mutating func jobStarted(at now: Int64, leaving summary: Member.Summary, with requests: WaitingRequests) {
         jobStartedAt = now
         self.summary = summary
-        table = requests
+        requestsBeforeJob = requests
     }
 
     /// Records the end of the job, and returns which of the serving half's requests were rejected during it. Any
@@ -108,7 +108,7 @@ struct Inbox {
     mutating func jobFinished() -> [RequestID] {
         jobStartedAt = nil
         summary = nil
-        table = nil
+        requestsBeforeJob = nil
         overdue = []
         return exchange(&timedOut, with: [])
     }
@@ -116,7 +116,7 @@ struct Inbox {
     /// When `expire` next has something to do, or nil if nothing can time out.
     func nextDeadline(_ options: Member.Options) -> Int64? {
         if !overdue.isEmpty { return .atOnce }
-        let times = [calls.first?.since, table == nil ? nil : jobStartedAt]
+        let times = [calls.first?.since, requestsBeforeJob == nil ? nil : jobStartedAt]
         return times.compactMap(\.self).min().map { $0 + options.requestMilliseconds }
     }
 
@@ -126,8 +126,8 @@ struct Inbox {
         guard jobStartedAt != nil || !calls.isEmpty else { return }
 
         // The requests that were already in progress share one deadline, measured from the start of the job.
-        let limit = now - options.requestMilliseconds
-        if let jobStartedAt, jobStartedAt <= limit, let table = table.take() { overdue = table.all }
+        let cutoff = now - options.requestMilliseconds
+        if let jobStartedAt, jobStartedAt <= cutoff, let table = requestsBeforeJob.take() { overdue = table.all }
 
         // Thousands of calls can expire together. Reject a limited number at a time so we don't delay Raft.
         for _ in 0..<options.work.slice {
@@ -136,7 +136,7 @@ struct Inbox {
                 // it can be removed after the job.
                 request.call.reject(.timeout, trace, into: &output)
                 timedOut.append(request.call.id)
-            } else if let first = calls.first, first.since <= limit {
+            } else if let first = calls.first, first.since <= cutoff {
                 // This call is still queued. Rather than search `inputs` for it, leave its slot there and clear the
                 // message. That frees the memory and ensures the call is never executed.
                 output.reject(first.id, .timeout)

@@ -42,7 +42,7 @@ package final class Job {
 
     /// Does the work. Call it on any thread, then pass the job to `takeBack` on the event loop.
     package func run() {
-        if serving?.watchers.needJob == true { tasks.append("watchers") }
+        if serving?.watchers.needsJob == true { tasks.append("watchers") }
         watchersError = serving?.notifyWatchers()
         entry = serving?.applyExpensiveEntry()
         if let name = entry?.name { tasks.append(name) }
@@ -114,7 +114,7 @@ extension Member {
 extension ServingHalf {
     /// Whether expensive work is waiting. A member that's shutting down doesn't start any, since it can apply the entry
     /// from the Raft log after it restarts.
-    fileprivate var needsJob: Bool { (expensiveEntry != nil || watchers.needJob) && !pages.isClosing }
+    fileprivate var needsJob: Bool { (expensiveEntry != nil || watchers.needsJob) && !pages.isClosing }
 
     fileprivate mutating func notifyWatchers() -> StoreError? { watchers.notifyInJob(shared) }
 

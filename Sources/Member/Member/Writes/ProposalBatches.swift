@@ -54,7 +54,7 @@ struct ProposedEntry {
 /// The queue of entries that haven't been proposed yet.
 ///
 /// Entries are deleted lazily. Removing each canceled one from the middle of an array would take quadratic time when
-/// thousands time out together. So `drop` only updates the counts, and `pack` later removes them all in one pass.
+/// thousands time out together. So `drop` only updates the counts, and `sweep` later removes them all in one pass.
 private struct PendingEntries {
     struct Origin {
         let number: UInt64
@@ -65,12 +65,12 @@ private struct PendingEntries {
     /// The entries, ordered by request number. `origins` is a parallel array.
     private(set) var entries: [Entry] = []
     private(set) var origins: [Origin] = []
-    /// How many entries have been dropped but are still in the arrays, waiting for `pack`.
+    /// How many entries have been dropped but are still in the arrays, waiting for `sweep`.
     private(set) var droppedCount = 0
     /// The total size of the entries that haven't been dropped.
     private(set) var byteCount = 0
 
-    /// How many entries `pack` has visited in total, so tests can check its cost.
+    /// How many entries `sweep` has visited in total, so tests can check its cost.
     private(set) var steps = 0
 
     private static let byteLimit = threshold(128 << 20, atLeast: 500)
@@ -87,7 +87,7 @@ private struct PendingEntries {
         origins.append(Origin(number: number, request: request))
     }
 
-    /// Returns the oldest entries, up to and including the one that brings their size to `bytes`. Call `pack` first.
+    /// Returns the oldest entries, up to and including the one that brings their size to `bytes`. Call `sweep` first.
     func first(bytes: Int) -> [Entry] {
         if byteCount <= bytes { return entries }
         var total = 0
@@ -98,7 +98,7 @@ private struct PendingEntries {
         return Array(prefix)
     }
 
-    /// Removes the oldest `count` entries once they've been proposed. Call `pack` first.
+    /// Removes the oldest `count` entries once they've been proposed. Call `sweep` first.
     mutating func removeFirst(_ count: Int) {
         for position in 0..<count { byteCount -= entries[position].data.count }
         entries.removeFirst(count)
@@ -124,7 +124,7 @@ private struct PendingEntries {
     }
 
     /// Removes the dropped entries, keeping the others in order.
-    mutating func pack(_ waiting: borrowing WaitingRequests) {
+    mutating func sweep(_ waiting: borrowing WaitingRequests) {
         guard droppedCount > 0 else { return }
         steps += entries.count
 
@@ -166,7 +166,7 @@ extension Entry {
 /// Queues this member's new entries and proposes them to Raft in batches.
 struct Proposals {
     /// With at least this many uncommitted entries, the leader holds back new ones to build a larger batch.
-    private static let busyEntries = threshold(8, atLeast: 1)
+    private static let batchingThreshold = threshold(8, atLeast: 1)
     /// About how much a follower forwards in one message. Its heartbeat responses and acknowledgments share the
     /// connection, and mustn't be stuck behind many megabytes of proposals.
     private static let forwardedBytes = threshold(256 << 10, atLeast: 1)
@@ -251,7 +251,7 @@ struct Proposals {
 
         // Without a leader, nothing gets proposed and dropped entries would pile up in memory. Sweeping them out once
         // they make up half the queue prevents that, at a constant amortized cost per drop.
-        if pending.droppedCount * 2 >= pending.entries.count { pending.pack(shared.waiting) }
+        if pending.droppedCount * 2 >= pending.entries.count { pending.sweep(shared.waiting) }
         return true
     }
 
@@ -290,7 +290,7 @@ struct Proposals {
         guard !pending.isEmpty, shared.isLeader, !shared.raft.isOnlyVoter, shared.now < collectsUntil else {
             return nil
         }
-        return shared.raft.last >= shared.raft.committed + Self.busyEntries ? collectsUntil : nil
+        return shared.raft.last >= shared.raft.committed + Self.batchingThreshold ? collectsUntil : nil
     }
 
     /// Proposes the next batch of pending entries, if there's a leader that can take it.
@@ -306,7 +306,7 @@ struct Proposals {
         collectsUntil = shared.now + 10
 
         // Remove the dropped entries, so we don't propose a write that we've already given up on.
-        pending.pack(shared.waiting)
+        pending.sweep(shared.waiting)
 
         // The leader appends everything to its Raft log in one step. A follower forwards a limited amount per turn, so
         // its other messages to the leader can get through in between.

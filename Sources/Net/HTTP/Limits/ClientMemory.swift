@@ -14,7 +14,7 @@
 //     M2  REFUSE   A connection that holds more than is free gets `too many requests`.
 //     M3  CLOSE    Some bytes can neither wait nor be refused, such as the response to a write that was executed. If they
 //                  exceed the limit, the largest connections are closed.
-//     M4  EVICT    If work waits for memory that slow connections hold, the largest are closed (Shortages.swift).
+//     M4  EVICT    If work waits for memory that slow connections hold, the largest are closed (MemoryPressure.swift).
 //
 // A connection that holds little is never refused, so health checks and short requests continue. Network switches share
 // their buffers among their ports in the same way ("dynamic thresholds", Choudhury and Hahne, 1998).
@@ -51,7 +51,7 @@ package final class ClientMemory {
 
     /// Whether events wait because other clients have not read theirs. The owner of the events keeps that queue.
     package var eventsLackMemory = false { didSet { if eventsLackMemory { checkSoon() } } }
-    var shortage = Shortage()
+    var pressure = MemoryPressure()
 
     private let loop: EventLoop
     /// The accounts of the open connections, by their numbers.
@@ -61,7 +61,7 @@ package final class ClientMemory {
     private var leaving = 0
     /// The accounts with waiting work, in the order in which they are served.
     private var waiting = Queue<MemoryAccount>()
-    private var lastPlaceInLine = 0
+    private var lastQueuePosition = 0
     private let alarm = Deadline()
     private let nextCheck = Deadline()
     private var reportedAt: [Measure: UInt64] = [:]
@@ -87,7 +87,7 @@ package final class ClientMemory {
     func admits(_ bytes: Int, as use: MemoryUse, for account: MemoryAccount) -> Bool {
         let (unread, events) = (account.unreadBytes, use == .events ? account.held[.events] : 0)
         if unread + bytes <= Self.littleBytes { return true }
-        let promised = shortage.first === account ? 0 : shortage.promisedBytes
+        let promised = pressure.first === account ? 0 : pressure.promisedBytes
         return used + promised + bytes + 32 * unread + events <= reservable
     }
 
@@ -96,23 +96,25 @@ package final class ClientMemory {
 
     /// M3. It frees an eighth of the limit, so that the accounts need not be sorted again for the next byte.
     private func closeLargest() {
-        for account in largest(above: 0) where staying > limit - limit / 8 { close(becauseOfShortage: account) }
+        for account in largest(above: 0) where staying > limit - limit / 8 { close(underPressure: account) }
     }
 
-    func close(becauseOfShortage account: MemoryAccount) {
+    func close(underPressure account: MemoryAccount) {
         count(.closed, account)
         account.closeConnection()
     }
 
-    /// M4. The checks begin long before a shortage, so that the slow connections are known by then.
+    /// M4. The checks begin long before memory runs low, so that the slow connections are known by then.
     private func check() {
-        let promised = shortage.promisedBytes
-        relieveShortage()
-        if shortage.promisedBytes != promised { wakeSoon() }
-        if used > limit / 16 || eventsLackMemory || shortage.first != nil { checkSoon() }
+        let promised = pressure.promisedBytes
+        relievePressure()
+        if pressure.promisedBytes != promised { wakeSoon() }
+        if used > limit / 16 || eventsLackMemory || pressure.first != nil { checkSoon() }
     }
 
-    private func checkSoon() { if !nextCheck.isArmed { loop.deadlines?.arm(nextCheck, after: Shortage.checkInterval) } }
+    private func checkSoon() {
+        if !nextCheck.isArmed { loop.deadlines?.arm(nextCheck, after: MemoryPressure.checkInterval) }
+    }
 
     // MARK: Accounts
 
@@ -165,8 +167,8 @@ package final class ClientMemory {
     }
 
     private func moveToEnd(_ account: MemoryAccount) {
-        lastPlaceInLine += 1
-        account.placeInLine = lastPlaceInLine
+        lastQueuePosition += 1
+        account.queuePosition = lastQueuePosition
     }
 
     /// Call this after slow connections were closed. Thousands more of their kind may be waiting, and a client that has
@@ -174,7 +176,7 @@ package final class ClientMemory {
     func serveNewestFirst() {
         var line: [MemoryAccount] = []
         while let account = waiting.popFirst() { line.append(account) }
-        for account in line.sorted(by: { $0.placeInLine > $1.placeInLine }) { waiting.append(account) }
+        for account in line.sorted(by: { $0.queuePosition > $1.queuePosition }) { waiting.append(account) }
     }
 
     /// Memory is released in the middle of other work, so the waiting work begins in a later turn.
@@ -190,7 +192,7 @@ package final class ClientMemory {
                 passedOver += 1
             }
             guard hasBegun else { continue }
-            if shortage.first === account { shortage = Shortage() }
+            if pressure.first === account { pressure = MemoryPressure() }
             moveToEnd(account)
             passedOver = 0
             loop.count(work: Cost.request)

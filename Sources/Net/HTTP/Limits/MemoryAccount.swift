@@ -6,7 +6,7 @@
 //
 //     HTTPExchange, the buffers of a connection --> MemoryCharge --> MemoryAccount --> ClientMemory
 //
-// READ NEXT  Shortages.swift
+// READ NEXT  MemoryPressure.swift
 
 internal import Containers
 package import EventLoop
@@ -42,12 +42,12 @@ package final class MemoryAccount {
     /// No other connection has had this number.
     package let number: Int
     /// The events that count as unread for their owner, who learns only when a whole stream is drained.
-    package var undrainedEventBytes = 0 { didSet { if undrainedEventBytes < oldValue { memory.shortage.noteDrain() } } }
+    package var undrainedEventBytes = 0 { didSet { if undrainedEventBytes < oldValue { memory.pressure.noteDrain() } } }
     /// Whether bytes wait for the client to read them.
     var hasOutput: () -> Bool = { false }
     var pace = Pace()
     /// Greater if its next work began to wait later.
-    var placeInLine = 0
+    var queuePosition = 0
     let memory: ClientMemory
     /// Nil when the connection is closed.
     private var socket: Socket?

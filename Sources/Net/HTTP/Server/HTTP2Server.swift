@@ -151,7 +151,7 @@ final class HTTP2ServerConnection {
         if let since = headerBlockSince, now - since > limits.headTime {
             return end(.headTime, "did not finish a header block in time", "slow_headers")
         }
-        // A client may leave a few streams unread, as long as others do not need the memory (Shortages.swift).
+        // A client may leave a few streams unread, as long as others do not need the memory (MemoryPressure.swift).
         if session.sentBodyBytes != bodyProgress.bytes || session.outgoingBytes < 1 << 20 {
             bodyProgress = (session.sentBodyBytes, now)
         } else if now - bodyProgress.at > limits.writeTime {

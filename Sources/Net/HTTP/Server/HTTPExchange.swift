@@ -142,7 +142,7 @@ package final class HTTPExchange {
     package func yieldReservation(then resume: @escaping () -> Void) {
         let (account, bytes) = (connection.account, held[.responses])
         guard waitingWork == nil else { return }
-        guard bytes > ClientMemory.littleBytes, !isEnded, let first = account.memory.shortage.first, first !== account
+        guard bytes > ClientMemory.littleBytes, !isEnded, let first = account.memory.pressure.first, first !== account
         else { return resume() }
         waitingWork = (bytes, .responses, resume)
         account.wait(self)

@@ -82,9 +82,9 @@ final class ServerConnection {
         let now = transport.loop.now
         let waiting = transport.socket.queuedBytes
         if waiting == 0 || waiting != queued.bytes { queued = (waiting, now) }
-        let patience = server.limits.writeTime
-        if waiting > 0, now - queued.since > patience {
-            reached(.writeTime, "read none of \(waiting) waiting bytes in \(patience / 1_000_000) ms; closed")
+        let writeTimeout = server.limits.writeTime
+        if waiting > 0, now - queued.since > writeTimeout {
+            reached(.writeTime, "read none of \(waiting) waiting bytes in \(writeTimeout / 1_000_000) ms; closed")
             return close()
         }
         // Until the TLS handshake is complete, `info` is nil and the transport has its own time limit.

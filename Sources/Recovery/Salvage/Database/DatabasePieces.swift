@@ -58,9 +58,9 @@ struct DatabasePieces {
         images = [current].compactMap { $0 } + others
         strays = pages.leaves.filter { !reached.contains($0) }.flatMap(pages.runsOfRows)
         let all = (strays + images.map(\.rows)).joined()
-        for place in images.indices {
-            let count = images[place].checkExtent(
-                against: all, isNewestRoot: place == 0 && current != nil, trustsFreePages: source.trustsFreePages)
+        for imageIndex in images.indices {
+            let count = images[imageIndex].checkExtent(
+                against: all, isNewestRoot: imageIndex == 0 && current != nil, trustsFreePages: source.trustsFreePages)
             if count > 0 {
                 corruption.append(
                     "\(source.label(of: name)): only free pages have \(count) of the keys. "
@@ -68,17 +68,17 @@ struct DatabasePieces {
             }
         }
         images.sort { $0.position.index > $1.position.index }
-        noteDamage(in: source.label(of: name), pages, current)
+        noteCorruption(in: source.label(of: name), pages, current)
     }
 
-    private mutating func noteDamage(in name: String, _ pages: PageIndex, _ current: StoreImage?) {
+    private mutating func noteCorruption(in name: String, _ pages: PageIndex, _ current: StoreImage?) {
         let metas = pages.loose.metas
         if pages.file.isEmpty { return corruption.append("\(name): the file is empty") }
         if metas.count < 2 {
             corruption.append("\(name): \(metas.isEmpty ? "both meta pages are" : "one meta page is") lost")
         }
         if current == nil, !metas.isEmpty { corruption.append("\(name): the root of the newest tree cannot be read") }
-        if let current, !current.gaps.isEmpty || !current.damagedBuckets.isEmpty {
+        if let current, !current.gaps.isEmpty || !current.corruptBuckets.isEmpty {
             corruption.append("\(name): pages of the newest tree are damaged or missing")
         }
     }
@@ -122,7 +122,7 @@ struct PageIndex {
         return found.sorted { $0.index > $1.index }.prefix(3).map(\.root)
     }
 
-    /// The nodes that claim to be this page, with the places where they are.
+    /// The nodes that claim to be this page, with their locations.
     func nodes(for number: UInt64) -> [(page: Int, node: RawNode)] {
         ([Int(clamping: number)] + (misplaced[number] ?? [])).compactMap { page in
             loose.node(at: page).flatMap { $0.number == number ? (page, $0) : nil }

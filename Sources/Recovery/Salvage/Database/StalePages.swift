@@ -13,7 +13,7 @@
 // A stale page that shows none of this, and whose rows are older than the log, cannot be found. Its keys are among
 // those that the findings call unverified.
 //
-// READ NEXT  Mending.swift
+// READ NEXT  Repair.swift
 
 internal import Bytes
 internal import EtcdAPI
@@ -30,10 +30,10 @@ extension StoreImage {
         }
         guard !stale.isEmpty else { return }
         var after: [Gap] = []
-        for (place, row) in rows.enumerated() where stale.contains(row.page) {
+        for (index, row) in rows.enumerated() where stale.contains(row.page) {
             if row.isPut, row.main <= finished { staleRows.insert(row.revision) }
             // The leaf may have grown since.
-            let next = place + 1 < rows.count ? rows[place + 1] : nil
+            let next = index + 1 < rows.count ? rows[index + 1] : nil
             if next?.page != row.page, next?.revision.follows(row.revision) != true {
                 after.append(row.revision.successor..<(next?.revision ?? .end))
             }
@@ -45,13 +45,13 @@ extension StoreImage {
     mutating func findBrokenChains() {
         var exists: [ByteView: Bool] = [:]
         var (found, hasLostPut) = (missingRevisions(), false)
-        for (place, row) in rows.enumerated() {
+        for (index, row) in rows.enumerated() {
             let existed = exists.updateValue(row.isPut, forKey: row.key) == true
             guard row.main > completeAfter, !existed, !row.isSuspect, !hasGap(in: .start..<row.revision) else {
                 continue
             }
             if !row.isPut {
-                rows[place].isSuspect = true
+                rows[index].isSuspect = true
                 found.append(row.revision..<row.revision.successor)
             }
             let keyValue = row.keyValue

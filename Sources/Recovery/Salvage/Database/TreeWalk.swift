@@ -28,10 +28,10 @@ struct TreeWalk {
     private typealias Elements = [(key: ByteView, value: ByteView)]
 
     private let pages: PageIndex
-    /// A damaged reference can lead in a circle.
+    /// A corrupt reference can lead in a circle.
     private var visited = Set<Int>()
     private var pageLimit = Int.max
-    /// Damaged elements can overlap, so that a small file seems to contain gigabytes.
+    /// Corrupt elements can overlap, so that a small file seems to contain gigabytes.
     private var bytesLeft: Int
     /// The leaves whose rows were all taken.
     private(set) var intact = Set<Int>()
@@ -75,7 +75,7 @@ struct TreeWalk {
         if let first = rows.first, first.revision > KeyRevision(first: max(1, image.compacted) + 1) {
             image.add(gaps: [KeyRevision.start..<first.revision])
         }
-        image.damagedBuckets = corrupt
+        image.corruptBuckets = corrupt
         if !image.gaps.isEmpty { corrupt.insert(.key) }
         return image
     }
@@ -93,8 +93,8 @@ struct TreeWalk {
             children.append((first, child.page))
         }
         guard children.count >= max(1, node.count) else { return gaps.append(bounds) }
-        for (place, child) in children.enumerated() {
-            let end = place + 1 < children.count ? children[place + 1].first : bounds.upperBound
+        for (index, child) in children.enumerated() {
+            let end = index + 1 < children.count ? children[index + 1].first : bounds.upperBound
             visit(.page(child.page), child.first..<end, depth: depth + 1)
         }
     }

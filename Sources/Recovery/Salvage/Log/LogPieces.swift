@@ -56,7 +56,7 @@ struct LogPieces {
         var (offset, trustedFrom) = (Self.firstFrameBytes, 0)
         while offset < file.count {
             let rest = file.dropFirst(offset)
-            var head = FrameHead(rest)
+            var head = FrameHeader(rest)
             if head == nil, rest.isAllZero { break }
             if head.map(isValid) != true, let corrected = correct(rest),
                 !Self.hasZeroedSector(file, in: offset..<offset + corrected.frameBytes)
@@ -85,14 +85,14 @@ struct LogPieces {
         if file.count >= Self.firstFrameBytes {
             let length = min(8, Frame.split(file.littleEndian(at: 0)).recordBytes)
             if let first = try? Record.View(decoding: file[8..<8 + length]), first.type == .crc { stored = first.crc }
-            if FrameHead(file.dropFirst(Self.firstFrameBytes)).map(isValid) == true { return true }
+            if FrameHeader(file.dropFirst(Self.firstFrameBytes)).map(isValid) == true { return true }
         }
         if stored != nil, stored == checksum { return true }
         (checksum, isConfirmed) = (stored, false)
         return false
     }
 
-    private func isValid(_ head: FrameHead) -> Bool {
+    private func isValid(_ head: FrameHeader) -> Bool {
         guard let checksum else { return false }
         return head.checksum == (head.type == .crc ? checksum : CRC32C.checksum(head.data, continuing: checksum))
     }
@@ -103,7 +103,7 @@ struct LogPieces {
             let block = file[next..<min(next + Frame.sectorBytes, file.count)]
             if block.isAllZero {
                 next += Frame.sectorBytes
-            } else if FrameHead(file.dropFirst(next)) == nil {
+            } else if FrameHeader(file.dropFirst(next)) == nil {
                 next += 8
             } else {
                 return next
@@ -116,7 +116,7 @@ struct LogPieces {
     private static func endOfPossibleValue(in file: ByteView, from start: Int) -> Int {
         var (chain, offset) = (LogPieces(), start)
         chain.checksum = nil
-        while let head = FrameHead(file.dropFirst(min(offset, file.count))), offset == start || chain.isValid(head) {
+        while let head = FrameHeader(file.dropFirst(min(offset, file.count))), offset == start || chain.isValid(head) {
             chain.checksum = head.checksum
             offset += head.frameBytes
             if offset - start > longestRequest { return 0 }
@@ -125,14 +125,14 @@ struct LogPieces {
     }
 
     /// Returns the frame at the beginning of `rest`, if changing one bit in a copy makes it valid.
-    private mutating func correct(_ rest: ByteView) -> FrameHead? {
+    private mutating func correct(_ rest: ByteView) -> FrameHeader? {
         guard isConfirmed, let checksum, attemptsLeft > 0 else { return nil }
         attemptsLeft -= 1
         let copy = StableBytes(zeros: min(rest.count, Self.longestCorrection))
         copy.write(rest.prefix(copy.capacity), at: 0)
         // No checksum covers the head of a frame, but it is short enough to try each of its bits.
         var bits = Array(0..<8 * min(24, copy.capacity))
-        if let head = FrameHead(copy.view),
+        if let head = FrameHeader(copy.view),
             let bit = Self.flippedBit(in: head.data, from: checksum, to: head.checksum)
         {
             bits.append(8 * head.data.offset(in: copy.view) + bit)
@@ -140,7 +140,7 @@ struct LogPieces {
         func flip(_ bit: Int) { copy.write(copy.view[bit / 8] ^ UInt8(1 << (bit % 8)), at: bit / 8) }
         for bit in bits {
             flip(bit)
-            if let head = FrameHead(copy.view), isValid(head) {
+            if let head = FrameHeader(copy.view), isValid(head) {
                 copies.append(copy)
                 return head
             }

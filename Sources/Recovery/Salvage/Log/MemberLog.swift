@@ -36,9 +36,9 @@ struct MemberLog {
     /// In ascending order.
     private(set) var slots: [LogSlot] = []
     private(set) var commit = LogIndex.zero
-    /// Whether there is damage after the last intact entry.
+    /// Whether there is corruption after the last intact entry.
     private(set) var isTorn = false
-    /// The first damage in the newest file, if a start would take it for a write that a power failure has interrupted.
+    /// The first corruption in the newest file, if a start would take it for a write torn by a power failure.
     private(set) var interruption: (offset: Int, after: LogIndex)?
     /// Whether the keys of a restored snapshot may come before the first command.
     private(set) var mayBeRestored = false
@@ -46,7 +46,7 @@ struct MemberLog {
     private(set) var snapshots: [LogPosition] = []
     private(set) var corruption: [String] = []
     private var pieces = LogPieces()
-    /// The places of the intact slots, so that no search passes the others again and again.
+    /// The indices of the intact slots, so that no search passes the others again and again.
     private var intact: [Int] = []
     private var isAfterHole = false
     /// `commit` when the last entry was written.
@@ -84,13 +84,13 @@ struct MemberLog {
     private static func logFiles(of source: SalvageSource) -> [(name: String, bytes: ByteView)] {
         var files = source.files.filter { $0.name.hasSuffix(".wal") }
         for copy in source.files where copy.name.hasSuffix(".wal.broken") {
-            guard let place = files.firstIndex(where: { $0.name + ".broken" == copy.name }) else {
+            guard let fileIndex = files.firstIndex(where: { $0.name + ".broken" == copy.name }) else {
                 files.append(copy)
                 continue
             }
             var pieces = LogPieces()
-            let end = pieces.read(files[place].bytes) { _, _ in }
-            if copy.bytes.starts(with: files[place].bytes.prefix(end)) { files[place] = copy }
+            let end = pieces.read(files[fileIndex].bytes) { _, _ in }
+            if copy.bytes.starts(with: files[fileIndex].bytes.prefix(end)) { files[fileIndex] = copy }
         }
         return files.sorted { $0.name < $1.name }
     }
@@ -169,8 +169,8 @@ struct MemberLog {
     private mutating func takeSnapshot(_ snapshot: LogPosition) {
         // A restore writes one entry of term 1 for each member, and a snapshot after them.
         if snapshot.term == 1 { mayBeRestored = true }
-        let place = slots.countLeading { $0.index < snapshot.index }
-        if place == slots.count || slots[place].position != snapshot {
+        let slotIndex = slots.countLeading { $0.index < snapshot.index }
+        if slotIndex == slots.count || slots[slotIndex].position != snapshot {
             while let last = slots.last, last.index > snapshot.index, last.term < snapshot.term { removeLastSlot() }
             distrust(after: commitAtLastEntry, before: snapshot.term)
         }
@@ -192,8 +192,8 @@ struct MemberLog {
 
     /// A leader never replaces entries of its own term, or those before them.
     private mutating func distrust(after index: LogIndex, before term: Term) {
-        while let place = intact.last, slots[place].index > index, slots[place].term < term {
-            slots[place].trust = .unchecked
+        while let slotIndex = intact.last, slots[slotIndex].index > index, slots[slotIndex].term < term {
+            slots[slotIndex].trust = .unchecked
             intact.removeLast()
         }
     }
@@ -204,7 +204,7 @@ struct MemberLog {
     /// other member commits only what is durable somewhere, so a client may have seen it.
     mutating func ignoreUnsyncedCommit(newest image: StoreImage) {
         guard let interruption, commit == slots.last?.index, let version = image.version, version < .v3_6,
-            image.peers.map(\.id) == [owner?.nodeID], image.damagedBuckets.isEmpty,
+            image.peers.map(\.id) == [owner?.nodeID], image.corruptBuckets.isEmpty,
             slots.allSatisfy({ $0.index <= image.position.index || $0.entry.type == .normal })
         else { return }
         commit = min(commit, max(interruption.after, image.position.index))

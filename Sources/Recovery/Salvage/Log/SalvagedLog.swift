@@ -29,7 +29,7 @@ struct SalvagedLog {
     init(_ logs: [MemberLog], beside images: [StoreImage]) throws(SalvageError) {
         var logs = logs
         if let newest = images.max(by: { $0.position.index < $1.position.index }) {
-            for place in logs.indices { logs[place].ignoreUnsyncedCommit(newest: newest) }
+            for index in logs.indices { logs[index].ignoreUnsyncedCommit(newest: newest) }
         }
         let own = logs.compactMap { log in log.slots.last { $0.index <= log.commit && $0.trust == .intact } }
         let known = images.map(\.position) + logs.flatMap(\.snapshots) + own.map(\.position)
@@ -41,10 +41,10 @@ struct SalvagedLog {
             interrupted = logs.indices.flatMap { logs[$0].dropInterruptedWrite(keeping: reaches) }
         }
         logs.sort { ($0.last.term, $0.last.index) > ($1.last.term, $1.last.index) }
-        for place in logs.indices { for position in known { logs[place].noteCommitted(position) } }
+        for index in logs.indices { for position in known { logs[index].noteCommitted(position) } }
         members = logs
         self.reaches = reaches
-        for place in logs.indices { try add(logs[place], isNewest: place == 0) }
+        for index in logs.indices { try add(logs[index], isNewest: index == 0) }
         let term = slots.last(where: \.isCommitted)?.term ?? .zero
         slots.removeAll { $0.index > reaches && $0.term < term && $0.trust == .intact }
         for slot in slots where slot.trust == .intact {
@@ -99,8 +99,8 @@ struct SalvagedLog {
 
     /// The intact entries around this one, up to the nearest holes. Nil if it is not intact.
     func run(at index: LogIndex) -> ClosedRange<LogIndex>? {
-        let place = runs.countLeading { $0.upperBound < index }
-        return place < runs.count && runs[place].contains(index) ? runs[place] : nil
+        let runIndex = runs.countLeading { $0.upperBound < index }
+        return runIndex < runs.count && runs[runIndex].contains(index) ? runs[runIndex] : nil
     }
 
     func slots(from first: LogIndex, to last: LogIndex) -> ArraySlice<LogSlot> {

@@ -79,7 +79,7 @@ package struct Founder {
             throw RestoreError(description: error.description)
         }
         do throws(StoreError) {
-            if bump > 0 { restored.revision = try Store.raiseRevision(by: bump, in: &backend) }
+            if bump > 0 { restored.revision = try Store.bumpRevision(by: bump, in: &backend) }
         } catch { throw RestoreError(description: error.description) }
         do throws(StorageError) {
             try database.commit(&backend)
@@ -125,7 +125,7 @@ package struct Founder {
         snapshot.metadata = SnapshotMetadata(
             confState: members.confState, index: bootstrap.hardState.commit, term: bootstrap.hardState.term)
         var storage = try files.open(database, beginningWith: first, acceptsAnyDatabase: true)
-        storage.append(snapshot, [], leadingTo: storage.memory)
+        storage.append(snapshot, [], leadingTo: storage.persistentState)
         _ = try storage.beginWriting()
     }
 }

@@ -56,11 +56,11 @@ struct DiscoveryService {
     func join() throws(SettingsError) -> String {
         defer { client.close() }
         let size = try clusterSize()
-        try checkPlace(in: try registered(), size)
+        try checkClusterHasRoom(in: try registered(), size)
         _ = try ask(PutRequest(key: ownKey, value: ByteSlice(utf8: ownEntry)))
         while true {
             let registered = try registered()
-            try checkPlace(in: registered, size)
+            try checkClusterHasRoom(in: registered, size)
             if registered.keys.count >= size {
                 return registered.keys.prefix(size).map(\.value.lossyText).joined(separator: ",")
             }
@@ -93,8 +93,8 @@ struct DiscoveryService {
         return (reply.kvs, reply.header?.revision ?? .zero)
     }
 
-    /// Throws if other members have taken all places.
-    private func checkPlace(in registered: Registered, _ size: Int) throws(SettingsError) {
+    /// Throws if other members have already filled the cluster.
+    private func checkClusterHasRoom(in registered: Registered, _ size: Int) throws(SettingsError) {
         let first = registered.keys.prefix(size)
         guard first.count == size, !first.contains(where: { $0.key == ownKey }) else { return }
         throw failure(

@@ -98,7 +98,7 @@ final class PeerMessages: PeersDelegate {
         if firstContact.ignores(message.from) || versions.refuses(message) { return }
         if message.type == .app { server.v2Service?.count(.receivedAppend) }
         server.enter()
-        server.member.received(message, as: name ?? unnamed(), into: &server.output)
+        server.member.received(message, as: name ?? randomMessageName(), into: &server.output)
     }
 
     func peers(_ peers: Peers, willReceiveSnapshot message: Message) -> (any SnapshotSink)? {
@@ -111,7 +111,7 @@ final class PeerMessages: PeersDelegate {
 
     /// Makes up a trace name for a message that an etcd member sent by POST. A name normally links a message's send and
     /// receive events, but etcd records no trace, so this one only has to be unique.
-    private func unnamed() -> MessageName? {
+    private func randomMessageName() -> MessageName? {
         server.member.trace.isOn ? MessageName(ConnectionID(rawValue: .random(in: 1 ... .max)), 1) : nil
     }
 
@@ -198,7 +198,7 @@ final class PeerMessages: PeersDelegate {
     ) {
         let others = server.member.membership.peers.map(\.id).filter { $0 != server.member.id }
         var found: [MemberID: Found] = [:]
-        var missing = others.count
+        var outstanding = others.count
         for id in others {
             peers.fetch("GET", target, from: id, body: body, timeout: timeout * 1_000_000) { [unowned self] reply in
                 // Check the cluster ID too. While one cluster is replacing another, a member of the other cluster may
@@ -206,8 +206,8 @@ final class PeerMessages: PeersDelegate {
                 if case .reply(200, let fields, let body) = reply, fields.isFromCluster(of: server.member) {
                     found[id] = read(body)
                 }
-                missing -= 1
-                guard missing == 0 else { return }
+                outstanding -= 1
+                guard outstanding == 0 else { return }
                 server.enter()
                 done(found)
             }
@@ -218,8 +218,8 @@ final class PeerMessages: PeersDelegate {
     /// include the client's token because the leader checks the user's permissions again.
     func forwardPromotion(_ request: RequestID, of learner: MemberID) {
         let token = server.calls[request].flatMap { $0.token?.lossyText }
-        let (page, fields) = ("/members/promote/\(learner.rawValue)", token.map { [("authorization", $0)] } ?? [])
-        peers.fetch("POST", page, from: server.member.leader, fields: fields) { [unowned self] reply in
+        let (path, fields) = ("/members/promote/\(learner.rawValue)", token.map { [("authorization", $0)] } ?? [])
+        peers.fetch("POST", path, from: server.member.leader, fields: fields) { [unowned self] reply in
             server.enter()
             switch reply {
             case .reply(let status, _, let body):
@@ -231,8 +231,8 @@ final class PeerMessages: PeersDelegate {
 
     /// Forwards a lease keepalive or time-to-live request to the leader, since only the leader tracks lease expiry.
     func forwardLease(_ request: RequestID, _ isRenewal: Bool, _ body: ByteSlice) {
-        let page = isRenewal ? "/leases" : "/leases/internal"
-        peers.fetch("POST", page, from: server.member.leader, body: body) { [unowned self] reply in
+        let path = isRenewal ? "/leases" : "/leases/internal"
+        peers.fetch("POST", path, from: server.member.leader, body: body) { [unowned self] reply in
             server.enter()
             switch reply {
             case .reply(let status, _, let body):

@@ -80,7 +80,7 @@ final class ClientPages: HTTPService {
         switch page {
         case .call: break
         case .metrics:
-            server.loop.count(work: Cost.pageOfMetrics)
+            server.loop.count(work: Cost.metricsPage)
             respond(exchange, 200, "text/plain; version=0.0.4; charset=utf-8", Metrics.text(of: server))
         case .health: health(exchange)
         case .version:
@@ -413,7 +413,8 @@ extension ClientPages {
         let request = RangeRequest(key: [0], limit: 1, serializable: isSerializable, keysOnly: true)
         let message = request.encoded()
         let call = LocalCall(
-            "/etcdserverpb.KV/Range", of: server.grpc, for: exchange, metadata: [("token", server.logIns.ownToken)],
+            "/etcdserverpb.KV/Range", of: server.grpc, for: exchange,
+            metadata: [("token", server.authenticator.ownToken)],
             ended: { status in
                 done(status.code == .ok ? nil : status.message)
             })

@@ -31,7 +31,7 @@ struct DebugAccess {
             exchange.respond(403, text: "scripts of web sites may not use this page\n")
         } else if !exchange.connection.isTLS, !isOwnName(exchange.host) {
             exchange.respond(421, text: "use localhost, an IP address, or a name in --host-whitelist\n")
-        } else if server.member.isBusyWithJob, server.member.checksUsers {
+        } else if server.member.isBusyWithJob, server.member.isAuthEnabled {
             exchange.respond(503, text: "the member is busy with an expensive entry. Try again\n")
         } else if let error = rejectionUnlessRoot(exchange) {
             let advice = "While auth is enabled, send a token of root in the header Authorization."
@@ -44,13 +44,13 @@ struct DebugAccess {
 
     /// Call this for each tick. A reader may have begun before auth was enabled, or have lost its role since.
     func endForbiddenTraces() {
-        guard server.member.checksUsers, !server.member.isBusyWithJob else { return }
+        guard server.member.isAuthEnabled, !server.member.isBusyWithJob else { return }
         server.trace.page?.endReaders { rejectionUnlessRoot($0) != nil }
     }
 
     private func rejectionUnlessRoot(_ exchange: HTTPExchange) -> APIError? {
         server.member.rejectionUnlessRoot(
-            server.logIns.credentials(
+            server.authenticator.credentials(
                 token: exchange.head["authorization"], commonName: exchange.connection.clientCommonName))
     }
 

@@ -37,7 +37,7 @@ final class GatewayCall: HTTPReceiver {
     }
 
     /// Calls that may have to wait for other clients, perhaps forever.
-    private static let waitingCalls: Set = [
+    private static let blockingCalls: Set = [
         "/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign", "/v3electionpb.Election/Observe",
         "/etcdserverpb.Watch/Watch",
     ]
@@ -193,12 +193,12 @@ final class GatewayCall: HTTPReceiver {
     /// Cancels a blocking call when the client gives up and closes its connection. Otherwise a client that's gone could
     /// still acquire the lock it was waiting for, and hold up everyone behind it.
     func exchangeClientClosed(_ exchange: HTTPExchange) {
-        if Self.waitingCalls.contains(schema.path) { exchange.reset(.cancel) }
+        if Self.blockingCalls.contains(schema.path) { exchange.reset(.cancel) }
     }
 
     func exchangeEnded(_ exchange: HTTPExchange, because code: HTTP2ErrorCode) {
         output.cancel()
-        leaveServer()
+        unregister()
         call?.cancel()
         call = nil
     }
@@ -241,14 +241,14 @@ final class GatewayCall: HTTPReceiver {
 
     /// Removes us from `Handlers.gatewayCalls`. Call this as soon as the gRPC call ends: the key is its exchange's
     /// memory address, which another call may reuse.
-    private func leaveServer() {
+    private func unregister() {
         if let handlerKey { server.handlers.gatewayCalls[handlerKey] = nil }
         handlerKey = nil
     }
 
     /// Completes the HTTP response with the gRPC call's status, after any messages that are still queued.
     private func end(_ status: GRPCStatus) {
-        leaveServer()
+        unregister()
         guard status.code == .ok else {
             let error = GatewayError(code: status.code.rawValue, message: status.message)
             return output.finish { [self] in fail(error, asLine: isStream) }

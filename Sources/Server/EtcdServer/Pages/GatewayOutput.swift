@@ -23,7 +23,7 @@ package final class GatewayOutput {
     package typealias Conversion = @Sendable () -> ByteSlice
 
     /// We stop sending parts while the send buffer holds at least this many bytes.
-    private static let waitingBytes = threshold(1 << 20, atLeast: 100)
+    private static let sendBufferLimit = threshold(1 << 20, atLeast: 100)
 
     private unowned let exchange: HTTPExchange
     private let loop: EventLoop
@@ -73,7 +73,7 @@ package final class GatewayOutput {
         // content length until we have the JSON.
         unconvertedBytes += bytes
         countMemory()
-        convertElsewhere(bytes, convert) { [self] in
+        convertInBackground(bytes, convert) { [self] in
             let headers = HeaderList()
             headers.append(":status", number: 200)
             for (name, value) in fields { headers.append(name, value) }
@@ -100,7 +100,7 @@ package final class GatewayOutput {
         // Top up the send buffer one part at a time, and pause when it's full. Sending everything at once would make a
         // second copy of the whole text, on the event loop.
         while sent < text.count {
-            guard exchange.outgoingBytes < Self.waitingBytes else { return }
+            guard exchange.outgoingBytes < Self.sendBufferLimit else { return }
             let end = partBytes < text.count - sent ? sent + partBytes : text.count
             exchange.send(text.view[sent..<end])
             sent = end
@@ -115,7 +115,7 @@ package final class GatewayOutput {
         guard !isConverting, sent == text.count else { return }
         (text, sent) = (ByteSlice(), 0)
         countMemory()
-        if let (bytes, convert) = messages.popFirst() { return convertElsewhere(bytes, convert) {} }
+        if let (bytes, convert) = messages.popFirst() { return convertInBackground(bytes, convert) {} }
         guard let finished else { return }
         self.finished = nil
         finished()
@@ -127,7 +127,7 @@ package final class GatewayOutput {
     }
 
     /// Runs `convert` on a background thread. Back on the event loop, calls `begin` and starts sending the result.
-    private func convertElsewhere(_ bytes: Int, _ convert: @escaping Conversion, then begin: @escaping () -> Void) {
+    private func convertInBackground(_ bytes: Int, _ convert: @escaping Conversion, then begin: @escaping () -> Void) {
         isConverting = true
         let exchange = self.exchange
         loop.offloadConversion(of: exchange.connection, convert) { [self] text in

@@ -32,7 +32,7 @@ internal import Work
 /// One WebSocket connection, which carries a single gateway call.
 final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
     /// The largest message a client may send. Anything larger would have to be converted on a background thread.
-    private static let messageBytes = 64 * 1024
+    private static let maxMessageBytes = 64 * 1024
     /// We stop reading requests while more than this many bytes are waiting to be sent.
     private static let holdAboveBytes = threshold(1 << 20, atLeast: 100)
     /// The most frames we process in one turn (one iteration of the event loop).
@@ -44,7 +44,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
     private var request: HTTPExchange!
     private var call: GatewayCall!
     private var input = ByteBuffer()
-    private var reader = WebSocketReader(limit: messageBytes)
+    private var reader = WebSocketReader(limit: maxMessageBytes)
     /// Bytes we've received but haven't yet reported as consumed. Holding them back is what slows the client down.
     private var heldBytes = 0
     /// Armed when we've yielded to other clients and need to resume in the next turn.
@@ -91,7 +91,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
         call = GatewayCall(schema, request, of: server, fields: [], isSocket: true)
         request.receiver = call
         connection.holdsBody = true
-        nextTurn.action = { [unowned self] in work() }
+        nextTurn.action = { [unowned self] in processFrames() }
     }
 
     // MARK: From the client
@@ -99,11 +99,11 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
     func exchange(_ exchange: HTTPExchange, receivedBody bytes: ByteView) {
         input.append(bytes)
         heldBytes += bytes.count
-        if !nextTurn.isArmed { work() }
+        if !nextTurn.isArmed { processFrames() }
     }
 
     /// Processes buffered frames until we need more input, the client falls behind, or it's time to yield.
-    private func work() {
+    private func processFrames() {
         do throws(WebSocketEnd) {
             let loop = connection.connection.loop
             for _ in 0..<Self.framesPerTurn where loop.admitsInput {
@@ -138,7 +138,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
 
     func exchangeDrained(_ exchange: HTTPExchange) {
         request.deliverDrained()
-        if !nextTurn.isArmed, !input.isEmpty { work() }
+        if !nextTurn.isArmed, !input.isEmpty { processFrames() }
     }
 
     func exchangeReceivedEnd(_ exchange: HTTPExchange, trailers: HeaderList?) {}

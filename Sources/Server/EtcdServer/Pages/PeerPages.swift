@@ -102,7 +102,7 @@ final class PeerPages {
         }
         let call = LocalCall(
             "/etcdserverpb.Lease/" + method, of: server.grpc, for: exchange,
-            metadata: [("token", server.logIns.ownToken)],
+            metadata: [("token", server.authenticator.ownToken)],
             received: received
         ) { [unowned self] status in
             guard status.code == .ok else {
@@ -137,7 +137,7 @@ final class PeerPages {
         var response = HashKVResponse()
         let call = LocalCall(
             "/etcdserverpb.Maintenance/HashKV", of: server.grpc, for: exchange,
-            metadata: [("token", server.logIns.ownToken)]
+            metadata: [("token", server.authenticator.ownToken)]
         ) { message in
             response = (try? HashKVResponse(decoding: ByteSlice(copying: message))) ?? response
         } ended: { [unowned self] status in

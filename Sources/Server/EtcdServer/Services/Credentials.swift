@@ -30,7 +30,7 @@ internal import ServerSettings
 internal import TLS
 
 /// Extracts credentials from calls, hashes and checks passwords, and issues tokens.
-package final class LogIns {
+package final class Authenticator {
     /// The kind of token this server issues (`--auth-token`).
     enum Kind {
         case simple
@@ -43,7 +43,7 @@ package final class LogIns {
     private let kind: Kind
     /// A secret token that only this process knows. The server attaches it to in-process calls (GRPC/LocalCall.swift)
     /// that have no user, such as health checks and lease requests forwarded by another member.
-    let ownToken = LogIns.randomText(32)
+    let ownToken = Authenticator.randomText(32)
     /// Password tasks that haven't started yet.
     private var tasks: [RequestID: PasswordTask] = [:]
     /// The order to start them in, with one queue per connection. It may still list tasks that have been dropped.
@@ -143,7 +143,7 @@ package final class LogIns {
                 // The member is deterministic, so we supply the random part of a simple token. A signed token is
                 // created later, in `reply`.
                 var token = ""
-                if case .simple = kind { token = LogIns.randomText(16) }
+                if case .simple = kind { token = Authenticator.randomText(16) }
                 server.member.passwordCompared(request, isRight: isRight, token: token, into: &server.output)
             }
         }

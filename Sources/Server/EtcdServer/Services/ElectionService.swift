@@ -26,7 +26,7 @@ extension RecipeCall {
             // Unlike `lock`, we don't check that the key still exists after waiting. If the candidate's lease expired
             // in the meantime, it still gets a successful reply, but its next Proclaim will fail.
             let wait = { [self] in
-                waitForTurn(own) { [self] _ in reply(CampaignResponse(header: header, leader: own)) }
+                waitUntilFirst(own) { [self] _ in reply(CampaignResponse(header: header, leader: own)) }
             }
 
             // If the client has already campaigned with this lease, it keeps its old key and its position in the queue.
@@ -37,7 +37,7 @@ extension RecipeCall {
 
     func proclaim(_ message: ByteView) throws(WireError) {
         let request = try ProclaimRequest(decoding: message)
-        guard let leader = named(request.leader) else { return }
+        guard let leader = requireLeaderKey(request.leader) else { return }
         proclaim(request.value, by: leader) { [self] in reply(ProclaimResponse(header: $0)) }
     }
 
@@ -63,7 +63,7 @@ extension RecipeCall {
 
     /// Deletes the leader's key, which hands over to the next candidate. Succeeds even if the key is already gone.
     func resign(_ message: ByteView) throws(WireError) {
-        guard let leader = named(try ResignRequest(decoding: message).leader) else { return }
+        guard let leader = requireLeaderKey(try ResignRequest(decoding: message).leader) else { return }
 
         // Check the create revision, so a delayed Resign can't delete the key of a later campaign with the same lease.
         ask(leader.ifUnchanged(.requestDeleteRange(DeleteRangeRequest(key: leader.key)))) { [self] in
@@ -72,7 +72,7 @@ extension RecipeCall {
     }
 
     /// Returns `leader`, failing the call if the request left it out.
-    private func named(_ leader: LeaderKey?) -> LeaderKey? {
+    private func requireLeaderKey(_ leader: LeaderKey?) -> LeaderKey? {
         if leader == nil { fail("\"leader\" field must be provided") }
         return leader
     }

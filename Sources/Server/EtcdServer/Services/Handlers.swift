@@ -37,11 +37,11 @@ package final class Handlers {
     }
 
     /// Ends the open streams that match the predicate with `error`. Some may not end until a later turn.
-    func endStreams(with error: APIError, where isWanted: @escaping (GRPCServerCall) -> Bool = { _ in true }) {
+    func endStreams(with error: APIError, where shouldEnd: @escaping (GRPCServerCall) -> Bool = { _ in true }) {
         // Ending thousands of streams at once would stall the event loop, so let it admit a few hundred per turn. A
         // stream may have ended or stopped matching while it waited, which is why we check inside the closure.
         for call in openStreams.values {
-            loop.admit(for: self) { if !call.isEnded, isWanted(call) { call.finish(error.status) } }
+            loop.admit(for: self) { if !call.isEnded, shouldEnd(call) { call.finish(error.status) } }
         }
     }
 }

@@ -19,12 +19,12 @@ internal import Work
 /// Serves one Lease/LeaseKeepAlive stream.
 final class KeepAliveCall: GRPCCallHandler {
     /// We stop reading keepalives once more than this many bytes are waiting to be sent.
-    private static let holdAboveBytes = threshold(1 << 20, atLeast: 1)
+    private static let backpressureBytes = threshold(1 << 20, atLeast: 1)
 
     private unowned let call: GRPCServerCall
     private unowned let server: EtcdServer
     /// The number of keepalives that the member hasn't answered yet.
-    private var waiting = 0
+    private var pendingResponses = 0
     /// Whether the client has closed its sending side.
     private var isHalfClosed = false
 
@@ -35,24 +35,24 @@ final class KeepAliveCall: GRPCCallHandler {
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
-        waiting += 1
+        pendingResponses += 1
         server.receive(.leaseKeepAlive, call, message)
 
         // Apply backpressure. A client that keeps sending but never reads would make us buffer responses without limit,
         // so stop reading from it until `callDrained`.
-        if call.outgoingBytes > Self.holdAboveBytes { call.holdsMessages = true }
+        if call.outgoingBytes > Self.backpressureBytes { call.holdsMessages = true }
     }
 
     /// Call this after sending each response. It ends a half-closed stream after the last one.
     func responded() {
-        waiting -= 1
-        if isHalfClosed, waiting == 0 { call.finish(.ok) }
+        pendingResponses -= 1
+        if isHalfClosed, pendingResponses == 0 { call.finish(.ok) }
     }
 
     func callReceivedEnd(_ call: GRPCServerCall) {
         // The client has finished sending, but we may still owe it responses. If so, `responded` ends the stream.
         isHalfClosed = true
-        if waiting == 0 { call.finish(.ok) }
+        if pendingResponses == 0 { call.finish(.ok) }
     }
 
     func callDrained(_ call: GRPCServerCall) { if call.holdsMessages { call.releaseMessages() } }

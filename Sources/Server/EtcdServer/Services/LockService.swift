@@ -20,7 +20,7 @@ extension RecipeCall {
 
         // Join the queue and wait for every earlier key to go away. If there are none, reply right away.
         enqueue(request.name, request.lease, ByteSlice()) { [self] own, _, header in
-            waitForTurn(own) { [self] hasWaited in
+            waitUntilFirst(own) { [self] hasWaited in
                 guard hasWaited else { return reply(LockResponse(header: header, key: own.key)) }
 
                 // We were only watching the keys ahead of the client's. Its own lease may have expired in the meantime,

@@ -15,7 +15,7 @@ internal import Work
 /// A gRPC message that's sent a few parts at a time.
 struct LongMessage {
     /// We stop adding parts while at least this many bytes are waiting to be sent.
-    static let waitingBytes = threshold(1 << 20, atLeast: 100)
+    static let maxBufferedBytes = threshold(1 << 20, atLeast: 100)
 
     let parts: ReplyParts
 
@@ -27,8 +27,8 @@ struct LongMessage {
 
     /// Sends parts until the call's buffer is full. Returns true if the message is complete. Otherwise, call it again
     /// once the buffer has drained.
-    func isSent(on call: GRPCServerCall) -> Bool {
-        while call.outgoingBytes < Self.waitingBytes {
+    func sendParts(on call: GRPCServerCall) -> Bool {
+        while call.outgoingBytes < Self.maxBufferedBytes {
             guard let part = parts.takePart() else { return true }
             call.sendPart(part.bytes.view)
         }

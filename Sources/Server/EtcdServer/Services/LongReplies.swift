@@ -38,7 +38,7 @@ final class LongReplies {
         // Receivers inside this process decode the response, so they need all of it. They're either the server's own
         // requests (InternalCalls.swift) or local gRPC calls, such as the JSON gateway's.
         guard let call = server.calls[id] else {
-            if let own = server.ownCalls[id] { collect(id, byteCount, for: own.exchange) }
+            if let own = server.internalCalls[id] { collect(id, byteCount, for: own.exchange) }
             return
         }
         guard !call.exchange.isLocal else {
@@ -94,7 +94,7 @@ final class LongReplies {
     private func deliver(_ parts: ReplyParts, of id: RequestID) {
         server.countReply(parts.byteCount)
         guard let call = server.calls.take(id) else {
-            return server.finishOwnCall(id, .success(.parts(Handover(parts))))
+            return server.finishInternalCall(id, .success(.parts(Handover(parts))))
         }
 
         // Joining the parts here would block the event loop, so give them directly to the gateway, which joins them on

@@ -8,7 +8,7 @@
 // replicated like any other keys, so clients can compete for the same lock through different members. If a unary step
 // fails, the client gets its error message with the code Unknown, as in etcd.
 //
-// Start with `enqueue` and `waitForTurn`, which are the algorithm. The rest is the machinery for running steps.
+// Start with `enqueue` and `waitUntilFirst`, which are the algorithm. The rest is the machinery for running steps.
 //
 // READ NEXT  LockService.swift
 // SHOWN BY  Tests/Processes/Cluster/test_leases_and_locks.py
@@ -167,7 +167,7 @@ final class RecipeCall: GRPCCallHandler {
 
     /// Waits until no key in the queue is older than `own`, and tells `done` whether it had to wait. This doesn't check
     /// that `own` still exists.
-    func waitForTurn(_ own: LeaderKey, hasWaited: Bool = false, then done: @escaping (Bool) -> Void) {
+    func waitUntilFirst(_ own: LeaderKey, hasWaited: Bool = false, then done: @escaping (Bool) -> Void) {
         // Look up the key just ahead of ours. If there isn't one, we're at the front. Nobody can get ahead of us later,
         // since new keys always have higher create revisions.
         ask(own.previous) { [self] response in
@@ -183,7 +183,7 @@ final class RecipeCall: GRPCCallHandler {
             } then: { [self] in
                 // We aren't necessarily at the front yet, so look again. If A holds the lock and B and C are waiting, C
                 // wakes up when B gives up, but it still has to wait for A.
-                waitForTurn(own, hasWaited: true, then: done)
+                waitUntilFirst(own, hasWaited: true, then: done)
             }
         }
     }

@@ -67,7 +67,7 @@ struct Services {
         for call in EtcdAPISchema.calls where call.served != .planned {
             if let handler = handlers[call.path] {
                 let isBackup = call.names.method == "Snapshot"
-                let isLasting = call.kind != .unary && !isBackup
+                let isLongLived = call.kind != .unary && !isBackup
                 let begin: (GRPCServerCall) -> any GRPCCallHandler = { [unowned server] in
                     // A learner (a non-voting member) may have stale data, so it rejects all of these calls except
                     // backups. We also reject a call if its client requires a leader and there isn't one.
@@ -77,7 +77,7 @@ struct Services {
                     if server.lacksLeader($0) { return RejectedCall(APIError.noLeader.status) }
 
                     // Track streams that never end by themselves, so we can end them on shutdown or leader loss.
-                    if isLasting { return OpenStream(handler($0), of: $0, on: server) }
+                    if isLongLived { return OpenStream(handler($0), of: $0, on: server) }
                     return Self.logged(handler($0), call, to: server.log)
                 }
                 if call.kind == .bidirectional {

@@ -79,9 +79,9 @@ struct SignedTokens: Sendable {
         json.endObject()
 
         // Sign the encoded header and claims together, so neither can be changed, and append the signature.
-        let head = ByteSlice(utf8: "{\"alg\":\"\(method.rawValue)\",\"typ\":\"JWT\"}")
+        let header = ByteSlice(utf8: "{\"alg\":\"\(method.rawValue)\",\"typ\":\"JWT\"}")
         let claims = json.finish()
-        let text = ByteSlice(utf8: Self.encode(head) + "." + Self.encode(ByteSlice(copying: claims.view)))
+        let text = ByteSlice(utf8: Self.encode(header) + "." + Self.encode(ByteSlice(copying: claims.view)))
         return signer.sign(text.view).map { ByteSlice(utf8: text.lossyText + "." + Self.encode($0)) }
     }
 
@@ -92,7 +92,7 @@ struct SignedTokens: Sendable {
         // a weaker one, or "none". Then we verify the signature over everything before the last dot, and only parse the
         // claims once we know they're authentic.
         let parts = token.lossyText.split(separator: ".", omittingEmptySubsequences: false)
-        guard parts.count == 3, let head = Self.object(parts[0]), head["alg"] == .string(method.rawValue),
+        guard parts.count == 3, let header = Self.object(parts[0]), header["alg"] == .string(method.rawValue),
             let signature = Self.decode(parts[2]),
             signer.isValid(signature.view, for: token.prefix(token.count - parts[2].utf8.count - 1).view),
             let claims = Self.object(parts[1]), case .string(let user) = claims["username"],
@@ -133,12 +133,12 @@ struct SignedTokens: Sendable {
 
 extension Settings {
     /// Parses `--auth-token` and loads any key files it names.
-    func tokens() throws(SettingsError) -> LogIns.Kind {
+    func tokens() throws(SettingsError) -> Authenticator.Kind {
         let parts = authToken.split(separator: ",", omittingEmptySubsequences: false)
         var options: [String: String] = [:]
         for part in parts.dropFirst() {
-            let pair = part.split(separator: "=", omittingEmptySubsequences: false).map(String.init)
-            guard pair.count == 2, options.updateValue(pair[1], forKey: pair[0]) == nil else {
+            let nameAndValue = part.split(separator: "=", omittingEmptySubsequences: false).map(String.init)
+            guard nameAndValue.count == 2, options.updateValue(nameAndValue[1], forKey: nameAndValue[0]) == nil else {
                 throw SettingsError("auth: invalid auth options")
             }
         }

@@ -61,13 +61,13 @@ final class SnapshotCall: GRPCCallHandler {
     /// The payload size of each message, the same as in etcd.
     private static let pieceBytes = threshold(32 << 10, atLeast: 1000)
     /// The size of a chunk, which is what a pool thread copies at a time.
-    private static let loadBytes = 8 * pieceBytes
+    private static let chunkBytes = 8 * pieceBytes
 
     private unowned let server: EtcdServer
     private var call: GRPCServerCall?
     private var version: FrozenVersion?
     private var copy: DatabaseCopy?
-    private var sum: RunningDigestBox? = RunningDigestBox()
+    private var checksum: RunningDigestBox? = RunningDigestBox()
     /// The bytes left to send, not counting the hash.
     private var remaining = 0
     /// The storage version we report to the client. Empty for an etcd 3.5 database.
@@ -76,11 +76,11 @@ final class SnapshotCall: GRPCCallHandler {
     private var isLoading = false
     private var began: UInt64 = 0
     /// Fails the call if the client stops reading. It's armed while we wait for a chunk to drain.
-    private let patience = Deadline()
+    private let stallTimeout = Deadline()
 
     init(of server: EtcdServer) {
         self.server = server
-        patience.action = { [weak self] in self?.call?.finish(APIError.timeout.status) }
+        stallTimeout.action = { [weak self] in self?.call?.finish(APIError.timeout.status) }
     }
 
     func call(_ call: GRPCServerCall, received message: ByteView) {
@@ -89,7 +89,7 @@ final class SnapshotCall: GRPCCallHandler {
 
         // Ask the member to pin a version, after which we continue in `begin`. We reserve memory for two chunks, since
         // each one is also copied into the send buffer.
-        server.receive(.snapshot, call, message, reserving: 2 * Self.loadBytes)
+        server.receive(.snapshot, call, message, reserving: 2 * Self.chunkBytes)
     }
 
     /// Starts streaming the version that the member has pinned for request `id`. If the call has ended in the meantime,
@@ -120,16 +120,16 @@ final class SnapshotCall: GRPCCallHandler {
         isLoading = true
 
         // From here on we're waiting for our own disk, which shouldn't count against the client.
-        server.loop.deadlines.cancel(patience)
+        server.loop.deadlines.cancel(stallTimeout)
         server.loop.offload {
             var copy = copy
-            let bytes = copy.read(upTo: Self.loadBytes)
+            let bytes = copy.read(upTo: Self.chunkBytes)
             return (copy, bytes)
         } then: { [self] loaded in
             server.loop.admit(for: self) { [self] in
                 // Hashing and copying happen on the event loop, so they count against its budget for this turn (one
                 // loop iteration), at one work unit per KiB. That keeps backups from starving other requests.
-                server.loop.count(work: Self.loadBytes / 1024)
+                server.loop.count(work: Self.chunkBytes / 1024)
                 isLoading = false
                 self.copy = loaded.0
                 send(loaded.1)
@@ -149,18 +149,18 @@ final class SnapshotCall: GRPCCallHandler {
             let piece = rest.prefix(min(rest.count, Self.pieceBytes))
             rest = rest.dropFirst(piece.count)
             remaining -= piece.count
-            sum?.update(piece.view)
+            checksum?.update(piece.view)
             call.send(SnapshotResponse(remainingBytes: UInt64(remaining), blob: piece, version: storageVersion))
         }
 
         // If there's more, wait for the client to read this chunk (`callDrained`), but only for a minute. Pinned pages
         // can't be reused, so the database file would keep growing while a stalled client held on to them.
-        guard remaining == 0 else { return server.loop.deadlines.arm(patience, after: 60_000_000_000) }
+        guard remaining == 0 else { return server.loop.deadlines.arm(stallTimeout, after: 60_000_000_000) }
 
         // Finish with the hash of everything we sent, so a truncated or corrupt backup can be detected before it's
         // restored.
-        if let sum { call.send(SnapshotResponse(blob: sum.finish(), version: storageVersion)) }
-        sum = nil
+        if let checksum { call.send(SnapshotResponse(blob: checksum.finish(), version: storageVersion)) }
+        checksum = nil
         server.log.info("sent database snapshot to client") { $0.number("total-bytes", copy?.byteCount ?? 0) }
         call.finish(.ok)
     }
@@ -174,7 +174,7 @@ final class SnapshotCall: GRPCCallHandler {
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         server.handlers.snapshots[ObjectIdentifier(call)] = nil
         server.forget(call)
-        server.loop.deadlines?.cancel(patience)
+        server.loop.deadlines?.cancel(stallTimeout)
         self.call = nil
 
         // We can't unpin while a pool thread is reading, or the pages could be reused underneath it. In that case

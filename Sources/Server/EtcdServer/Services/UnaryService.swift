@@ -25,7 +25,7 @@ extension EtcdServer {
     func receive(_ method: Member.Method, _ call: GRPCServerCall, _ message: ByteView) {
         enter()
         if lacksLeader(call) { return call.finish(APIError.noLeader.status) }
-        let credentials = member.needsCredentials ? logIns.credentials(of: call) : .none
+        let credentials = member.needsCredentials ? authenticator.credentials(of: call) : .none
 
         // The member never sees the call itself. It gets a request ID and returns it with the response, which is how we
         // find the call again.
@@ -65,7 +65,7 @@ extension EtcdServer {
         let id = RequestID(rawValue: call.tag)
         guard calls.take(id) != nil else { return }
         longReplies.forget(id)
-        logIns.forget(id)
+        authenticator.forget(id)
         member.cancel(id)
     }
 }
@@ -108,7 +108,7 @@ final class UnaryService: GRPCCallHandler {
 
 extension ClientConnection {
     package init(_ connection: ConnectionInfo) {
-        self.init(number: UInt64(connection.account.number), holdsLittle: connection.account.hasFewRequests)
+        self.init(number: UInt64(connection.account.number), hasFewRequests: connection.account.hasFewRequests)
     }
 }
 

@@ -31,19 +31,19 @@ internal import Work
 /// Serves one Watch/Watch stream, which can carry many watchers.
 final class WatchCall: GRPCCallHandler {
     /// We stop reading requests once more than this many bytes are waiting to be sent.
-    private static let holdAboveBytes = threshold(1 << 20, atLeast: 1)
+    private static let backpressureBytes = threshold(1 << 20, atLeast: 1)
 
     /// A long message, or a short one that's queued behind a long one.
-    private enum Waiting {
+    private enum QueuedMessage {
         case short(ByteSlice)
         case long(LongMessage)
     }
 
     private let call: GRPCServerCall
     /// The send queue. Unless it's empty, it starts with a long message that we're partway through sending.
-    private var waiting: [Waiting] = []
-    /// The bytes added to `waiting` since it was last empty. They're charged to the connection's memory account.
-    private var waitingBytes = 0 { didSet { call.exchange.hold(waitingBytes, for: .events) } }
+    private var sendQueue: [QueuedMessage] = []
+    /// The bytes added to `sendQueue` since it was last empty. They're charged to the connection's memory account.
+    private var queuedBytes = 0 { didSet { call.exchange.hold(queuedBytes, for: .events) } }
     /// The total size of the messages since the stream last drained. This mirrors the member's count of unread bytes.
     private var undrainedBytes = 0 {
         didSet { call.exchange.connection.account.undrainedEventBytes += undrainedBytes - oldValue }
@@ -65,7 +65,7 @@ final class WatchCall: GRPCCallHandler {
     func call(_ call: GRPCServerCall, received message: ByteView) {
         if server.lacksLeader(call) { return call.finish(APIError.noLeader.status) }
         server.enter()
-        let credentials = server.member.needsCredentials ? server.logIns.credentials(of: call) : .none
+        let credentials = server.member.needsCredentials ? server.authenticator.credentials(of: call) : .none
 
         // This step only matters under overload, so you can skip it on a first read. A connection with few requests in
         // progress gets extra room in the member's queues. But its memory account only sees the stream, not how many of
@@ -78,14 +78,14 @@ final class WatchCall: GRPCCallHandler {
 
         // Apply backpressure. Create, cancel and progress requests all produce responses, so a client that keeps
         // sending but never reads would make us buffer them without limit. Stop reading until the stream drains.
-        if call.outgoingBytes > Self.holdAboveBytes { call.holdsMessages = true }
+        if call.outgoingBytes > Self.backpressureBytes { call.holdsMessages = true }
     }
 
     func callDrained(_ call: GRPCServerCall) {
         // The send buffer is empty, but the stream isn't drained until our queue is too. If we told the member any
         // earlier, it would keep producing events for a slow client, and they'd pile up in the queue.
-        if !waiting.isEmpty { sendWaiting() }
-        guard waiting.isEmpty, call.outgoingBytes == 0 else { return }
+        if !sendQueue.isEmpty { sendQueued() }
+        guard sendQueue.isEmpty, call.outgoingBytes == 0 else { return }
 
         // Everything has been sent, so the member can produce more events and we can read requests again.
         undrainedBytes = 0
@@ -106,9 +106,9 @@ final class WatchCall: GRPCCallHandler {
         undrainedBytes += message.count
 
         // If a long message is in progress, this one has to wait, or its bytes would land in the middle of it.
-        guard !waiting.isEmpty else { return call.send { $0.append(message) } }
-        waiting.append(.short(message))
-        waitingBytes += message.count
+        guard !sendQueue.isEmpty else { return call.send { $0.append(message) } }
+        sendQueue.append(.short(message))
+        queuedBytes += message.count
     }
 
     /// Sends a long response, after any that are already queued.
@@ -117,35 +117,35 @@ final class WatchCall: GRPCCallHandler {
 
         // Receivers in this process take the whole message at once. The JSON gateway accepts the parts as they are. For
         // a lock's or election's watch we join them, because it calls `callDrained` while a part is still being sent,
-        // which would reenter `sendWaiting`.
+        // which would reenter `sendQueued`.
         if let gateway = server.handlers.gatewayCalls[ObjectIdentifier(call.exchange)] { return gateway.receive(parts) }
         guard !call.exchange.isLocal else { return call.send { parts.takeAll(into: &$0) } }
 
         // For a remote client, queue the message, and start sending it if there's nothing ahead of it.
         let message = LongMessage(parts)
-        waiting.append(.long(message))
-        waitingBytes += parts.byteCount
-        if waiting.count == 1, message.begin(on: call) { sendWaiting() }
+        sendQueue.append(.long(message))
+        queuedBytes += parts.byteCount
+        if sendQueue.count == 1, message.begin(on: call) { sendQueued() }
     }
 
     /// Sends queued messages in order, until the queue is empty or a long message fills the send buffer.
-    private func sendWaiting() {
-        while case .long(let first)? = waiting.first {
+    private func sendQueued() {
+        while case .long(let first)? = sendQueue.first {
             // Continue the long message at the front. If the buffer fills up, `callDrained` brings us back here.
-            guard first.isSent(on: call) else { return }
-            waiting.removeFirst()
+            guard first.sendParts(on: call) else { return }
+            sendQueue.removeFirst()
 
             // That message is complete, so the short ones behind it can go out.
-            while case .short(let message)? = waiting.first {
-                waiting.removeFirst()
+            while case .short(let message)? = sendQueue.first {
+                sendQueue.removeFirst()
                 call.send { $0.append(message) }
             }
 
             // Anything left starts with another long message, which needs its length prefix before its parts. If we
             // can't send that, the call has ended and we drop the queue.
-            if case .long(let next)? = waiting.first, !next.begin(on: call) { return waiting.removeAll() }
+            if case .long(let next)? = sendQueue.first, !next.begin(on: call) { return sendQueue.removeAll() }
         }
-        waitingBytes = 0
+        queuedBytes = 0
     }
 
     /// Ends the stream with an error.

@@ -9,7 +9,7 @@
 //     C3  equal entries lead to equal states         revision, members, alarms and configuration, after each entry
 //     C4, C5, C8, C9  members rely on durable data   DurabilityRules.swift
 //     C11, C12  versions change safely               VersionChanges.swift
-//     C13  a refused start changes nothing           DamagedLogs.swift
+//     C13  a refused start changes nothing           CorruptLogs.swift
 //
 // READ NEXT  DurabilityRules.swift
 

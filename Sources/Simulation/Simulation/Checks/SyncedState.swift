@@ -66,11 +66,11 @@ package struct SyncedState {
     mutating func databaseBecameDurable(_ applied: LogIndex) { self.applied = applied }
 
     /// Compares the recorded state with what a start has found, which must be durable from now on.
-    mutating func recover(_ memory: Raft.PersistentState, applied found: LogIndex) throws(StorageStop) {
-        let foundLast = memory.entries.last.map { Raft.Position(index: $0.index, term: $0.term) }
-        let end = foundLast ?? Raft.Position(index: memory.snapshot.index, term: memory.snapshot.term)
+    mutating func recover(_ persistentState: Raft.PersistentState, applied found: LogIndex) throws(StorageStop) {
+        let foundLast = persistentState.entries.last.map { Raft.Position(index: $0.index, term: $0.term) }
+        let end = foundLast ?? Raft.Position(index: persistentState.snapshot.index, term: persistentState.snapshot.term)
         let floor = writes.reduce(last.index) { min($0, $1.keeps ?? $0) }
-        let now = memory.hardState
+        let now = persistentState.hardState
         let keepsVote =
             now.term > state.term || now.term == state.term && (state.vote == .none || now.vote == state.vote)
         guard keepsVote, end.index >= floor, found >= applied else {

@@ -36,7 +36,7 @@ enum Guest {
 extension Cluster {
     /// Enables auth. Repeat it until it has succeeded.
     func enableUsers(at id: MemberID) {
-        guard member(id).member?.summary.checksUsers == false else { return }
+        guard member(id).member?.summary.isAuthEnabled == false else { return }
         let root = AuthUserAddRequest(name: "root", options: UserAddOptions(noPassword: true))
         let keys = AuthPermission(permType: .readwrite, key: "k", rangeEnd: "l")
         request(.command(.authUserAdd), root, of: id)

@@ -26,7 +26,7 @@ package enum ClusterEvent: String, CaseIterable, Sendable {
     /// Crashes of both kinds during a disk operation, and starts after crashes.
     case tornCrashes = "crashes within a write", restarts
     /// Logs that have lost synced bytes, and starts that were refused because of that.
-    case damagedLogs = "damaged logs", refusedStarts = "refused starts"
+    case corruptLogs = "damaged logs", refusedStarts = "refused starts"
     /// Crashes after which too few voters were left to elect a leader.
     case quorumLosses = "quorum losses"
     /// Paused processes, and partitions or cut links.
@@ -40,7 +40,7 @@ package enum ClusterEvent: String, CaseIterable, Sendable {
     case batches = "page batches"
     /// Databases that were made smaller.
     case defragmentations
-    /// Expensive work for which the serving half of a member was away.
+    /// Expensive writes that ran as background jobs.
     case jobs
     /// Alarms that operators raised, and hashes that a leader compared with its own.
     case alarms = "alarms raised", comparisons = "compared hashes"

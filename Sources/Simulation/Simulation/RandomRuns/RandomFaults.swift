@@ -9,17 +9,17 @@
 //
 //     processes    kills and power failures, between two turns or during any write, sync or rename; pauses; a majority
 //                  down at once; members that are down so long that the leader no longer has the entries they need
-//     disks        syncs that take long, or do not end for seconds; in runs of their own, damage to the log
+//     disks        syncs that take long, or do not end for seconds; in runs of their own, corruption of the log
 //     network      partitions, links cut in one direction, messages lost, late, reordered and repeated
 //     clocks       up to 25% too fast or 20% too slow
 //     operators    members added, promoted and removed; leadership transfers; unnecessary elections; alarms, during
 //                  which puts are rejected; in every third run also users, who are deleted while they write
 //                  (Guests.swift); in runs of their own, upgrades and downgrades
 //
-// Meanwhile, the leaders compare the data of all members, and must not find a difference (Member/Maintenance/CorruptionChecker.swift). At
-// the end of the second phase, every watcher must have received the latest events, all members must have the same hash,
-// and every response that a client received must match the real history (Truth.swift). To repeat a failing run, run its
-// seed again.
+// Meanwhile, the leaders compare the data of all members, and must not find a difference
+// (Member/Maintenance/CorruptionChecker.swift). At the end of the second phase, every watcher must have received the
+// latest events, all members must have the same hash, and every response that a client received must match the real
+// history (Truth.swift). To repeat a failing run, run its seed again.
 //
 // SHOWN BY  RandomFaultTests
 // READ NEXT  VersionChanges.swift
@@ -49,13 +49,13 @@ package final class Chaos {
     private let changesJointly: Bool
     /// Whether the cluster has users.
     private let hasUsers: Bool
-    private let damagesLogs: Bool
+    private let corruptsLogs: Bool
     private var versionOperator: VersionOperator?
     private static let keys = (0..<8).map { "k\($0)" }
 
     /// Creates the run of a seed. The flaws are deliberate bugs, to test that the checks find them.
     package init(
-        seed: UInt64, requests: Int = 250, changesVersions: Bool = false, damagesLogs: Bool = false,
+        seed: UInt64, requests: Int = 250, changesVersions: Bool = false, corruptsLogs: Bool = false,
         flaws: SimulatedMember.Flaws = [],
         memberFlaws: Member.Flaws = [], raftFlaws: Raft.Flaws = []
     ) {
@@ -82,7 +82,7 @@ package final class Chaos {
         settings.member.raft.maxInflightMessages = random.pick([1, 4, 512])
         settings.member.raft.maxMessageBytes = random.pick([1, 100, 1 << 20])
         settings.member.raft.maxApplyingBytes = random.pick([1, 1 << 20])
-        settings.member.dataCheckMilliseconds = random.pick([0, 300, 1500])
+        settings.member.corruptCheckMilliseconds = random.pick([0, 300, 1500])
         settings.member.compactionCheckMilliseconds = random.pick([0, 300, 1500])
         // In half of the runs, each compaction is followed by a defragmentation.
         settings.member.defragmentsAbove = seed.isMultiple(of: 2) ? 1 : 0
@@ -101,7 +101,7 @@ package final class Chaos {
         cluster = Cluster(settings, seed: random.next())
         if changesVersions { versionOperator = VersionOperator(of: cluster, seed: random.next()) }
         self.requests = requests
-        self.damagesLogs = damagesLogs
+        self.corruptsLogs = corruptsLogs
         self.random = random
     }
 
@@ -224,7 +224,7 @@ package final class Chaos {
             if isOver { return }
             let id = cluster.leader ?? random.pick(cluster.ids)
             let leaving = cluster.guests.indices.filter { if case .active = cluster.guests[$0] { true } else { false } }
-            if cluster.member(id).member?.summary.checksUsers != true {
+            if cluster.member(id).member?.summary.isAuthEnabled != true {
                 cluster.enableUsers(at: id)
             } else if leaving.count > 2, let guest = leaving.first {
                 cluster.sendRequest(.expel(guest), of: random.pick([id, random.pick(cluster.ids)]))
@@ -285,7 +285,7 @@ package final class Chaos {
     private func planStart(_ id: MemberID) {
         let absence = isOver ? 1...100 : random.pick([1...500, 1...1500, 2000...5000])
         cluster.plan(after: random.roll(absence)) { [unowned self] in
-            if damagesLogs, !isOver, random.roll(2) == 0 { return cluster.startWithDamagedLog(id) }
+            if corruptsLogs, !isOver, random.roll(2) == 0 { return cluster.startWithCorruptLog(id) }
             // The unsynced data of a killed process is lost only if the power fails before the next sync. Make that
             // likely.
             if !isOver, !cluster.member(id).isUp, cluster.member(id).wasKilled, random.happens(perMille: 800) {

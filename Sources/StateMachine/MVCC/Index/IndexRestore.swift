@@ -58,7 +58,7 @@ extension Store {
         // If a compaction was interrupted, run it again from the start. `compactionStep` explains why that's safe.
         if compacted > finished {
             if trace.isOn { reportCompaction(before: finished) }
-            beginCompaction(isWhole: false)
+            beginCompaction(savesHash: false)
         }
     }
 
@@ -97,10 +97,10 @@ extension Store {
             count += 1
             if count % 100_000 == 0 { progress(count) }
 
-            // An empty record is the placeholder from a revision bump (see `raiseRevision`). It counts toward the
+            // An empty record is the placeholder from a revision bump (see `bumpRevision`). It counts toward the
             // current revision, but has no key to index.
             if history.value.isEmpty, !stored.isTombstone {
-                index.raise = stored.revision
+                index.bumpedRevision = stored.revision
                 try history.next()
                 continue
             }
@@ -131,7 +131,7 @@ extension Store {
     ///
     /// A snapshot may be older than what clients have already seen. Without a bump, a client that resumes its watch at
     /// revision 900 would wait until the new cluster got there, much later and through different changes.
-    package static func raiseRevision(by amount: Int64, in backend: inout Backend) throws(StoreError) -> Revision {
+    package static func bumpRevision(by amount: Int64, in backend: inout Backend) throws(StoreError) -> Revision {
         try onFile { () throws(BoltError) in
             var cursor = try backend.tree(.key).cursor()
             let newest = try cursor.last() ? StoredKey(cursor.key)?.revision : nil

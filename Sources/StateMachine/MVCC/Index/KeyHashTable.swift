@@ -27,12 +27,12 @@ import Work
 
 struct KeyHashTable: ~Copyable {
     private static let tableBits = threshold(10, atLeast: 4)
-    private static let tableCount = 1 << tableBits
+    private static let slotsPerTable = 1 << tableBits
     /// The most slots a table may fill. Leaving some empty keeps probes short and guarantees that they end.
-    private static let tableLimit = tableCount * 3 / 4
+    private static let tableLimit = slotsPerTable * 3 / 4
 
-    /// Every table's slots, stored back to back, `tableCount` at a time.
-    private var places = Slab<UInt64>()
+    /// Every table's slots, stored back to back, `slotsPerTable` at a time.
+    private var slots = Slab<UInt64>()
     /// Maps the first `directoryBits` bits of a hash to a table number. Several entries can point to the same table.
     private var directory: [UInt32]
     private var directoryBits = 0
@@ -43,7 +43,7 @@ struct KeyHashTable: ~Copyable {
     /// Keep `seed` secret, or a client could attack the table by choosing keys whose hashes collide.
     init(seed: UInt64) {
         self.seed = seed
-        places.append(repeating: 0, count: Self.tableCount)
+        slots.append(repeating: 0, count: Self.slotsPerTable)
         directory = [0]
         tables = [(0, 0)]
     }
@@ -65,12 +65,12 @@ struct KeyHashTable: ~Copyable {
     func find(_ key: ByteView, _ hash: UInt32, in keys: borrowing KeyTable) -> UInt32? {
         // The hash's high bits pick the table, and its low bits pick the key's home slot there.
         let first = table(of: hash) << Self.tableBits
-        var position = Int(truncatingIfNeeded: hash) & (Self.tableCount - 1)
+        var position = Int(truncatingIfNeeded: hash) & (Self.slotsPerTable - 1)
 
         // If the home slot was taken, the key went into the next empty one (linear probing). So scan forward, wrapping
         // around, until we find the key or an empty slot tells us it isn't here.
         while true {
-            let word = places[first + position]
+            let word = slots[first + position]
             if word == 0 { return nil }
 
             // Different keys can have the same hash, so we have to compare the key itself. Fetching it is likely to
@@ -79,7 +79,7 @@ struct KeyHashTable: ~Copyable {
                 let row = UInt32(truncatingIfNeeded: word) - 1
                 if keys.key(row) == key { return row }
             }
-            position = (position + 1) & (Self.tableCount - 1)
+            position = (position + 1) & (Self.slotsPerTable - 1)
         }
     }
 
@@ -97,9 +97,9 @@ struct KeyHashTable: ~Copyable {
     /// Stores an entry in the first empty slot at or after its home slot. The table must have room.
     private mutating func put(_ word: UInt64, into table: Int) {
         let first = table << Self.tableBits
-        var position = Int(truncatingIfNeeded: word >> 32) & (Self.tableCount - 1)
-        while places[first + position] != 0 { position = (position + 1) & (Self.tableCount - 1) }
-        places[first + position] = word
+        var position = Int(truncatingIfNeeded: word >> 32) & (Self.slotsPerTable - 1)
+        while slots[first + position] != 0 { position = (position + 1) & (Self.slotsPerTable - 1) }
+        slots[first + position] = word
         tables[table].taken += 1
     }
 
@@ -129,13 +129,13 @@ struct KeyHashTable: ~Copyable {
         let other = tables.count
         tables[table] = (bits + 1, 0)
         tables.append((bits + 1, 0))
-        places.append(repeating: 0, count: Self.tableCount)
+        slots.append(repeating: 0, count: Self.slotsPerTable)
         var words: [UInt64] = []
-        words.reserveCapacity(Self.tableCount)
+        words.reserveCapacity(Self.slotsPerTable)
         let first = table << Self.tableBits
-        for position in 0..<Self.tableCount {
-            if places[first + position] != 0 { words.append(places[first + position]) }
-            places[first + position] = 0
+        for position in 0..<Self.slotsPerTable {
+            if slots[first + position] != 0 { words.append(slots[first + position]) }
+            slots[first + position] = 0
         }
 
         // The old table's directory entries are adjacent, and the prefix of any of its hashes tells us where they
@@ -157,13 +157,13 @@ struct KeyHashTable: ~Copyable {
     mutating func remove(_ row: UInt32, _ hash: UInt32) {
         let table = table(of: hash)
         let first = table << Self.tableBits
-        let mask = Self.tableCount - 1
+        let mask = Self.slotsPerTable - 1
         let word = UInt64(hash) << 32 | UInt64(row + 1)
 
         // Probe for the row's slot, which becomes a hole.
         var hole = Int(truncatingIfNeeded: hash) & mask
-        while places[first + hole] != word {
-            precondition(places[first + hole] != 0, "a row is not in the slots that its hash selects")
+        while slots[first + hole] != word {
+            precondition(slots[first + hole] != 0, "a row is not in the slots that its hash selects")
             hole = (hole + 1) & mask
         }
 
@@ -173,21 +173,21 @@ struct KeyHashTable: ~Copyable {
         var position = hole
         while true {
             position = (position + 1) & mask
-            let next = places[first + position]
+            let next = slots[first + position]
             if next == 0 { break }
 
             // An entry must never end up before its home slot, where lookups start. With the hole at 5, an entry at 7
             // can move if its home is 4 or 5, but not if it's 6 or 7. Comparing distances handles wraparound.
             let home = Int(truncatingIfNeeded: next >> 32) & mask
             if (position - home) & mask >= (position - hole) & mask {
-                places[first + hole] = next
+                slots[first + hole] = next
                 hole = position
             }
         }
-        places[first + hole] = 0
+        slots[first + hole] = 0
         tables[table].taken -= 1
     }
 
     /// The memory used by the hash table.
-    var byteCount: Int { places.byteCount + directory.count * 4 + tables.count * 16 }
+    var byteCount: Int { slots.byteCount + directory.count * 4 + tables.count * 16 }
 }

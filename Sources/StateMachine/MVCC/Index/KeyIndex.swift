@@ -25,33 +25,33 @@ struct KeyIndex: ~Copyable {
     static let maximumSub: Int64 = (1 << 30) - 1
 
     private(set) var table = KeyTable()
-    private var finder: KeyHashTable
+    private var hashTable: KeyHashTable
     private var order = KeyOrder()
-    /// The revision of the keyless placeholder that `raiseRevision` writes to bump a restored database's revision, if
+    /// The revision of the keyless placeholder that `bumpRevision` writes to bump a restored database's revision, if
     /// there is one (IndexRestore.swift).
-    var raise: KeyRevision?
+    var bumpedRevision: KeyRevision?
 
     /// Creates an empty index. `seed` randomizes the key hashes (KeyHashTable.swift).
-    init(seed: UInt64) { finder = KeyHashTable(seed: seed) }
+    init(seed: UInt64) { hashTable = KeyHashTable(seed: seed) }
 
-    var seed: UInt64 { finder.seed }
+    var seed: UInt64 { hashTable.seed }
 
     /// The number of keys, including deleted ones that haven't been compacted yet.
     var count: Int { table.count }
     /// An exclusive upper bound on row numbers. Some of the rows below it may be free.
     var rowLimit: Int { table.rows.count }
     /// The memory used by the index.
-    var byteCount: Int { table.byteCount + finder.byteCount + order.byteCount }
+    var byteCount: Int { table.byteCount + hashTable.byteCount + order.byteCount }
 
     // MARK: Lookup
 
     @inline(__always)
-    func row(of key: ByteView) -> UInt32? { finder.find(key, in: table) }
+    func row(of key: ByteView) -> UInt32? { hashTable.find(key, in: table) }
 
     /// Returns the revision of the key's latest put or tombstone at or before `revision`. An empty key refers to the
     /// revision bump's placeholder, which is returned regardless of `revision`.
     func newestChange(of key: ByteView, at revision: Int64) -> KeyRevision? {
-        guard !key.isEmpty else { return raise }
+        guard !key.isEmpty else { return bumpedRevision }
         return row(of: key).flatMap { table.newestChange($0, at: revision)?.revision }
     }
 
@@ -59,7 +59,7 @@ struct KeyIndex: ~Copyable {
     /// only sub revisions below `sub` are visible.
     @inline(__always)
     func find(_ key: ByteView, at revision: Int64, before sub: Int64 = .max) -> FoundChange? {
-        guard let row = finder.find(key, in: table) else { return nil }
+        guard let row = hashTable.find(key, in: table) else { return nil }
         return table.find(row, at: revision, before: sub)
     }
 
@@ -117,9 +117,9 @@ struct KeyIndex: ~Copyable {
     ) -> (row: UInt32, created: Int64, version: Int64, hadLease: Bool) {
         // Find the key's row, or create one. Only a key without a row has to be inserted into the B+tree, so an
         // overwrite costs just one hash lookup and a row update.
-        let hash = finder.hash(key)
+        let hash = hashTable.hash(key)
         let row: UInt32
-        if let known = finder.find(key, hash, in: table) {
+        if let known = hashTable.find(key, hash, in: table) {
             row = known
         } else {
             row = add(key, hash)
@@ -138,7 +138,7 @@ struct KeyIndex: ~Copyable {
     /// Creates a row and adds it to the hash table. The caller is responsible for getting it into `order`.
     private mutating func add(_ key: ByteView, _ hash: UInt32) -> UInt32 {
         let row = table.add(key)
-        finder.insert(row, hash)
+        hashTable.insert(row, hash)
         return row
     }
 
@@ -156,8 +156,8 @@ struct KeyIndex: ~Copyable {
     /// tombstone if its puts were compacted. Pass the changes in revision order, then call `restored`.
     @inline(__always)
     mutating func restore(_ key: ByteView, at revision: KeyRevision, created: Int64, version: Int64, hasLease: Bool) {
-        let hash = finder.hash(key)
-        let row = finder.find(key, hash, in: table) ?? add(key, hash)
+        let hash = hashTable.hash(key)
+        let row = hashTable.find(key, hash, in: table) ?? add(key, hash)
         table.record(row, at: revision, created: created, version: version, hasLease: hasLease)
     }
 
@@ -177,9 +177,9 @@ struct KeyIndex: ~Copyable {
         // If none of the key's history is left, remove the key itself. The row has to go last, because searching the
         // B+tree reads the key's bytes from it.
         if isEmpty {
-            let hash = finder.hash(table.key(row))
+            let hash = hashTable.hash(table.key(row))
             order.remove(row, table)
-            finder.remove(row, hash)
+            hashTable.remove(row, hash)
             table.remove(row)
         }
         return chain

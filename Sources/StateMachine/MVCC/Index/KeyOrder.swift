@@ -38,12 +38,12 @@ struct OrderPosition: Equatable {
 /// scans. A branch holds the first row of each of its children.
 struct KeyOrder: ~Copyable {
     static let capacity = 64
-    /// A node is full at `most` elements, and is rebalanced with a sibling if a removal leaves it below `fewest`.
-    private let most = threshold(capacity, atLeast: 8)
-    private var fewest: Int { most / 4 }
+    /// A node is full at `maxElements`, and is rebalanced with a sibling if a removal leaves it below `minElements`.
+    private let maxElements = threshold(capacity, atLeast: 8)
+    private var minElements: Int { maxElements / 4 }
 
     /// A node's header. Its elements are stored separately, in `words` and `ids`.
-    struct Head: BitwiseCopyable {
+    struct NodeHeader: BitwiseCopyable {
         var count: UInt16
         /// The length of a prefix that all the node's keys share. It doesn't have to be the longest one.
         var skip: UInt16
@@ -55,7 +55,7 @@ struct KeyOrder: ~Copyable {
 
     /// Indexed by node number. Each node also owns a block of `capacity` cells in `words` and in `ids`, and a branch
     /// owns one in `children` too.
-    private var heads = Slab<Head>()
+    private var headers = Slab<NodeHeader>()
     private var words = Slab<UInt64>()
     private var ids = Slab<UInt32>()
     private var children = Slab<UInt32>()
@@ -66,10 +66,10 @@ struct KeyOrder: ~Copyable {
     init() { root = makeNode(isLeaf: true) }
 
     private static func cell(_ node: UInt32, _ index: Int) -> Int { Int(node) * capacity + index }
-    private func count(_ node: UInt32) -> Int { Int(heads[node].count) }
+    private func count(_ node: UInt32) -> Int { Int(headers[node].count) }
     private func id(_ node: UInt32, _ index: Int) -> UInt32 { ids[Self.cell(node, index)] }
     private func child(_ node: UInt32, _ index: Int) -> UInt32 {
-        children[Int(heads[node].link) * Self.capacity + index]
+        children[Int(headers[node].link) * Self.capacity + index]
     }
 
     // MARK: Searching
@@ -78,7 +78,7 @@ struct KeyOrder: ~Copyable {
     /// it sorts before it, and a positive number if it sorts after.
     @inline(__always)
     private func prefixOrder(_ node: UInt32, _ key: ByteView, _ keys: borrowing KeyTable) -> Int {
-        let skip = Int(heads[node].skip)
+        let skip = Int(headers[node].skip)
         if skip == 0 { return 0 }
         let common = min(skip, key.count)
         let order = key.prefix(common).compare(keys.key(id(node, 0)).prefix(common))
@@ -90,19 +90,19 @@ struct KeyOrder: ~Copyable {
     /// `key`.
     @inline(__always)
     private func search(_ node: UInt32, _ key: ByteView, _ keys: borrowing KeyTable) -> (index: Int, isExact: Bool) {
-        let head = heads[node]
+        let header = headers[node]
 
         // Check the shared prefix first, which costs one key fetch. Words only tell us anything about a key that has
         // this prefix. Any other key sorts before or after the entire node.
         let order = prefixOrder(node, key, keys)
-        if order != 0 { return (order < 0 ? 0 : Int(head.count), false) }
+        if order != 0 { return (order < 0 ? 0 : Int(header.count), false) }
 
         // Binary search the words, which takes about 6 integer comparisons. To find "/registry/pods/kube-x" in the
         // header's example, we'd look for "kube-x", padded with zeros.
-        let wanted = key.word(after: Int(head.skip))
+        let wanted = key.word(after: Int(header.skip))
         let first = Self.cell(node, 0)
         var low = 0
-        var high = Int(head.count)
+        var high = Int(header.count)
         while low < high {
             let middle = (low + high) >> 1
             let word = words[first + middle]
@@ -134,10 +134,10 @@ struct KeyOrder: ~Copyable {
         // Descend to the leaf where the key belongs. If everything there is smaller, the answer is the first key in the
         // next leaf.
         var node = root
-        while !heads[node].isLeaf { node = child(node, childIndex(node, key, keys)) }
+        while !headers[node].isLeaf { node = child(node, childIndex(node, key, keys)) }
         let index = search(node, key, keys).index
         if index < count(node) { return OrderPosition(node: node, index: index) }
-        let next = heads[node].link
+        let next = headers[node].link
         return next == KeyTable.none ? .end : OrderPosition(node: next, index: 0)
     }
 
@@ -150,7 +150,7 @@ struct KeyOrder: ~Copyable {
         if position.index + 1 < count(position.node) {
             return OrderPosition(node: position.node, index: position.index + 1)
         }
-        return OrderPosition(node: heads[position.node].link, index: 0)
+        return OrderPosition(node: headers[position.node].link, index: 0)
     }
 
     // MARK: Nodes
@@ -159,28 +159,28 @@ struct KeyOrder: ~Copyable {
     private mutating func makeNode(isLeaf: Bool) -> UInt32 {
         if isLeaf, freeLeaf != KeyTable.none {
             let node = freeLeaf
-            freeLeaf = heads[node].link
-            heads[node] = Head(count: 0, skip: 0, isLeaf: true, link: KeyTable.none)
+            freeLeaf = headers[node].link
+            headers[node] = NodeHeader(count: 0, skip: 0, isLeaf: true, link: KeyTable.none)
             return node
         }
         if !isLeaf, let free = freeBranches.popLast() {
-            heads[free.node] = Head(count: 0, skip: 0, isLeaf: false, link: free.children)
+            headers[free.node] = NodeHeader(count: 0, skip: 0, isLeaf: false, link: free.children)
             return free.node
         }
         var link = KeyTable.none
         if !isLeaf { link = UInt32(children.append(repeating: 0, count: Self.capacity) / Self.capacity) }
-        let node = heads.append(Head(count: 0, skip: 0, isLeaf: isLeaf, link: link))
+        let node = headers.append(NodeHeader(count: 0, skip: 0, isLeaf: isLeaf, link: link))
         words.append(repeating: 0, count: Self.capacity)
         ids.append(repeating: 0, count: Self.capacity)
         return UInt32(node)
     }
 
     private mutating func free(_ node: UInt32) {
-        if heads[node].isLeaf {
-            heads[node].link = freeLeaf
+        if headers[node].isLeaf {
+            headers[node].link = freeLeaf
             freeLeaf = node
         } else {
-            freeBranches.append((node, heads[node].link))
+            freeBranches.append((node, headers[node].link))
         }
     }
 
@@ -194,7 +194,7 @@ struct KeyOrder: ~Copyable {
 
     /// Changes a node's `skip` and recomputes its words, which means fetching every one of its keys.
     private mutating func rewrite(_ node: UInt32, skip: Int, _ keys: borrowing KeyTable) {
-        heads[node].skip = UInt16(skip)
+        headers[node].skip = UInt16(skip)
         for index in 0..<count(node) {
             words[Self.cell(node, index)] = keys.key(id(node, index)).word(after: skip)
         }
@@ -209,7 +209,7 @@ struct KeyOrder: ~Copyable {
 
         // Every key in the node must share the skipped prefix (MVCC-O3). If the new one doesn't, shorten the prefix and
         // recompute the words. Adding "/app/x" to a node that skips "/api/" leaves it skipping only "/ap".
-        let skip = Int(heads[node].skip)
+        let skip = Int(headers[node].skip)
         if skip > 0 {
             let common = min(skip, key.commonPrefix(with: keys.key(id(node, 0))))
             if common < skip { rewrite(node, skip: common, keys) }
@@ -219,14 +219,14 @@ struct KeyOrder: ~Copyable {
         let cell = Self.cell(node, index)
         words.move(from: cell, to: cell + 1, count: count - index)
         ids.move(from: cell, to: cell + 1, count: count - index)
-        words[cell] = key.word(after: Int(heads[node].skip))
+        words[cell] = key.word(after: Int(headers[node].skip))
         ids[cell] = row
         if let child {
-            let cell = Int(heads[node].link) * Self.capacity + index
+            let cell = Int(headers[node].link) * Self.capacity + index
             children.move(from: cell, to: cell + 1, count: count - index)
             children[cell] = child
         }
-        heads[node].count = UInt16(count + 1)
+        headers[node].count = UInt16(count + 1)
     }
 
     private mutating func removeElement(_ index: Int, from node: UInt32) {
@@ -234,14 +234,14 @@ struct KeyOrder: ~Copyable {
         let cell = Self.cell(node, index)
         words.move(from: cell + 1, to: cell, count: count - index - 1)
         ids.move(from: cell + 1, to: cell, count: count - index - 1)
-        if !heads[node].isLeaf {
-            let cell = Int(heads[node].link) * Self.capacity + index
+        if !headers[node].isLeaf {
+            let cell = Int(headers[node].link) * Self.capacity + index
             children.move(from: cell + 1, to: cell, count: count - index - 1)
         }
-        heads[node].count = UInt16(count - 1)
+        headers[node].count = UInt16(count - 1)
 
         // The prefix's bytes are read from the node's first key, so an empty node can't have a prefix.
-        if count == 1 { heads[node].skip = 0 }
+        if count == 1 { headers[node].skip = 0 }
     }
 
     /// Updates a branch's element `index` so that it's the first key of that child again (MVCC-O2).
@@ -252,10 +252,10 @@ struct KeyOrder: ~Copyable {
 
         // The new key may shorten the branch's shared prefix, which changes every word rather than just its own.
         let common = commonPrefix(of: node, keys)
-        if common < Int(heads[node].skip) {
+        if common < Int(headers[node].skip) {
             rewrite(node, skip: common, keys)
         } else {
-            words[Self.cell(node, index)] = keys.key(first).word(after: Int(heads[node].skip))
+            words[Self.cell(node, index)] = keys.key(first).word(after: Int(headers[node].skip))
         }
     }
 
@@ -267,7 +267,7 @@ struct KeyOrder: ~Copyable {
 
         // A split needs a parent, so put a new root above a full one. The descent then splits the old root like any
         // other full child. The tree only grows at the top, which keeps all the leaves at the same depth.
-        if count(root) == most {
+        if count(root) == maxElements {
             let old = root
             root = makeNode(isLeaf: false)
             insert(id(old, 0), child: old, at: 0, in: root, keys)
@@ -277,14 +277,14 @@ struct KeyOrder: ~Copyable {
 
     /// Inserts a row into the subtree rooted at `node`, which must not be full.
     private mutating func insert(_ row: UInt32, _ key: ByteView, below node: UInt32, _ keys: borrowing KeyTable) {
-        if heads[node].isLeaf {
+        if headers[node].isLeaf {
             return insert(row, child: nil, at: search(node, key, keys).index, in: node, keys)
         }
 
         // Split a full child before descending into it. That way a parent always has room for the new sibling, and
         // splits never cascade back up. The key could belong in either half, so choose the child again afterward.
         var index = childIndex(node, key, keys)
-        if count(child(node, index)) == most {
+        if count(child(node, index)) == maxElements {
             split(index, of: node, key, keys)
             index = childIndex(node, key, keys)
         }
@@ -297,38 +297,38 @@ struct KeyOrder: ~Copyable {
     /// Splits the full child at `index` in two, to make room for `key`. `parent` must not be full.
     private mutating func split(_ index: Int, of parent: UInt32, _ key: ByteView, _ keys: borrowing KeyTable) {
         let left = child(parent, index)
-        let isLeaf = heads[left].isLeaf
+        let isLeaf = headers[left].isLeaf
 
         // We normally split in the middle. But if keys arrive in ascending order, the left half never gets another one
         // and stays half empty. So when this looks like an append, move only two elements, the fewest that a branch may
         // have (MVCC-O4).
-        let isLast = isLeaf ? heads[left].link == KeyTable.none : index == count(parent) - 1
-        let isAscending = isLast && keys.key(id(left, most - 1)) < key
-        let cut = isAscending ? most - 2 : most / 2
+        let isLast = isLeaf ? headers[left].link == KeyTable.none : index == count(parent) - 1
+        let isAscending = isLast && keys.key(id(left, maxElements - 1)) < key
+        let cut = isAscending ? maxElements - 2 : maxElements / 2
 
         // Move the upper elements to a new right sibling. A leaf is linked into the chain of leaves, while a branch
         // takes the matching children with it.
         let right = makeNode(isLeaf: isLeaf)
-        let moved = most - cut
+        let moved = maxElements - cut
         words.copy(from: Self.cell(left, cut), to: Self.cell(right, 0), count: moved)
         ids.copy(from: Self.cell(left, cut), to: Self.cell(right, 0), count: moved)
         if isLeaf {
-            heads[right].link = heads[left].link
-            heads[left].link = right
+            headers[right].link = headers[left].link
+            headers[left].link = right
         } else {
             children.copy(
-                from: Int(heads[left].link) * Self.capacity + cut, to: Int(heads[right].link) * Self.capacity,
+                from: Int(headers[left].link) * Self.capacity + cut, to: Int(headers[right].link) * Self.capacity,
                 count: moved)
         }
-        heads[left].count = UInt16(cut)
-        heads[right].count = UInt16(moved)
-        heads[right].skip = heads[left].skip
+        headers[left].count = UInt16(cut)
+        headers[right].count = UInt16(moved)
+        headers[right].skip = headers[left].skip
 
         // Each half covers a narrower key range, so it may have a longer shared prefix. Skipping more makes its words
         // better at telling the keys apart.
         for node in [left, right] {
             let common = commonPrefix(of: node, keys)
-            if common != Int(heads[node].skip) { rewrite(node, skip: common, keys) }
+            if common != Int(headers[node].skip) { rewrite(node, skip: common, keys) }
         }
 
         // Finally, add the new sibling to the parent under its first key.
@@ -342,7 +342,7 @@ struct KeyOrder: ~Copyable {
         remove(row, keys.key(row), below: root, keys)
 
         // If a merge left the root with one child, that child becomes the root and the tree gets a level shorter.
-        while !heads[root].isLeaf, count(root) == 1 {
+        while !headers[root].isLeaf, count(root) == 1 {
             let old = root
             root = child(old, 0)
             free(old)
@@ -352,7 +352,7 @@ struct KeyOrder: ~Copyable {
     /// Removes a row from the subtree rooted at `node`. If that leaves `node` underfull, it's up to the caller to fix
     /// it.
     private mutating func remove(_ row: UInt32, _ key: ByteView, below node: UInt32, _ keys: borrowing KeyTable) {
-        if heads[node].isLeaf {
+        if headers[node].isLeaf {
             let (index, isExact) = search(node, key, keys)
             precondition(isExact && id(node, index) == row, "MVCC-O1: a key is not where it belongs")
             return removeElement(index, from: node)
@@ -363,7 +363,7 @@ struct KeyOrder: ~Copyable {
         // On the way back up, rebalance an underfull child with its left sibling, or its right one if it's the first
         // child. In both cases, refresh the branch's copy of the child's first key. We can't keep a removed key as a
         // separator, as many B+trees do, because its row is about to be freed and may be reused for another key.
-        if count(child(node, index)) < fewest, count(node) > 1 {
+        if count(child(node, index)) < minElements, count(node) > 1 {
             rebalance(index == 0 ? 0 : index - 1, of: node, keys)
         } else {
             updateElement(index, of: node, keys)
@@ -374,7 +374,7 @@ struct KeyOrder: ~Copyable {
     private mutating func rebalance(_ index: Int, of parent: UInt32, _ keys: borrowing KeyTable) {
         let left = child(parent, index)
         let right = child(parent, index + 1)
-        let isLeaf = heads[left].isLeaf
+        let isLeaf = headers[left].isLeaf
         var elements: [(id: UInt32, child: UInt32)] = []
         for node in [left, right] {
             for index in 0..<count(node) { elements.append((id(node, index), isLeaf ? 0 : child(node, index))) }
@@ -382,13 +382,13 @@ struct KeyOrder: ~Copyable {
 
         // Merge only if there's room to spare, so the next few insertions don't split the node again. Otherwise, give
         // each sibling half the elements.
-        let isOne = elements.count <= most - fewest / 2
-        let cut = isOne ? elements.count : elements.count / 2
+        let shouldMerge = elements.count <= maxElements - minElements / 2
+        let cut = shouldMerge ? elements.count : elements.count / 2
         fill(left, elements[..<cut], keys)
-        if isOne {
+        if shouldMerge {
             // The left node has everything now, so drop the right one. That can leave the parent underfull in turn,
             // which `remove` deals with one level up.
-            if isLeaf { heads[left].link = heads[right].link }
+            if isLeaf { headers[left].link = headers[right].link }
             free(right)
             removeElement(index + 1, from: parent)
         } else {
@@ -402,10 +402,10 @@ struct KeyOrder: ~Copyable {
     private mutating func fill(
         _ node: UInt32, _ elements: ArraySlice<(id: UInt32, child: UInt32)>, _ keys: borrowing KeyTable
     ) {
-        heads[node].count = UInt16(elements.count)
+        headers[node].count = UInt16(elements.count)
         for (index, element) in elements.enumerated() {
             ids[Self.cell(node, index)] = element.id
-            if !heads[node].isLeaf { children[Int(heads[node].link) * Self.capacity + index] = element.child }
+            if !headers[node].isLeaf { children[Int(headers[node].link) * Self.capacity + index] = element.child }
         }
         rewrite(node, skip: commonPrefix(of: node, keys), keys)
     }
@@ -414,7 +414,7 @@ struct KeyOrder: ~Copyable {
 
     /// Bulk loads the tree, which must be empty, from rows that are sorted by key.
     mutating func build(_ sorted: [UInt32], _ keys: borrowing KeyTable) {
-        precondition(count(root) == 0 && heads[root].isLeaf, "a tree is only built once, while it is empty")
+        precondition(count(root) == 0 && headers[root].isLeaf, "a tree is only built once, while it is empty")
         guard !sorted.isEmpty else { return }
 
         // Build from the bottom up, with no searches or splits. Pack the rows into leaves, then pack each leaf's first
@@ -424,14 +424,14 @@ struct KeyOrder: ~Copyable {
         while true {
             // Spread the elements evenly, and leave a few cells free in each node so the first insertion won't split
             // it.
-            let nodes = (level.count - 1) / (most - 4) + 1
+            let nodes = (level.count - 1) / (maxElements - 4) + 1
             var above: [(id: UInt32, child: UInt32)] = []
             var last = KeyTable.none
             for number in 0..<nodes {
                 let range = level.count * number / nodes..<level.count * (number + 1) / nodes
                 let node = isLeaf && number == 0 ? root : makeNode(isLeaf: isLeaf)
                 fill(node, level[range], keys)
-                if isLeaf, last != KeyTable.none { heads[last].link = node }
+                if isLeaf, last != KeyTable.none { headers[last].link = node }
                 last = node
                 above.append((level[range.lowerBound].id, node))
             }
@@ -445,7 +445,7 @@ struct KeyOrder: ~Copyable {
     }
 
     /// The memory used by the tree.
-    var byteCount: Int { heads.byteCount + words.byteCount + ids.byteCount + children.byteCount }
+    var byteCount: Int { headers.byteCount + words.byteCount + ids.byteCount + children.byteCount }
 
     /// Checks the tree's invariants, for tests. Returns a description of the first violation, if any.
     func check(_ keys: borrowing KeyTable) -> String? {
@@ -454,7 +454,9 @@ struct KeyOrder: ~Copyable {
         if let problem = check(root, keys, isRoot: true, &last, &leaves) { return problem }
         for (index, leaf) in leaves.enumerated() {
             let next = index + 1 < leaves.count ? leaves[index + 1] : KeyTable.none
-            if heads[leaf].link != next { return "MVCC-O1: leaf \(leaf) leads to \(heads[leaf].link), not to \(next)" }
+            if headers[leaf].link != next {
+                return "MVCC-O1: leaf \(leaf) leads to \(headers[leaf].link), not to \(next)"
+            }
         }
         return nil
     }
@@ -463,8 +465,8 @@ struct KeyOrder: ~Copyable {
         _ node: UInt32, _ keys: borrowing KeyTable, isRoot: Bool, _ last: inout ByteView?, _ leaves: inout [UInt32]
     ) -> String? {
         if count(node) == 0, !isRoot { return "MVCC-O4: node \(node) is empty" }
-        if count(node) == 1, !heads[node].isLeaf { return "MVCC-O4: branch \(node) has only one child" }
-        let skip = Int(heads[node].skip)
+        if count(node) == 1, !headers[node].isLeaf { return "MVCC-O4: branch \(node) has only one child" }
+        let skip = Int(headers[node].skip)
         for index in 0..<count(node) {
             let key = keys.key(id(node, index))
             if key.count < skip || key.prefix(skip) != keys.key(id(node, 0)).prefix(skip) {
@@ -473,7 +475,7 @@ struct KeyOrder: ~Copyable {
             if words[Self.cell(node, index)] != key.word(after: skip) {
                 return "MVCC-O3: word \(index) of \(node)"
             }
-            if heads[node].isLeaf {
+            if headers[node].isLeaf {
                 if let last, !(last < key) { return "MVCC-O1: \(key.lossyText) after \(last.lossyText)" }
                 last = key
             } else {
@@ -482,7 +484,7 @@ struct KeyOrder: ~Copyable {
                 if let problem = check(child, keys, isRoot: false, &last, &leaves) { return problem }
             }
         }
-        if heads[node].isLeaf { leaves.append(node) }
+        if headers[node].isLeaf { leaves.append(node) }
         return nil
     }
 }

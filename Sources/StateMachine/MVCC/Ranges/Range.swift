@@ -108,7 +108,7 @@ extension Store {
         _ request: RangeRequest.View, _ header: HeaderFields, from backend: borrowing Backend, _ budget: inout Budget,
         into buffer: inout ByteBuffer
     ) throws(StoreError) -> ResponseEncoding {
-        operations.countGet()
+        operations.countRange()
         let plan = try RangePlan(request, current: revision, compacted: compacted)
 
         // This is a fast path, which you can skip on a first read. Most requests ask for one key with a small value, so
@@ -134,7 +134,7 @@ extension Store {
 
     /// Like `range`, but for etcd 3.7's RangeStream RPC, which returns its results as a stream of messages.
     package mutating func stream(_ request: RangeRequest.View, _ header: HeaderFields) throws(StoreError) -> Response {
-        operations.countGet()
+        operations.countRange()
         let plan = try RangePlan(request, current: revision, compacted: compacted)
         return Response(to: .range(at: revision, PlannedRange(plan)), header, isStream: true)
     }

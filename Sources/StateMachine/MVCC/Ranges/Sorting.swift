@@ -26,7 +26,7 @@ final class Sorter {
         let detail: ChangeDetail
         let main: Int64
         /// The sort target as an integer. When sorting by value, this only covers the first eight bytes.
-        let number: Int64
+        let sortKey: Int64
         /// The item's position in key order, which breaks ties.
         let position: Int64
 
@@ -57,23 +57,23 @@ final class Sorter {
         // Reduce the sort target to an integer, so that comparisons are cheap. Keys arrive in order, so when sorting by
         // key, a counter can stand in for the key itself.
         added += 1
-        var number = added
+        var sortKey = added
         switch target {
         case .key, .unrecognized: break
-        case .mod: number = found.main
-        case .create: number = try reader.numbers(of: found).created
-        case .version: number = try reader.numbers(of: found).version
+        case .mod: sortKey = found.main
+        case .create: sortKey = try reader.numbers(of: found).created
+        case .version: sortKey = try reader.numbers(of: found).version
         case .value:
             let value = try reader.keyValue(found).value
 
             // Read as an unsigned big-endian integer, the first eight bytes sort the same way the bytes do. Adding
             // `.min` flips the top bit, which preserves that order in a signed integer.
-            number = Int64(bitPattern: value.word(after: 0)) &+ .min
+            sortKey = Int64(bitPattern: value.word(after: 0)) &+ .min
             valueBytes += value.count
         }
 
         // Sort each run as soon as it fills up, which spreads that work over the scan.
-        run.append(Item(row: found.row, detail: found.detail, main: found.main, number: number, position: added))
+        run.append(Item(row: found.row, detail: found.detail, main: found.main, sortKey: sortKey, position: added))
         if run.count == Self.runKeys || valueBytes >= Self.runBytes { endRun(&reader) }
     }
 
@@ -124,8 +124,8 @@ final class Sorter {
 
         func isBefore(_ left: Item, _ right: Item, _ reader: inout Reader) -> Bool {
             reader.count(steps: 1)
-            if left.number != right.number {
-                return isDescending ? left.number > right.number : left.number < right.number
+            if left.sortKey != right.sortKey {
+                return isDescending ? left.sortKey > right.sortKey : left.sortKey < right.sortKey
             }
 
             // Values with the same first eight bytes have to be fetched and compared in full. We can ignore errors here

@@ -64,7 +64,7 @@ package final class Response {
     /// The output buffered by the first pass, for a short response or a stream's next message.
     private var keyValues = ByteBuffer()
     /// The encoded fields that follow the last range. Nil until the second pass, so it also tells the passes apart.
-    private var lastFields: ByteSlice?
+    private var trailingFields: ByteSlice?
     /// An estimate of the memory used by `ranges`.
     private var rangeBytes = 0
     /// The oldest revision this response may need to read.
@@ -104,12 +104,12 @@ package final class Response {
         in store: inout Store, _ backend: borrowing Backend, _ budget: inout Budget, into buffer: inout ByteBuffer
     ) throws(StoreError) -> SliceOutput {
         let output: SliceOutput
-        if let lastFields {
+        if let trailingFields {
             // Second pass. The size has been reported, so we read straight into the caller's buffer. Whatever this
             // slice produces is the next piece. That may be nothing, for example if we're still sorting.
             let start = buffer.count
             let isLast = try readRanges(&store, backend, &budget, into: &buffer) == .finished
-            if isLast { buffer.append(lastFields) }
+            if isLast { buffer.append(trailingFields) }
             let hasPiece = isLast || buffer.count > start
             output = hasPiece ? .piece(isLast: isLast) : .nothing
         } else {
@@ -163,7 +163,7 @@ package final class Response {
         range.start = reader.tally.byteCount
 
         // The first pass has to count the range's keys, unless an earlier page of the same list left us its count.
-        guard lastFields != nil else {
+        guard trailingFields != nil else {
             return RangeProgress(range.plan, total: store.pageCounts.take(before: range.plan))
         }
 
@@ -181,7 +181,7 @@ package final class Response {
 
         // By the second pass we're committed to the lengths we measured, so the range must come out the same (MVCC-L1).
         // If its size differed, the client would get a corrupt message.
-        guard lastFields == nil else {
+        guard trailingFields == nil else {
             return precondition(byteCount == range.byteCount, "MVCC-L1: a range has changed its size")
         }
 
@@ -238,7 +238,7 @@ package final class Response {
             range.fieldsBefore = fields.slice()
             fields.removeAll()
         }
-        lastFields = fields.slice()
+        trailingFields = fields.slice()
 
         // Rewind to the first range, this time with no limit on the output. We never pause in the middle of a key-value
         // pair, so tell the caller that a piece may overshoot its budget by the size of the largest one.

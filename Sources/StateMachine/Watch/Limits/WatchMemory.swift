@@ -20,6 +20,7 @@
 // SHOWN BY   WatchCrowdTests, Tests/Processes/Limits/test_client_memory.py and test_slow_clients.py
 // READ NEXT  WatchLargeRevision.swift: a revision that's too large to read in one call.
 
+import Bytes
 import Containers
 
 /// The memory used by one connection, summed over its streams.
@@ -30,7 +31,7 @@ final class WatchClient {
     fileprivate var eventBytes = 0
     fileprivate var watcherBytes = 0
     /// The streams that are parked outside the catch-up queue because this client has too many unread events.
-    fileprivate var blockedStreams: [StreamRow] = []
+    fileprivate var parkedStreams: [StreamRow] = []
     /// Whether this client is in `WatchMemory.blockedClients`.
     fileprivate var isListed = false
 
@@ -71,7 +72,7 @@ extension WatchHub {
     mutating func removeStream(of client: WatchClient) {
         // The closed stream may be parked. Its row is only freed when it comes off the catch-up queue, so put the
         // parked streams back there or the row could leak.
-        unblock(client)
+        unpark(client)
         client.streamCount -= 1
         guard client.streamCount == 0 else { return }
         memory.clients[client.connection] = nil
@@ -82,7 +83,7 @@ extension WatchHub {
 
     /// Whether the shared limits let this client have more events.
     func hasMemoryForEvents(on stream: StreamRow) -> Bool {
-        memory.eventBytes <= limits.totalBytes && (isHalfEmpty || hasReadItsEvents(streams[stream].client))
+        memory.eventBytes <= limits.totalBytes && (isHalfEmpty || isKeepingUp(streams[stream].client))
     }
 
     /// Whether these events are small enough to send even though `hasMemoryForEvents` is false. This keeps a client
@@ -108,17 +109,17 @@ extension WatchHub {
     private var isHalfEmpty: Bool { memory.eventBytes <= limits.totalBytes / 2 }
 
     /// Whether a client's unread events, across all its streams, are within the limit for a single stream.
-    private func hasReadItsEvents(_ client: WatchClient) -> Bool { client.eventBytes <= limits.streamBytes }
+    private func isKeepingUp(_ client: WatchClient) -> Bool { client.eventBytes <= limits.streamBytes }
 
     /// Parks a stream that was just taken off the catch-up queue if its client has too many unread events to get more.
     /// Returns whether it was parked.
     mutating func parkIfClientIsBlocked(_ stream: StreamRow) -> Bool {
         let client = streams[stream].client
-        if isHalfEmpty || hasReadItsEvents(client) { return false }
+        if isHalfEmpty || isKeepingUp(client) { return false }
 
         // If the stream went back in the queue, `hasWork` would stay true and we'd spin without sending anything. Its
         // `isQueued` flag stays set while it's parked, which stops `enqueue` from adding it.
-        client.blockedStreams.append(stream)
+        client.parkedStreams.append(stream)
         if !client.isListed { memory.blockedClients.append(client) }
         client.isListed = true
         return true
@@ -146,19 +147,19 @@ extension WatchHub {
         // Freeing memory may let parked streams resume. This client's streams can if it's now keeping up, and
         // everyone's can if the total is down to half the limit.
         guard !memory.blockedClients.isEmpty else { return }
-        if hasReadItsEvents(client) { unblock(client) }
+        if isKeepingUp(client) { unpark(client) }
         guard isHalfEmpty else { return }
         for other in memory.blockedClients {
             other.isListed = false
-            unblock(other)
+            unpark(other)
         }
         memory.blockedClients = []
     }
 
     /// Returns a client's parked streams to the catch-up queue.
-    private mutating func unblock(_ client: WatchClient) {
-        for stream in client.blockedStreams { scan.queue.append(stream) }
-        client.blockedStreams = []
+    private mutating func unpark(_ client: WatchClient) {
+        for stream in client.parkedStreams { scan.queue.append(stream) }
+        client.parkedStreams = []
     }
 
     // MARK: Watchers
@@ -194,16 +195,16 @@ extension WatchHub {
         let largest = streams.rows.lazy.map(\.client).max { $0.watcherBytes < $1.watcherBytes }
 
         // Free a little more than we need, so that we don't have to search all the streams for every new watcher.
-        var missing = memory.watcherBytes - limits.watcherBytes + min(limits.watcherBytes / 1000, 16 << 10)
+        var bytesToFree = memory.watcherBytes - limits.watcherBytes + min(limits.watcherBytes / 1000, 16 << 10)
 
         // Go through that client's streams, taking each one's watchers newest first until we have enough. Those that a
         // compaction canceled have already been refunded, so taking them wouldn't help.
         var rows: [WatcherRow] = []
         for stream in streams.rows where stream.client === largest {
             var row = stream.newest
-            while missing > 0, row != .none {
+            while bytesToFree > 0, row != .none {
                 if watchers[row].state != .compacted {
-                    missing -= byteCount(ofWatcher: row)
+                    bytesToFree -= byteCount(ofWatcher: row)
                     rows.append(row)
                 }
                 row = watchers[row].older

@@ -51,7 +51,7 @@ package struct Defragmentation: Sendable {
     /// We ask for a commit after replacing this many pages, or sooner in a small file.
     private static let pagesPerCommit = threshold(2048, atLeast: 4)
     /// The cost of copying one page, in the work units that a `Budget` counts.
-    fileprivate static let costOfPage = 4
+    fileprivate static let pageCost = 4
     private static let maximumWalks = 6
 
     private var phase = Phase.walking
@@ -64,9 +64,9 @@ package struct Defragmentation: Sendable {
     /// Where the file would end if it had no free pages. We try to move every leaf at or beyond this page.
     private var end: UInt64 = 0
     /// The high-water mark (the end of the allocated pages) when the current walk started.
-    private var before: UInt64 = 0
+    private var highWaterBeforeWalk: UInt64 = 0
     /// The number of pages we've replaced since we last asked for a commit.
-    private var changed = 0
+    private var replacedPages = 0
     /// The transaction in which we started. Pages freed by it or any earlier transaction must be erased.
     private var firstTransaction: UInt64 = 0
 
@@ -83,8 +83,8 @@ package struct Defragmentation: Sendable {
             // 2,048 pages, whichever is less.
             let limit = max(64, Int(file.highWater) / 16)
             if !file.pins.isEmpty, file.freePages.pendingCount > limit { return wait(.forReaders) }
-            guard changed < min(limit, Self.pagesPerCommit) else {
-                changed = 0
+            guard replacedPages < min(limit, Self.pagesPerCommit) else {
+                replacedPages = 0
                 return wait(.forCommit)
             }
 
@@ -120,10 +120,10 @@ package struct Defragmentation: Sendable {
                 file.beginErasing()
             }
 
-            // Ask for the next commit. `isShortening` makes it happen even if no page has changed, and it only
+            // Ask for the next commit. `shouldTruncate` makes it happen even if no page has changed, and it only
             // truncates as much as is safe by then.
             phase = .settling(commits + 1)
-            file.isShortening = true
+            file.shouldTruncate = true
             return wait(.forCommit)
         }
     }
@@ -148,7 +148,7 @@ package struct Defragmentation: Sendable {
         // There's enough free space left to matter, so always try a second walk, and keep going while the file shrinks.
         // A walk can also fail to shrink it because concurrent writes took the free pages its last leaves needed. We
         // only retry that if more than a quarter of the file is free.
-        return walks == 1 || file.highWater < before || free > all / 4
+        return walks == 1 || file.highWater < highWaterBeforeWalk || free > all / 4
     }
 
     /// Continues the walk over all leaves until the budget runs out. Returns false once it has finished the last
@@ -162,8 +162,8 @@ package struct Defragmentation: Sendable {
             next = ByteSlice()
             if walks == 0 { firstTransaction = file.transaction }
             walks += 1
-            before = file.highWater
-            end = before - UInt64(file.freePageCount)
+            highWaterBeforeWalk = file.highWater
+            end = highWaterBeforeWalk - UInt64(file.freePageCount)
         }
 
         // The allocator normally continues from the last page it handed out. Rewind it so our copies land in the
@@ -174,14 +174,14 @@ package struct Defragmentation: Sendable {
         // pending, which gives us a way to count them.
         let pending = file.freePages.pendingCount
         while !budget.isSpent, bucket < file.buckets.count {
-            if let key = try file.tidy(bucket, from: next.view, end: end, budget: &budget) {
+            if let key = try file.packOrMove(bucket, from: next.view, end: end, budget: &budget) {
                 next = key
             } else {
                 bucket += 1
                 next = ByteSlice()
             }
         }
-        changed += file.freePages.pendingCount - pending
+        replacedPages += file.freePages.pendingCount - pending
         return bucket < file.buckets.count
     }
 }
@@ -210,17 +210,17 @@ extension BoltFile {
 
     /// Packs or moves the leaves under one branch: the parent of the leaf for `key`. Returns the key to resume from, or
     /// nil at the end of the bucket.
-    fileprivate mutating func tidy(
+    fileprivate mutating func packOrMove(
         _ bucket: Int, from key: ByteView, end: UInt64, budget: inout Budget
     ) throws(BoltError) -> ByteSlice? {
-        defer { budget.spend(Defragmentation.costOfPage) }
+        defer { budget.spend(Defragmentation.pageCost) }
 
         // Small buckets have no branches. An inline bucket (root page 0) has no pages of its own to move, and a bucket
         // with a single leaf can be moved but not packed.
         guard buckets[bucket].root != 0 else { return nil }
         let root = try source.node(buckets[bucket].root)
         guard !root.isLeaf else {
-            let page = try lower(root.page, end: end, budget: &budget)
+            let page = try moveLeaf(root.page, end: end, budget: &budget)
             if page != root.page { buckets[bucket].isDirty = true }
             buckets[bucket].root = page
             return nil
@@ -229,7 +229,7 @@ extension BoltFile {
         // Inspect the branch read-only first, since making it writable copies the whole path from the root.
         let found = try findBranch(for: key, below: root, end: end)
         let branch = found.branch
-        let isLoose = try canSavePages(below: branch)
+        let isSparse = try canSavePages(below: branch)
 
         // Cap what we charge for the inspection. With large pages a branch can have thousands of leaves, and if looking
         // at them used up the budget, we'd never get to move one.
@@ -237,19 +237,19 @@ extension BoltFile {
 
         // If the leaves aren't worth packing, we only go on if a leaf or a branch on the path is past the target end,
         // and there's a free page before the target to move it to.
-        let isBeyond = found.isBeyond || (0..<branch.count).contains { branch.child($0) >= end }
-        if !isLoose {
-            guard isBeyond, let free = freePages.find(1), free < end else { return found.next }
+        let isPastEnd = found.isPastEnd || (0..<branch.count).contains { branch.child($0) >= end }
+        if !isSparse {
+            guard isPastEnd, let free = freePages.find(1), free < end else { return found.next }
         }
 
         // Making the path writable copies its branches to new pages, which is how branches get moved. Leaves that are
         // already well filled are then moved as they are.
         let writable = try touchBranch(for: key, in: bucket)
-        guard isLoose else { return try lowerLeaves(of: writable, from: key, end: end, &budget) ?? found.next }
+        guard isSparse else { return try moveLeaves(of: writable, from: key, end: end, &budget) ?? found.next }
 
         // Sparse leaves are packed instead. The branch ends up with fewer children, so just as after a deletion, it may
         // have to merge with a sibling or, if it's the root, be replaced by its only child.
-        budget.spend(writable.count * Defragmentation.costOfPage)
+        budget.spend(writable.count * Defragmentation.pageCost)
         try pack(writable)
         try shrinkBranch(path.depth, in: bucket)
         path.forget()
@@ -262,19 +262,19 @@ extension BoltFile {
     /// whether any branch on the path is at or beyond page `end`.
     private func findBranch(
         for key: ByteView, below root: Node, end: UInt64
-    ) throws(BoltError) -> (branch: Node, next: ByteSlice?, isBeyond: Bool) {
+    ) throws(BoltError) -> (branch: Node, next: ByteSlice?, isPastEnd: Bool) {
         var node = root
         var next: ByteView?
-        var isBeyond = root.page >= end
+        var isPastEnd = root.page >= end
         for _ in 0..<Node.maximumDepth {
             let index = try node.childIndex(for: key)
             let child = try source.node(node.child(index))
-            if child.isLeaf { return (node, next.map { ByteSlice(copying: $0) }, isBeyond) }
+            if child.isLeaf { return (node, next.map { ByteSlice(copying: $0) }, isPastEnd) }
 
             // The separator to the right of the child we follow is where the next subtree starts. Each level down gives
             // a closer one, unless we follow the last child, in which case the one from above still applies.
             if index + 1 < node.count { next = try node.key(index + 1) }
-            isBeyond = isBeyond || child.page >= end
+            isPastEnd = isPastEnd || child.page >= end
             node = child
         }
         throw BoltError(.treeTooDeep, page: node.page)
@@ -307,24 +307,24 @@ extension BoltFile {
 
     /// Moves the branch's leaves that are at or beyond page `end`, starting with the leaf for `key`. Returns the key to
     /// resume from if the budget runs out, or nil when the branch is done.
-    private mutating func lowerLeaves(
+    private mutating func moveLeaves(
         of branch: DirtyNode, from key: ByteView, end: UInt64, _ budget: inout Budget
     ) throws(BoltError) -> ByteSlice? {
         for index in (try branch.node.childIndex(for: key))..<branch.count {
             if budget.isSpent { return ByteSlice(copying: try branch.node.key(index)) }
-            branch.setChild(index, try lower(branch.node.child(index), end: end, budget: &budget))
+            branch.setChild(index, try moveLeaf(branch.node.child(index), end: end, budget: &budget))
         }
         return nil
     }
 
     /// Moves a leaf at or beyond page `end` closer to the start of the file, if there's room. Returns its page number,
     /// whether or not it moved. A leaf that's already writable stays put, since `touch` wouldn't copy it again.
-    private mutating func lower(_ page: UInt64, end: UInt64, budget: inout Budget) throws(BoltError) -> UInt64 {
+    private mutating func moveLeaf(_ page: UInt64, end: UInt64, budget: inout Budget) throws(BoltError) -> UInt64 {
         guard page >= end, memory.writable(page) == nil else { return page }
         let count = source.pages(of: try source.node(page))
 
         // A multi-page leaf costs extra, because a run of consecutive free pages takes longer to find.
-        budget.spend((count == 1 ? 1 : count + 16) * Defragmentation.costOfPage)
+        budget.spend((count == 1 ? 1 : count + 16) * Defragmentation.pageCost)
 
         // A move is just a copy-on-write that changes nothing. Ask the allocator where the copy would go first, or we
         // might move the leaf the wrong way or even grow the file.

@@ -27,19 +27,19 @@ struct Erasing {
     fileprivate static let pagesPerBatch = threshold(2048, atLeast: 4)
 
     /// The range of pages we haven't searched for free ones yet.
-    fileprivate var rest: Range<UInt64> = 0..<0
+    fileprivate var remaining: Range<UInt64> = 0..<0
     /// A page of zeros, shared by all the writes.
     fileprivate let zeros: ByteSlice
 
     init(pageSize: Int) { zeros = ByteSlice([UInt8](repeating: 0, count: pageSize)) }
 
-    var isFinished: Bool { rest.isEmpty }
+    var isFinished: Bool { remaining.isEmpty }
 }
 
 extension BoltFile {
     /// Starts a sweep over everything after the two meta pages. Each commit from now on erases some of the free pages,
     /// until the sweep is done.
-    mutating func beginErasing() { erasing.rest = 2..<UInt64(fileLength / pageSize) }
+    mutating func beginErasing() { erasing.remaining = 2..<UInt64(fileLength / pageSize) }
 
     /// Adds writes to a batch that zero the next group of free pages, keeping `writes` in file order.
     ///
@@ -49,16 +49,16 @@ extension BoltFile {
         guard !erasing.isFinished else { return }
 
         // The file may have been truncated since the sweep started, and writing past its end would grow it again.
-        let end = min(erasing.rest.upperBound, UInt64(fileLength / pageSize))
+        let end = min(erasing.remaining.upperBound, UInt64(fileLength / pageSize))
 
         // Pick up where the last batch stopped. It's fine to skip pages that have been reused in the meantime, because
         // writing a node replaces all of their old contents.
-        var page = nextUnusedPage(from: erasing.rest.lowerBound)
+        var page = nextUnusedPage(from: erasing.remaining.lowerBound)
         for _ in 0..<Erasing.pagesPerBatch where page < end {
             writes.append(PageWrite(offset: Int(page) * pageSize, bytes: erasing.zeros.view))
             page = nextUnusedPage(from: page + 1)
         }
-        erasing.rest = min(page, end)..<end
+        erasing.remaining = min(page, end)..<end
         writes.sort { $0.offset < $1.offset }
     }
 

@@ -38,14 +38,14 @@ struct FreePages {
     private static let longRun = 8
     /// The shortest run length we've failed to find since pages were last freed. There's no point in searching for that
     /// length or a longer one.
-    private var missingRun = Int.max
+    private var shortestMissingRun = Int.max
     /// Reuses freed pages right away (violating BoltFile-F1). Only used to verify that the crash tests catch this bug.
     var reusesAtOnce = false
 
     /// Returns the first of the `length` consecutive pages that `take` would allocate, or nil if no free run is long
     /// enough. It only mutates the search hints.
     mutating func find(_ length: Int) -> UInt64? {
-        guard free.count >= length, length < missingRun else { return nil }
+        guard free.count >= length, length < shortestMissingRun else { return nil }
 
         // For a single page, continue after the last one we allocated and wrap around at the end (next fit). That way,
         // pages that are written together tend to be adjacent on disk.
@@ -57,10 +57,10 @@ struct FreePages {
         // the holes that are too small. So we advance this length's hint to the first run that fits, or far past the
         // end if there isn't one, and search from there. Lengths over 8 share the hint for 8, which works because a run
         // of 20 pages also starts with a run of 8.
-        let known = min(length, Self.longRun)
-        runStarts[known] = free.run(of: known, from: runStarts[known]) ?? UInt64(UInt32.max)
-        let found = free.run(of: length, from: runStarts[known])
-        if found == nil { missingRun = length }
+        let hintLength = min(length, Self.longRun)
+        runStarts[hintLength] = free.run(of: hintLength, from: runStarts[hintLength]) ?? UInt64(UInt32.max)
+        let found = free.run(of: length, from: runStarts[hintLength])
+        if found == nil { shortestMissingRun = length }
         return found
     }
 
@@ -89,7 +89,7 @@ struct FreePages {
         free.insert(page, count: count)
 
         // The rest only updates the search hints. A search that failed before might succeed now.
-        missingRun = .max
+        shortestMissingRun = .max
 
         // These pages may also join their free neighbors to form a longer run. If 10 and 12 were free, freeing 11
         // creates a run of three at 10. The hints for lengths up to three must move back to 10 if they're past it, or
@@ -102,7 +102,7 @@ struct FreePages {
             length += 1
         }
         while length < Self.longRun, free.contains(start + UInt64(length)) { length += 1 }
-        for known in 0...min(length, Self.longRun) { runStarts[known] = min(runStarts[known], start) }
+        for hintLength in 0...min(length, Self.longRun) { runStarts[hintLength] = min(runStarts[hintLength], start) }
     }
 
     /// Records that the tree no longer uses these pages as of `transaction`. They stay pending until `release`.

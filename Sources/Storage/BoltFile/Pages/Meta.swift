@@ -122,10 +122,10 @@ package struct Meta: Hashable, Sendable {
 
         // If a crash tore the newer meta page, its checksum fails and we fall back to the older one. That loses no
         // durable commit, because a commit only counts as durable once its meta page has been fsynced.
-        guard let meta = chosen(both(in: file)) else {
+        guard let meta = newestValid(both(in: file)) else {
             // Neither is valid. Use the magic number to tell a corrupt database from some other kind of file.
-            let looksRight = file.count >= 24 && file.littleEndian(at: 16, as: UInt32.self) == magic
-            throw BoltError(looksRight ? .noValidMeta : .notABoltFile, at: 16)
+            let hasMagic = file.count >= 24 && file.littleEndian(at: 16, as: UInt32.self) == magic
+            throw BoltError(hasMagic ? .noValidMeta : .notABoltFile, at: 16)
         }
 
         // A valid checksum doesn't prove that the meta page matches the file, which may have been truncated since.
@@ -141,7 +141,7 @@ package struct Meta: Hashable, Sendable {
     }
 
     /// Picks the newer meta page if both are valid, and otherwise whichever one is.
-    private static func chosen(_ metas: (first: Meta?, second: Meta?)) -> Meta? {
+    private static func newestValid(_ metas: (first: Meta?, second: Meta?)) -> Meta? {
         guard let first = metas.first else { return metas.second }
         guard let second = metas.second else { return first }
         return second.transaction > first.transaction ? second : first

@@ -56,7 +56,7 @@ extension BoltFile {
         guard let element = try tree(of: parent).element(for: name) else { return nil }
         guard element.isBucket else { throw BoltError(.elementIsNotBucket) }
         let tree = try Tree(source: source, bucketValue: element.value)
-        return remember(name, in: parent, root: tree.root, sequence: tree.sequence)
+        return registerBucket(name, in: parent, root: tree.root, sequence: tree.sequence)
     }
 
     /// Opens the bucket called `name`, creating it if necessary.
@@ -64,14 +64,14 @@ extension BoltFile {
         _ name: ByteView, in parent: BucketHandle = .root
     ) throws(BoltError) -> BucketHandle {
         if let open = try openBucket(name, in: parent) { return open }
-        guard 1...Self.longestKey ~= name.count else { throw BoltError(.keySize) }
+        guard 1...Self.maximumKeySize ~= name.count else { throw BoltError(.keySize) }
         do throws(BoltError) {
             // A new bucket starts out inline, so creating it is just an insertion into the parent.
             try set(name, emptyBucket.view, flags: Node.bucketFlag, in: parent.index)
         } catch {
             throw noteFailure(error)
         }
-        return remember(name, in: parent, root: 0, sequence: 0)
+        return registerBucket(name, in: parent, root: 0, sequence: 0)
     }
 
     /// Returns the bucket's tree, including uncommitted changes. It's valid until the next change or commit.
@@ -100,7 +100,7 @@ extension BoltFile {
     }
 
     /// Adds a bucket to the list of open ones. Its parent is already open, so it ends up after it (BoltFile-K2).
-    private mutating func remember(
+    private mutating func registerBucket(
         _ name: ByteView, in parent: BucketHandle, root: UInt64, sequence: UInt64
     ) -> BucketHandle {
         buckets.append(BucketState(parent: parent.index, root: root, sequence: sequence))

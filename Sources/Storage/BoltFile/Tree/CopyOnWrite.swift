@@ -35,7 +35,7 @@ struct WritingPath {
     var depth = 0
     private var levels: InlineArray<32, Level?> = .init(repeating: nil)
     /// The exclusive upper bound for this leaf's keys, which is the next leaf's first key. Undefined if `isRightmost`.
-    var upper = ByteView()
+    var upperBound = ByteView()
     /// Whether this is the bucket's last leaf.
     var isRightmost = true
 
@@ -161,7 +161,7 @@ extension BoltFile {
     private func pathAccepts(_ key: ByteView) throws(BoltError) -> Bool {
         if path.depth == 0 { return true }
         let leaf = path.leaf.node
-        guard leaf.count > 0, path.isRightmost || key < path.upper else { return false }
+        guard leaf.count > 0, path.isRightmost || key < path.upperBound else { return false }
         return try leaf.key(0) <= key
     }
 
@@ -187,7 +187,7 @@ extension BoltFile {
             let index = try view.childIndex(for: key)
             path[path.depth].index = index
             if index + 1 < view.count {
-                path.upper = try view.key(index + 1)
+                path.upperBound = try view.key(index + 1)
                 path.isRightmost = false
             }
 

@@ -130,7 +130,7 @@ package struct Cursor {
 
     /// Moves to the next leaf's first element. If there is no next leaf, returns false and invalidates the cursor.
     private mutating func enterNextLeaf() throws(BoltError) -> Bool {
-        let left = key
+        let previousKey = key
 
         // Climb until we find a branch with another child to the right of the one we came from. The next leaf is the
         // leftmost one under that child.
@@ -146,7 +146,7 @@ package struct Cursor {
             // after its first (BoltFile-S1). That way we can't visit any leaf twice.
             let first = try leaf.key(0)
             let last = try leaf.key(leaf.count - 1)
-            guard left < first, leaf.count == 1 || first < last else {
+            guard previousKey < first, leaf.count == 1 || first < last else {
                 throw BoltError(.keysOutOfOrder, page: leaf.page, at: Node.headerBytes)
             }
             return try move(to: 0)

@@ -58,14 +58,14 @@ extension BoltFile {
         // The leaf is underfull if it's down to one key or a quarter of a page. Why not half? A split leaves two leaves
         // about half full, so one deletion could merge them and the next insertion would split them again. With a
         // quarter, a leaf has to lose about half its contents between a split and a merge.
-        let isSmall = path.leaf.used <= pageSize / 4 || path.leaf.count == 1
+        let isUnderfull = path.leaf.used <= pageSize / 4 || path.leaf.count == 1
 
         // If we deleted the leaf's first key, the separators above it need its new one (BoltFile-X2). Copy that key
         // before merging, which may move the leaf. If the leaf is merged into its left sibling, its separator goes away
         // with it, and there's nothing to update.
         let first = index == 0 ? ByteSlice(copying: try path.leaf.node.key(0)) : ByteSlice()
-        let wasMerged = isSmall ? try merge(path.depth, in: bucket) : false
-        if index == 0, !wasMerged { try updateSeparators(at: first.view, in: bucket) }
+        let mergedIntoLeft = isUnderfull ? try merge(path.depth, in: bucket) : false
+        if index == 0, !mergedIntoLeft { try updateSeparators(at: first.view, in: bucket) }
     }
 
     /// Removes the current leaf, which must be empty, from the tree.
@@ -94,22 +94,22 @@ extension BoltFile {
         guard parent.count > 1 else { return false }
 
         // Pick the left sibling, or the right one if this node is the first child.
-        let isRight = index > 0
-        let neighbor = try source.node(parent.node.child(isRight ? index - 1 : index + 1))
-        guard neighbor.isLeaf == node.isLeaf else { throw BoltError(.wrongPageType, page: neighbor.page, at: 8) }
+        let hasLeftSibling = index > 0
+        let sibling = try source.node(parent.node.child(hasLeftSibling ? index - 1 : index + 1))
+        guard sibling.isLeaf == node.isLeaf else { throw BoltError(.wrongPageType, page: sibling.page, at: 8) }
 
         // Merge only if it saves a page. Otherwise the node stays underfull: unlike a textbook B+tree, we don't borrow
         // elements from the sibling. The exception is a branch with a single child, which must always be merged
         // (BoltFile-X1).
-        let other = neighbor.packedSize
-        guard savesPage(joining: node.used, with: other) || (!node.isLeaf && node.count < 2) else { return false }
-        let total = node.used + other - Node.headerBytes
+        let siblingSize = sibling.packedSize
+        guard savesPage(joining: node.used, with: siblingSize) || (!node.isLeaf && node.count < 2) else { return false }
+        let total = node.used + siblingSize - Node.headerBytes
 
         // Append the right node to the left one, then remove it from the parent. In this direction the surviving node
         // keeps its first key, so it can keep its separator. We only read the right node, so it needn't be writable.
-        let leftIndex = isRight ? index - 1 : index
-        let left = isRight ? try touch(neighbor.page) : node
-        let right = isRight ? node.node : neighbor
+        let leftIndex = hasLeftSibling ? index - 1 : index
+        let left = hasLeftSibling ? try touch(sibling.page) : node
+        let right = hasLeftSibling ? node.node : sibling
         parent.setChild(leftIndex, try join(left, with: right, total: total).page)
         parent.remove(leftIndex + 1)
         discard(right.page, bytes: right.bytes.count)
@@ -117,7 +117,7 @@ extension BoltFile {
         // The parent now has one child fewer, so repeat the process one level up.
         try shrinkBranch(level - 1, in: bucket)
         path.forget()
-        return isRight
+        return hasLeftSibling
     }
 
     /// Appends `right`'s elements to `left` and returns the result, which takes `total` bytes. If that doesn't fit in

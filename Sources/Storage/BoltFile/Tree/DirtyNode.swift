@@ -78,7 +78,7 @@ struct DirtyNode {
         let copy = DirtyNode(memory)
         memory.copy(node.bytes, to: 0)
         memory.store(littleEndian: page, at: 0)
-        copy.note(dataStart: measured.dataStart, live: measured.live)
+        copy.setTrailer(dataStart: measured.dataStart, live: measured.live)
         return copy
     }
 
@@ -102,7 +102,7 @@ struct DirtyNode {
     @inline(__always)
     func fits(_ size: Int) -> Bool { used + size <= capacity && count < 0xFFFE }
 
-    private func note(dataStart: Int, live: Int) {
+    private func setTrailer(dataStart: Int, live: Int) {
         memory.store(littleEndian: UInt64(dataStart), at: capacity)
         memory.store(littleEndian: UInt64(live), at: capacity + 8)
     }
@@ -110,7 +110,7 @@ struct DirtyNode {
     /// Removes all elements.
     func reset() {
         memory.store(littleEndian: UInt16(0), at: 10)
-        note(dataStart: capacity, live: 0)
+        setTrailer(dataStart: capacity, live: 0)
     }
 
     // MARK: Editing
@@ -133,7 +133,7 @@ struct DirtyNode {
         let elementStart = Node.elementOffset(of: index)
         memory.store(littleEndian: UInt64(flags) | UInt64(data - elementStart) << 32, at: elementStart)
         memory.store(littleEndian: UInt64(key.count) | UInt64(value.count) << 32, at: elementStart + 8)
-        note(dataStart: data, live: live + size)
+        setTrailer(dataStart: data, live: live + size)
     }
 
     /// Inserts an element into a branch, in the same way as for a leaf. It must fit.
@@ -145,7 +145,7 @@ struct DirtyNode {
         let elementStart = Node.elementOffset(of: index)
         memory.store(littleEndian: UInt64(data - elementStart) | UInt64(key.count) << 32, at: elementStart)
         memory.store(littleEndian: child, at: elementStart + 8)
-        note(dataStart: data, live: live + key.count)
+        setTrailer(dataStart: data, live: live + key.count)
     }
 
     /// Appends a copy of element `index` from `other`. It must fit, and the nodes must both be leaves or both branches.
@@ -170,7 +170,7 @@ struct DirtyNode {
         memory.store(littleEndian: UInt16(last), at: 10)
 
         // Leave the key and value behind as a hole. We'll reclaim it when an insertion needs the space, or at commit.
-        if last == 0 { reset() } else { note(dataStart: dataStart, live: live - size) }
+        if last == 0 { reset() } else { setTrailer(dataStart: dataStart, live: live - size) }
     }
 
     /// Points a branch's element `index` at a different page.
@@ -192,18 +192,18 @@ struct DirtyNode {
         // The data is in no particular order, so packing it in place could overwrite bytes that we haven't moved yet.
         // Read from a copy instead.
         let old = scratch.copy(memory[0..<capacity])
-        let positionAt = isLeaf ? 4 : 0
+        let posOffset = isLeaf ? 4 : 0
         let before = node
 
         // Starting `live` bytes from the end, lay out the data back to back and point each element at its new location.
         var data = capacity - live
-        note(dataStart: data, live: live)
+        setTrailer(dataStart: data, live: live)
         for index in 0..<before.count {
             let elementStart = Node.elementOffset(of: index)
-            let start = elementStart + Int(old.littleEndian(at: elementStart + positionAt, as: UInt32.self))
+            let start = elementStart + Int(old.littleEndian(at: elementStart + posOffset, as: UInt32.self))
             let size = before.size(index) - Node.elementBytes
             memory.copy(old[start..<(start + size)], to: data)
-            memory.store(littleEndian: UInt32(data - elementStart), at: elementStart + positionAt)
+            memory.store(littleEndian: UInt32(data - elementStart), at: elementStart + posOffset)
             data += size
         }
     }
@@ -240,10 +240,10 @@ struct DirtyNode {
 
     /// Adds `distance` to `pos` in elements that have moved, so they still point at their data.
     private func shiftPositions(_ range: Range<Int>, by distance: Int) {
-        let positionAt = isLeaf ? 4 : 0
+        let posOffset = isLeaf ? 4 : 0
         let delta = UInt32(truncatingIfNeeded: distance)
         for index in range {
-            let elementStart = Node.elementOffset(of: index) + positionAt
+            let elementStart = Node.elementOffset(of: index) + posOffset
             memory.store(
                 littleEndian: memory.littleEndian(at: elementStart, as: UInt32.self) &+ delta, at: elementStart)
         }

@@ -22,12 +22,12 @@ package import Bytes
 
 extension BoltFile {
     /// The maximum key length, in bytes.
-    package static var longestKey: Int { 32768 }
+    package static var maximumKeySize: Int { 32768 }
 
     /// Stores a copy of `key` and `value`, replacing any existing value. Neither may point into this file's pages,
     /// because an insertion moves data around and could overwrite them before they're copied (BoltFile-D3).
     package mutating func put(_ key: ByteView, _ value: ByteView, in bucket: BucketHandle) throws(BoltError) {
-        guard 1...Self.longestKey ~= key.count else { throw BoltError(.keySize) }
+        guard 1...Self.maximumKeySize ~= key.count else { throw BoltError(.keySize) }
         guard value.count < Int(Int32.max) - 1 else { throw BoltError(.valueTooLarge) }
 
         // With copy-on-write, even deletions and commits need new pages. If insertions could fill the file completely,

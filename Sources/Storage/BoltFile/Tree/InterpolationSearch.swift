@@ -73,9 +73,9 @@ struct InterpolationSearch {
         guard low < high, low <= number, node.count > 1 else { return try node.find(key) }
 
         // Assume that the keys are evenly spaced: a key 75% of the way from `low` to `high` should be 75% of the way
-        // through the node. `share` is at most 1, so the conversion to `Int` can't overflow.
-        let share = number < high ? Double(number - low) / Double(high - low) : 1
-        return try node.find(key, near: min(Int(share * Double(node.count)), node.count - 1))
+        // through the node. `fraction` is at most 1, so the conversion to `Int` can't overflow.
+        let fraction = number < high ? Double(number - low) / Double(high - low) : 1
+        return try node.find(key, near: min(Int(fraction * Double(node.count)), node.count - 1))
     }
 }
 

@@ -26,7 +26,7 @@ func wait<Failure: Error>(
 }
 
 /// Says once, after a second, why a command waits.
-struct Patience {
+struct WaitNotice {
     private var end = SystemClock.monotonicNanoseconds + 1_000_000_000
 
     mutating func check(_ session: Session) {
@@ -50,12 +50,12 @@ extension Session {
         let pulse = Timer(on: loop) { loop.stop() }
         pulse.start(after: 20_000_000, repeating: 20_000_000)
         defer { pulse.stop() }
-        var patience = Patience()
+        var waitNotice = WaitNotice()
         while true {
             loop.run()
             if let value { return value }
             if Keyboard.isInterrupted { throw Problem("there was no reply yet. A write can still be executed later") }
-            patience.check(self)
+            waitNotice.check(self)
         }
     }
 

@@ -70,7 +70,7 @@ extension Session {
             reader.running = cluster.running
             var history = try reader.overview()
             history.typedRequests = cluster.typedRequests
-            let isComplete = history.cutOff.isEmpty && history.problems.count == 0
+            let isComplete = history.truncatedMembers.isEmpty && history.problems.count == 0
             // While clients write all the time, some events are always missing.
             if isComplete || reader.isLong || SystemClock.monotonicNanoseconds > end { return (reader, history) }
         }

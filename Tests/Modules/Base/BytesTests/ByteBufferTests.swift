@@ -22,10 +22,10 @@ struct ByteBufferTests {
                 buffer.append(bigEndian: number)
                 model += withBytes(number)
             case 4:
-                let place = buffer.skip(4)
-                #expect(place == model.count)
-                buffer.overwrite(at: place, with: [9, 8, 0, 0].span)
-                buffer.overwrite(bigEndian: 0x0706 as UInt16, at: place + 2)
+                let offset = buffer.skip(4)
+                #expect(offset == model.count)
+                buffer.overwrite(at: offset, with: [9, 8, 0, 0].span)
+                buffer.overwrite(bigEndian: 0x0706 as UInt16, at: offset + 2)
                 model += [9, 8, 7, 6]
             case 5: buffer.shrink(to: 64)
             case 6 where random.roll(10) == 0:

@@ -54,8 +54,8 @@ struct DecimalTests {
             buffer.removeAll()
             buffer.append(decimal: number)
             var rest = number
-            for place in stride(from: buffer.count - 1, through: 0, by: -1) {
-                guard buffer.view[place] == UInt8(ascii: "0") + UInt8(rest % 10) else {
+            for offset in stride(from: buffer.count - 1, through: 0, by: -1) {
+                guard buffer.view[offset] == UInt8(ascii: "0") + UInt8(rest % 10) else {
                     Issue.record("\(number) became \(buffer.view.lossyText)")
                     return
                 }

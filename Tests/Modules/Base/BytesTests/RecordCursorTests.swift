@@ -31,25 +31,25 @@ struct RecordCursorTests {
         var block = RecordBlock(capacity: 8192)
         let tries = write(&block) { cursor in for number in Self.numbers { cursor.append(number: number) } }
         #expect(tries == 1)
-        var place = 0
-        for number in Self.numbers { #expect(block.view.number(at: &place) == number) }
-        #expect(place == block.count && block.view.number(at: &place) == nil)
+        var offset = 0
+        for number in Self.numbers { #expect(block.view.number(at: &offset) == number) }
+        #expect(offset == block.count && block.view.number(at: &offset) == nil)
         // Each number alone, so that it is at the end of the readable memory.
         for number in Self.numbers {
             _ = write(&block) { $0.append(number: number) }
             #expect(block.count == 1 + (64 - number.leadingZeroBitCount + 7) / 8)
-            var place = 0
-            #expect(block.view.number(at: &place) == number && place == block.count)
+            var offset = 0
+            #expect(block.view.number(at: &offset) == number && offset == block.count)
             for shorter in 0..<block.count {
-                var place = 0
-                #expect(block.view.prefix(shorter).number(at: &place) == nil && place == 0, "incomplete number")
+                var offset = 0
+                #expect(block.view.prefix(shorter).number(at: &offset) == nil && offset == 0, "incomplete number")
             }
         }
         let tooLong = ByteSlice([9, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
-        place = 0
-        #expect(tooLong.view.number(at: &place) == nil)
-        place = -1
-        #expect(tooLong.view.number(at: &place) == nil)
+        offset = 0
+        #expect(tooLong.view.number(at: &offset) == nil)
+        offset = -1
+        #expect(tooLong.view.number(at: &offset) == nil)
     }
 
     @Test(
@@ -67,17 +67,17 @@ struct RecordCursorTests {
             cursor.append(byte: 1)
         }
         #expect(length < 64 ? tries <= 2 : tries > 1)
-        var place = 1
+        var offset = 1
         #expect(block.view[0] == 7)
-        #expect(block.view.number(at: &place) == UInt64(length))
-        #expect(block.view[place..<(place + length)] == text.view)
-        place += length
-        for number in 0..<UInt64(length) { #expect(block.view.number(at: &place) == number) }
-        #expect(block.view.littleEndian(at: place, as: UInt64.self) == 0x0102_0304_0506_0708)
-        place += 8
-        #expect(block.view.number(at: &place) == 10)
-        #expect(block.view.dropFirst(place).lossyText == "ABCDEFGHIJ\u{1}")
-        #expect(block.view.count == place + 11)
+        #expect(block.view.number(at: &offset) == UInt64(length))
+        #expect(block.view[offset..<(offset + length)] == text.view)
+        offset += length
+        for number in 0..<UInt64(length) { #expect(block.view.number(at: &offset) == number) }
+        #expect(block.view.littleEndian(at: offset, as: UInt64.self) == 0x0102_0304_0506_0708)
+        offset += 8
+        #expect(block.view.number(at: &offset) == 10)
+        #expect(block.view.dropFirst(offset).lossyText == "ABCDEFGHIJ\u{1}")
+        #expect(block.view.count == offset + 11)
     }
 
     @Test("a full cursor ignores all further fields")
@@ -105,10 +105,10 @@ struct RecordCursorTests {
             var cursor = memory.cursor(8..<(8 + 2 + count + 64))
             cursor.append(text.view[0..<count])
             #expect(!cursor.isFull && memory.length(of: cursor, from: 8) == (count == 0 ? 1 : 2) + count)
-            var place = 0
+            var offset = 0
             let written = memory[8..<(8 + memory.length(of: cursor, from: 8))]
-            #expect(written.number(at: &place) == UInt64(count))
-            #expect(written.dropFirst(place) == text.view.prefix(count))
+            #expect(written.number(at: &offset) == UInt64(count))
+            #expect(written.dropFirst(offset) == text.view.prefix(count))
             #expect(memory.view.dropFirst(8 + 2 + count + 64).array.allSatisfy { $0 == 0 })
             // With one byte less, the record does not fit.
             var narrow = memory.cursor(8..<(8 + 1 + count + 64))
@@ -135,13 +135,13 @@ struct RecordCursorTests {
         start = 16
         for (record, end) in ends.enumerated() {
             #expect(memory.view.littleEndian(at: start - 16, as: UInt64.self) == UInt64(record + 1))
-            var place = start
+            var offset = start
             for number in 0..<UInt64(record) {
-                #expect(memory.view.number(at: &place) == number)
-                #expect(memory.view[place] == 1 && memory.view[place + 1] == 2)
-                place += 2
+                #expect(memory.view.number(at: &offset) == number)
+                #expect(memory.view[offset] == 1 && memory.view[offset + 1] == 2)
+                offset += 2
             }
-            #expect(place == end)
+            #expect(offset == end)
             start = (end + 7) / 8 * 8 + 16
         }
         #expect(memory.view.dropFirst(512).array.allSatisfy { $0 == 0 })

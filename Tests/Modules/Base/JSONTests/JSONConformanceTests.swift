@@ -77,8 +77,8 @@ struct JSONConformanceTests {
     }
 
     @Test("invalid JSON is rejected with the position of the error and the message of Go's library", arguments: invalid)
-    func rejects(text: String, offset: Int, place: String) {
-        #expect(throws: JSONError(byte: Array(text.utf8)[offset], place, at: offset)) { try JSONValue(parsing: text) }
+    func rejects(text: String, offset: Int, context: String) {
+        #expect(throws: JSONError(byte: Array(text.utf8)[offset], context, at: offset)) { try JSONValue(parsing: text) }
     }
 
     @Test("an incomplete text is rejected at its end", arguments: incomplete)

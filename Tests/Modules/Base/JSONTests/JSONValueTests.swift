@@ -196,11 +196,11 @@ struct JSONValueTests {
         for _ in 0..<200 {
             var bytes = buffer.view.array
             for _ in 0...Int.random(in: 0...2, using: &random) {
-                let place = Int.random(in: 0..<bytes.count, using: &random)
+                let offset = Int.random(in: 0..<bytes.count, using: &random)
                 switch Int.random(in: 0..<3, using: &random) {
-                case 0: bytes[place] = UInt8.random(in: 0...255, using: &random)
-                case 1: bytes.insert(Array("{}[],:\"\\0e-.u".utf8).randomElement(using: &random) ?? 0, at: place)
-                default: bytes.remove(at: place)
+                case 0: bytes[offset] = UInt8.random(in: 0...255, using: &random)
+                case 1: bytes.insert(Array("{}[],:\"\\0e-.u".utf8).randomElement(using: &random) ?? 0, at: offset)
+                default: bytes.remove(at: offset)
                 }
                 if bytes.isEmpty { bytes = [32] }
             }

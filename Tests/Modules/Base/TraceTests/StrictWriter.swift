@@ -90,7 +90,7 @@ extension JSONWriter: FieldVisiting {
     ) {
         self.name(name)
         beginArray()
-        for place in values.indices { element(&values[place], &self) }
+        for index in values.indices { element(&values[index], &self) }
         endArray()
     }
     mutating func group(_ name: StaticString?, _ body: (inout Self) -> Void) {

@@ -18,9 +18,9 @@ struct TraceBytesTests {
         #expect(TraceBytes(copied) == bytes, "Trace-Y1: equal bytes are equal values")
         #expect(TraceBytes(copied).hashValue == bytes.hashValue)
         if count > 0 {
-            for place in 0..<count {
+            for offset in 0..<count {
                 var other = key.array
-                other[place] ^= 0x80
+                other[offset] ^= 0x80
                 #expect(TraceBytes(ByteSlice(other)) != bytes)
             }
             #expect(TraceBytes(key.prefix(count - 1)) != bytes)

@@ -48,7 +48,7 @@ struct RandomFiller: FieldVisiting {
         _ name: StaticString?, _ values: inout [Element], blank: Element, _ element: (inout Element, inout Self) -> Void
     ) {
         values = Array(repeating: blank, count: Int(next() >> 61))
-        for place in values.indices { element(&values[place], &self) }
+        for index in values.indices { element(&values[index], &self) }
     }
     mutating func group(_ name: StaticString?, _ body: (inout Self) -> Void) { body(&self) }
 }
@@ -180,8 +180,8 @@ struct TraceRoundTripTests {
             // The reader must find both records when it receives one byte at a time.
             var reader = TraceLines()
             var records: [TraceRecord] = []
-            for place in 0..<lines.view.count {
-                reader.feed(lines.view[place..<(place + 1)])
+            for offset in 0..<lines.view.count {
+                reader.feed(lines.view[offset..<(offset + 1)])
                 while let next = try reader.next() { records.append(next) }
             }
             #expect(records == [record, record], "\(row.kind.name)")
@@ -250,7 +250,7 @@ struct TraceRoundTripTests {
     }
 
     @Test("a damaged line never makes the reader trap", arguments: 0..<60)
-    func damagedLines(seed: UInt64) throws {
+    func corruptLines(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
         let odd = Array("\"\\{}[],:0a-x ".utf8)
         for row in Event.table.rows {
@@ -261,12 +261,12 @@ struct TraceRoundTripTests {
             let whole = json.finish()
             var bytes = whole.view.array
             bytes.removeLast()
-            let place = Int(filler.next() % UInt64(bytes.count))
+            let offset = Int(filler.next() % UInt64(bytes.count))
             switch filler.next() % 4 {
-            case 0: bytes[place] = UInt8(truncatingIfNeeded: filler.next())
-            case 1: bytes.removeSubrange(place...)
-            case 2: bytes[place] = odd[Int(filler.next() % UInt64(odd.count))]
-            default: bytes.insert(odd[Int(filler.next() % UInt64(odd.count))], at: place)
+            case 0: bytes[offset] = UInt8(truncatingIfNeeded: filler.next())
+            case 1: bytes.removeSubrange(offset...)
+            case 2: bytes[offset] = odd[Int(filler.next() % UInt64(odd.count))]
+            default: bytes.insert(odd[Int(filler.next() % UInt64(odd.count))], at: offset)
             }
             let corrupt = ByteSlice(bytes)
             _ = try? TraceRecord(line: corrupt.view)
@@ -363,7 +363,7 @@ struct TraceRoundTripTests {
     }
 
     @Test("both writers escape every byte of a key in the same way", arguments: 0..<9)
-    func everyByte(place: Int) throws {
+    func everyByte(offset: Int) throws {
         let times: [TraceTime?] = [
             nil, TraceTime(monotonic: 0, wall: 0), TraceTime(monotonic: 999_999, wall: -1),
             TraceTime(monotonic: 1_000_000, wall: 999_999), TraceTime(monotonic: .max, wall: .max),
@@ -372,8 +372,8 @@ struct TraceRoundTripTests {
         var strict = JSONWriter()
         for byte in UInt8.min...UInt8.max {
             var key = Array("exactly9.".utf8)
-            key[place] = byte
-            for number in 1..<9 where number != place { key[number] = byte % 3 == 0 ? 0x20 : 0x23 }
+            key[offset] = byte
+            for number in 1..<9 where number != offset { key[number] = byte % 3 == 0 ? 0x20 : 0x23 }
             let record = TraceRecord(
                 member: Self.origin.member, epoch: Self.origin.epoch, sequence: .init(rawValue: 1),
                 time: times[Int(byte) % times.count],
@@ -401,11 +401,11 @@ struct TraceRoundTripTests {
         // changed.
         for first in 0..<(monotonics.count * walls.count) {
             for second in 0..<(monotonics.count * walls.count) {
-                for place in [first, second] {
+                for index in [first, second] {
                     let record = TraceRecord(
                         member: Self.origin.member, epoch: Self.origin.epoch, sequence: .init(rawValue: 1),
                         time: TraceTime(
-                            monotonic: monotonics[place % monotonics.count], wall: walls[place / monotonics.count]),
+                            monotonic: monotonics[index % monotonics.count], wall: walls[index / monotonics.count]),
                         event: .memberStopped(.init(reason: "done")))
                     var compact = CompactWriter()
                     compact.write(record)
@@ -507,7 +507,7 @@ struct TraceRoundTripTests {
     }
 
     @Test("damaged compact records cause errors, never traps", arguments: 0..<200)
-    func damagedRecords(seed: UInt64) throws {
+    func corruptRecords(seed: UInt64) throws {
         var filler = RandomFiller(seed: seed)
         for row in Event.table.rows {
             final class Keeper: TraceSink {
@@ -524,11 +524,11 @@ struct TraceRoundTripTests {
             func emit<Payload: EventPayload>(_ payload: Payload) { tracer.emit(payload) }
             emit(payload)
             var bytes = keeper.bytes
-            let place = Int(filler.next() % UInt64(bytes.count))
+            let offset = Int(filler.next() % UInt64(bytes.count))
             switch filler.next() % 3 {
-            case 0: bytes[place] = UInt8(truncatingIfNeeded: filler.next())
-            case 1: bytes.removeSubrange(place...)
-            default: bytes.insert(UInt8(truncatingIfNeeded: filler.next()), at: place)
+            case 0: bytes[offset] = UInt8(truncatingIfNeeded: filler.next())
+            case 1: bytes.removeSubrange(offset...)
+            default: bytes.insert(UInt8(truncatingIfNeeded: filler.next()), at: offset)
             }
             let corrupt = ByteSlice(bytes)
             withExtendedLifetime(corrupt) {

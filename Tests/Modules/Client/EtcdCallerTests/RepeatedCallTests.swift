@@ -63,7 +63,7 @@ private final class FailingServer {
     }
 
     @Test("repetitions end in time, with the latest error")
-    func patience() throws {
+    func retriesTimeOut() throws {
         let status = GRPCStatus(.unavailable, APIError.noLeader.text)
         let server = try FailingServer(failing: status, times: .max)
         let begun = EventLoop.preciseNow

@@ -43,15 +43,15 @@ private func golden(_ name: String) -> String {
     func corruption() throws {
         let folder = try TemporaryDirectory()
         let whole = try FileSystem().contents(of: golden("etcd-3.5.1-saved"), limit: 1 << 20)
-        for place in stride(from: 5000, to: whole.count, by: 23_456) + [whole.count - 1] {
+        for offset in stride(from: 5000, to: whole.count, by: 23_456) + [whole.count - 1] {
             var bytes = whole.view.array
-            bytes[place] ^= 1
+            bytes[offset] ^= 1
             let slice = ByteSlice(bytes)
             try FileSystem().replace(folder["bad.db"], with: slice.view)
-            #expect("byte \(place)") { try SavedDatabase(folder["bad.db"]).verify() } throws: { error in
+            #expect("byte \(offset)") { try SavedDatabase(folder["bad.db"]).verify() } throws: { error in
                 (error as? CommandFailure)?.message.hasPrefix("expected sha256 [") == true
             }
-            #expect(throws: CommandFailure.self, "status, byte \(place)") {
+            #expect(throws: CommandFailure.self, "status, byte \(offset)") {
                 try SavedDatabase(folder["bad.db"]).status()
             }
         }

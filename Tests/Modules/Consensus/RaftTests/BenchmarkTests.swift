@@ -40,26 +40,26 @@ private struct InstantCluster {
         precondition(members[0].role == .leader)
     }
 
-    mutating func propose(_ place: Int, _ entries: [Entry]) {
-        members[place].step(.propose(entries), into: &output)
-        execute(place, from: 0)
+    mutating func propose(_ memberIndex: Int, _ entries: [Entry]) {
+        members[memberIndex].step(.propose(entries), into: &output)
+        execute(memberIndex, from: 0)
         deliver()
     }
 
-    mutating func step(_ place: Int, _ input: Raft.Input) {
-        members[place].step(input, into: &output)
-        execute(place, from: 0)
+    mutating func step(_ memberIndex: Int, _ input: Raft.Input) {
+        members[memberIndex].step(input, into: &output)
+        execute(memberIndex, from: 0)
         deliver()
     }
 
     /// Executes the effects of a member since `start`, except messages.
-    private mutating func execute(_ place: Int, from start: Int) {
+    private mutating func execute(_ memberIndex: Int, from start: Int) {
         var ticket = Raft.Ticket.zero
         var at = start
         while at < output.effects.count || ticket > .zero {
             if at == output.effects.count {
                 // One sync covers all writes.
-                members[place].step(.durable(ticket), into: &output)
+                members[memberIndex].step(.durable(ticket), into: &output)
                 ticket = .zero
                 continue
             }
@@ -67,7 +67,7 @@ private struct InstantCluster {
             case .persist(let write): if write.mustSync { ticket = write.ticket }
             case .apply(let from, let through):
                 digest &+= from.rawValue &+ through.rawValue
-                members[place].step(.applied(through: through), into: &output)
+                members[memberIndex].step(.applied(through: through), into: &output)
             default: break
             }
             at += 1
@@ -82,9 +82,9 @@ private struct InstantCluster {
                 case .send(let message, _), .sendDeferred(let message, after: _, _):
                     messages += 1
                     let start = output.effects.count
-                    let place = Int(message.to.rawValue) - 1
-                    members[place].receive(message, into: &output)
-                    execute(place, from: start)
+                    let memberIndex = Int(message.to.rawValue) - 1
+                    members[memberIndex].receive(message, into: &output)
+                    execute(memberIndex, from: start)
                 default: break
                 }
             }
@@ -112,8 +112,8 @@ struct BenchmarkTests {
                 cluster.propose(0, proposal)
                 // Compact the log regularly, like a server, so that the log does not grow.
                 if round % 1_024 == 1_023 {
-                    for place in 0..<3 {
-                        cluster.step(place, .compact(through: cluster.members[place].log.applied))
+                    for memberIndex in 0..<3 {
+                        cluster.step(memberIndex, .compact(through: cluster.members[memberIndex].log.applied))
                     }
                 }
             }

@@ -79,7 +79,7 @@ enum QuorumConformance {
 /// Runs the scripts `confchange/*.txt`. Each command changes the configuration.
 struct ChangeConformance {
     private var tracker = try! Raft.ProgressTracker(
-        ConfState(), next: 1, noInflights: Raft.Inflights(maxMessages: 10))
+        ConfState(), next: 1, emptyInflights: Raft.Inflights(maxMessages: 10))
     private var last = LogIndex.zero
 
     mutating func run(_ step: ScriptStep) throws {

@@ -343,7 +343,7 @@ final class ScriptedCluster {
 
     private func execute(_ node: Node, _ apply: (from: LogIndex, through: LogIndex)) {
         for entry in node.raft.log.entries(from: apply.from, through: apply.through, limit: .max) {
-            if let change = Raft.Change(entry) { step(node, .appliedChange(change.meaning, at: entry.index)) }
+            if let change = Raft.Change(entry) { step(node, .appliedChange(change.asV2, at: entry.index)) }
         }
         step(node, .applied(through: apply.through))
     }
@@ -409,7 +409,7 @@ final class ScriptedCluster {
         transcript.append("Processing:")
         transcript += applyHeader(node, apply)
         for entry in node.raft.log.entries(from: apply.from, through: apply.through, limit: .max) {
-            if let change = Raft.Change(entry) { step(node, .appliedChange(change.meaning, at: entry.index)) }
+            if let change = Raft.Change(entry) { step(node, .appliedChange(change.asV2, at: entry.index)) }
         }
         flights.append(.applied(node.raft.id, from: apply.from, through: apply.through))
     }

@@ -72,10 +72,10 @@ struct ConformanceTests {
     }
 
     private func firstDifference(_ ours: [String], _ theirs: [String]) -> String {
-        var place = 0
-        while place < min(ours.count, theirs.count), ours[place] == theirs[place] { place += 1 }
-        let our = place < ours.count ? ours[place] : "(end)"
-        let their = place < theirs.count ? theirs[place] : "(end)"
-        return "place \(place): \(our) instead of \(their)"
+        var index = 0
+        while index < min(ours.count, theirs.count), ours[index] == theirs[index] { index += 1 }
+        let our = index < ours.count ? ours[index] : "(end)"
+        let their = index < theirs.count ? theirs[index] : "(end)"
+        return "place \(index): \(our) instead of \(their)"
     }
 }

@@ -73,17 +73,17 @@ enum Wording {
     }
 
     static func entry(_ entry: Entry) -> String {
-        let place = "\(entry.term)/\(entry.index)"
+        let position = "\(entry.term)/\(entry.index)"
         guard entry.type != .normal, let change = Raft.Change(entry) else {
             let data = entry.data.lossyText.replacingOccurrences(of: "\"", with: "\\\"")
-            return "\(place) EntryNormal \"\(data)\""
+            return "\(position) EntryNormal \"\(data)\""
         }
         let letters: [ConfChangeType: String] = [
             .addNode: "v", .addLearnerNode: "l", .removeNode: "r", .updateNode: "u",
         ]
-        let words = change.meaning.changes.map { (letters[$0.type] ?? "?") + $0.nodeID.description }
+        let words = change.asV2.changes.map { (letters[$0.type] ?? "?") + $0.nodeID.description }
         let kind = entry.type == .confChange ? "EntryConfChange" : "EntryConfChangeV2"
-        return ([place, kind] + words).joined(separator: " ")
+        return ([position, kind] + words).joined(separator: " ")
     }
 
     static func hardState(_ state: HardState) -> String {
@@ -208,9 +208,9 @@ enum Wording {
             kept.append(cut)
         }
         var result: [String] = []
-        for (place, line) in kept.enumerated() {
+        for (index, line) in kept.enumerated() {
             let isHead = line.hasPrefix("> ") && (line.hasSuffix("receiving messages"))
-            let next = place + 1 < kept.count ? kept[place + 1] : "> "
+            let next = index + 1 < kept.count ? kept[index + 1] : "> "
             if isHead, next.hasPrefix("> ") { continue }
             result.append(line)
         }

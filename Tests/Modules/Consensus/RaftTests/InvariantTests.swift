@@ -19,8 +19,8 @@ struct InvariantTests {
         stored.confState.voters = [1, 2, 3]
         stored.hardState.term = term
         stored.hardState.commit = commit
-        stored.entries = entries.enumerated().map { place, term in
-            Entry(term: term, index: LogIndex(rawValue: UInt64(place + 1)), data: ByteSlice(utf8: "\(id)"))
+        stored.entries = entries.enumerated().map { offset, term in
+            Entry(term: term, index: LogIndex(rawValue: UInt64(offset + 1)), data: ByteSlice(utf8: "\(id)"))
         }
         var options = Raft.Options()
         options.preVote = false
@@ -204,7 +204,7 @@ struct InvariantTests {
         raft.step(.campaign, into: &output)
         #expect(raft.role == .follower)
         raft.step(.tick, into: &output)
-        raft.step(.appliedChange(change.meaning, at: 1), into: &output)
+        raft.step(.appliedChange(change.asV2, at: 1), into: &output)
         raft.step(.campaign, into: &output)
         #expect(raft.role == .preCandidate)
     }

@@ -48,7 +48,7 @@ struct PartsTests {
             var outcomes: Set<Raft.VoteResult> = []
             for choice in 0..<(1 << missing.count) {
                 var final = replies
-                for (place, member) in missing.enumerated() { final[member] = choice >> place & 1 == 1 }
+                for (offset, member) in missing.enumerated() { final[member] = choice >> offset & 1 == 1 }
                 outcomes.insert(joint.result { final[$0] })
             }
             let expected: Raft.VoteResult = outcomes.count == 1 ? outcomes.first! : .pending
@@ -80,7 +80,7 @@ struct PartsTests {
         var random = RandomGenerator(seed: seed)
         var state = ConfState()
         state.voters = [1, 2, 3]
-        var tracker = try Raft.ProgressTracker(state, next: 1, noInflights: Raft.Inflights(maxMessages: 4))
+        var tracker = try Raft.ProgressTracker(state, next: 1, emptyInflights: Raft.Inflights(maxMessages: 4))
         for step in 0..<200 {
             let before = tracker.configuration
             let types: [ConfChangeType] = [.addNode, .removeNode, .addLearnerNode, .updateNode]
@@ -124,8 +124,8 @@ struct PartsTests {
             switch random.roll(10) {
             case 0..<5:
                 if random.happens(perMille: 200) { term = term.next }
-                let fresh = (0..<(1 + random.roll(100))).map { place in
-                    Entry(term: term, index: log.last.index + (place + 1), data: ByteSlice(utf8: "\(random.roll(9))"))
+                let fresh = (0..<(1 + random.roll(100))).map { offset in
+                    Entry(term: term, index: log.last.index + (offset + 1), data: ByteSlice(utf8: "\(random.roll(9))"))
                 }
                 log.append(fresh)
                 model += fresh
@@ -168,8 +168,8 @@ struct PartsTests {
     @Test("the search for the last common entry skips whole terms")
     func agreement() {
         func log(_ terms: [UInt64]) -> Raft.Log {
-            let entries = terms.enumerated().map { place, term in
-                Entry(term: Term(rawValue: term), index: LogIndex(rawValue: UInt64(place + 1)))
+            let entries = terms.enumerated().map { offset, term in
+                Entry(term: Term(rawValue: term), index: LogIndex(rawValue: UInt64(offset + 1)))
             }
             return Raft.Log(
                 base: Raft.Position(index: 0, term: 0), entries: entries, committed: 0, applied: 0)

@@ -122,11 +122,11 @@ final class ScenarioRunner {
         return MemberID(rawValue: number)
     }
 
-    private func node(_ words: [String], _ place: Int) throws -> Node {
-        guard place < words.count else { throw Difference(description: "the command needs a member") }
-        let id = try id(words[place])
+    private func node(_ words: [String], _ index: Int) throws -> Node {
+        guard index < words.count else { throw Difference(description: "the command needs a member") }
+        let id = try id(words[index])
         guard let node = nodes.first(where: { $0.id == id }) else {
-            throw Difference(description: "\(words[place]) is not a member of this script")
+            throw Difference(description: "\(words[index]) is not a member of this script")
         }
         return node
     }
@@ -230,7 +230,7 @@ final class ScenarioRunner {
         report("n\(node.id) applies " + entries.map(TranscriptText.applied).joined(separator: ", "))
         for entry in entries {
             guard let change = Raft.Change(entry) else { continue }
-            act(node, .appliedChange(change.meaning, at: entry.index))
+            act(node, .appliedChange(change.asV2, at: entry.index))
             report("n\(node.id) has \(node.raft.configuration)")
         }
         act(node, .applied(through: through))
@@ -431,9 +431,9 @@ enum TranscriptText {
 
     private static func body(_ entry: Entry) -> String {
         if let change = Raft.Change(entry) {
-            if change.meaning.changes.isEmpty { return "leave-joint" }
+            if change.asV2.changes.isEmpty { return "leave-joint" }
             let verbs: [ConfChangeType: String] = [.addNode: "add", .addLearnerNode: "learner", .removeNode: "remove"]
-            return change.meaning.changes.map { "\(verbs[$0.type] ?? "update")-n\($0.nodeID)" }.joined(separator: "+")
+            return change.asV2.changes.map { "\(verbs[$0.type] ?? "update")-n\($0.nodeID)" }.joined(separator: "+")
         }
         return entry.data.isEmpty ? "nothing" : entry.data.lossyText
     }

@@ -96,8 +96,8 @@ struct ScriptFile {
     /// The text of the script with new output.
     func text(with transcripts: [[String]]) -> String {
         var lines: [String] = []
-        for (place, part) in steps.enumerated() {
-            lines += part.before + part.commandLines + ["----"] + transcripts[place]
+        for (index, part) in steps.enumerated() {
+            lines += part.before + part.commandLines + ["----"] + transcripts[index]
         }
         lines += rest
         return lines.joined(separator: "\n")

@@ -33,7 +33,7 @@ struct CallerTests {
         send(.authEnable, AuthEnableRequest())
         run()
         #expect(!shell.responses().contains { $0.contains("rejected") })
-        let isGuarded = shell.member.checksUsers
+        let isGuarded = shell.member.isAuthEnabled
         #expect(isGuarded)
     }
 

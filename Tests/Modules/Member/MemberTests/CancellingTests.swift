@@ -1,7 +1,7 @@
 // CancellingTests.swift: a client that disconnects must not stop the member, even if it has sent a million requests.
 //
-// Each test lets a million requests of one kind wait, and cancels them one by one. It counts the places that the member
-// visits in its queues. If a queue were searched, the first test would visit 500,000 places for each request.
+// Each test lets a million requests of one kind wait, and cancels them one by one. It counts the slots that the member
+// visits in its queues. If a queue were searched, the first test would visit 500,000 slots for each request.
 
 import Bytes
 import EtcdAPI

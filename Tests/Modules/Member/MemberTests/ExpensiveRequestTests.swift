@@ -62,8 +62,8 @@ private struct Choices: CustomStringConvertible {
     func changed(seed: UInt64) -> Choices {
         var choices = Choices(Array(numbers.prefix(next)), seed: seed)
         for _ in 0...Int(choices.roll() % 3) where !choices.numbers.isEmpty {
-            let place = Int(choices.roll()) % choices.numbers.count
-            choices.numbers[place] = choices.roll() % 4 == 0 ? choices.numbers[place] &+ 1 : choices.roll()
+            let index = Int(choices.roll()) % choices.numbers.count
+            choices.numbers[index] = choices.roll() % 4 == 0 ? choices.numbers[index] &+ 1 : choices.roll()
         }
         return choices
     }
@@ -300,7 +300,7 @@ private final class Searched {
             .command(.authRoleGrantPermission), AuthRoleGrantPermissionRequest(name: "web", perm: permission).encoded())
         call(.command(.authUserGrantRole), AuthUserGrantRoleRequest(user: "alice", role: "web").encoded())
         call(.command(.authEnable), AuthEnableRequest().encoded())
-        precondition(shell.member.checksUsers)
+        precondition(shell.member.isAuthEnabled)
         client = .certificate("alice")
     }
 
@@ -324,7 +324,7 @@ private final class Searched {
         // For each put of alice, all keys of its lease are checked, as in etcd. With a million keys, that would take
         // hours.
         let user = client
-        if shell.member.checksUsers { client = .certificate("root") }
+        if shell.member.isAuthEnabled { client = .certificate("root") }
         defer { client = user }
         // The history of a long search would fill the memory.
         if shell.member.backendBytesInUse > 1024 * keys {

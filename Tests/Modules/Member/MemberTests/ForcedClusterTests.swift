@@ -19,9 +19,9 @@ struct ForcedClusterTests {
     private func force(_ disks: MemoryDisks, _ id: UInt64, database: AppliedState) throws -> TestShell {
         let empty = Membership(clusterID: TestShell.cluster, ownID: MemberID(rawValue: id))
         let forced = try #require(
-            ForcedCluster(disks.memory, empty, peerURLs: ["http://127.0.0.1:7"], database: database))
-        disks.entries = forced.memory.entries
-        disks.hardState = forced.memory.hardState
+            ForcedCluster(disks.persistentState, empty, peerURLs: ["http://127.0.0.1:7"], database: database))
+        disks.entries = forced.persistentState.entries
+        disks.hardState = forced.persistentState.hardState
         if let snapshot = forced.snapshot { disks.snapshot = snapshot }
         let shell = try TestShell(disks, id: id)
         shell.runUntilIdle()
@@ -103,8 +103,8 @@ struct ForcedClusterTests {
             var database = AppliedState()
             database.index = 900
             database.term = Term(rawValue: term)
-            let forced = try #require(ForcedCluster(disks.memory, empty, peerURLs: [], database: database))
-            let state = forced.memory.hardState
+            let forced = try #require(ForcedCluster(disks.persistentState, empty, peerURLs: [], database: database))
+            let state = forced.persistentState.hardState
             #expect(state == HardState(term: Term(rawValue: term), vote: MemberID(rawValue: vote), commit: 900))
         }
     }
@@ -118,12 +118,13 @@ struct ForcedClusterTests {
         let learner = ClusterPeer(id: 3, peerURLs: ["http://127.0.0.1:3"], isLearner: true)
         disks.entries.append(entry(3, ConfChange(type: .addLearnerNode, nodeID: 3, context: learner.json)))
         let membership = Membership(clusterID: TestShell.cluster, ownID: 3)
-        let forced = try #require(ForcedCluster(disks.memory, membership, peerURLs: [], database: AppliedState()))
+        let forced = try #require(
+            ForcedCluster(disks.persistentState, membership, peerURLs: [], database: AppliedState()))
         let changes = try forced.entries.map { try ConfChange(decoding: $0.data) }
         #expect(changes == [ConfChange(promoting: 3)] + [1, 2].map { ConfChange(type: .removeNode, nodeID: $0) })
-        #expect(forced.memory.hardState.commit == 6)
+        #expect(forced.persistentState.hardState.commit == 6)
 
         disks.entries.append(entry(4, ConfChange(type: .removeNode, nodeID: 3)))
-        #expect(ForcedCluster(disks.memory, membership, peerURLs: [], database: AppliedState()) == nil)
+        #expect(ForcedCluster(disks.persistentState, membership, peerURLs: [], database: AppliedState()) == nil)
     }
 }

@@ -1,4 +1,4 @@
-// JobTests.swift: what a member does while its serving half is away, and when it comes back.
+// JobTests.swift: what a member does while its serving half is busy with a background job, and afterward.
 
 import Bytes
 import EtcdAPI
@@ -203,7 +203,7 @@ struct JobTests {
         shell.member.closeWatch(WatchStreamID(rawValue: 1))
         shell.put("k1", "later")
         shell.runUntilIdle()
-        let (events, rule) = (shell.responses().filter { $0.contains("@") }, shell.member.brokenRule)
+        let (events, rule) = (shell.responses().filter { $0.contains("@") }, shell.member.violatedInvariant)
         let deletions = (100..<400).map { " delete k\($0)@302" }.joined()
         #expect(
             events == ["watch 2/0" + deletions, "watch 2/0 put k1@303"] && shell.counts["job"] == nil && rule == nil)
@@ -223,7 +223,7 @@ struct JobTests {
         _ = shell.responses()
         shell.holdsJobs = false
         shell.runUntilIdle()
-        let (keys, leftover) = (shell.member.existingKeyCount, shell.member.brokenRule ?? shell.member.leftover)
+        let (keys, leftover) = (shell.member.existingKeyCount, shell.member.violatedInvariant ?? shell.member.leftover)
         #expect(shell.responses() == ["#\(late.rawValue) put at 23"] && keys == 1 && leftover == nil)
     }
 
@@ -247,8 +247,8 @@ struct JobTests {
             let events = memory.records.map { String("\($0.event)".prefix { $0 != "(" }) }
             return (shell.responses(), events.sorted(), shell.counts["job"] ?? 0)
         }
-        let (here, away) = (try run(expensive: 10_000), try run(expensive: 1))
-        #expect(here.jobs == 0 && away.jobs >= 12)
-        #expect(here.responses == away.responses && here.events == away.events)
+        let (inline, background) = (try run(expensive: 10_000), try run(expensive: 1))
+        #expect(inline.jobs == 0 && background.jobs >= 12)
+        #expect(inline.responses == background.responses && inline.events == background.events)
     }
 }

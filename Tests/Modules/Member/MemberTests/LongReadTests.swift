@@ -68,7 +68,7 @@ struct LongReadTests {
         shell.runUntilIdle()
         #expect(shell.pieces.count == 3 && shell.errors.values.count { $0 == .tooManyRequests } == 7)
         // The connection that holds the memory loses one of its reads to another client.
-        let other = shell.send(.txn, request, over: ClientConnection(number: 1, holdsLittle: true))
+        let other = shell.send(.txn, request, over: ClientConnection(number: 1, hasFewRequests: true))
         shell.runUntilIdle()
         #expect(shell.errors[other] == nil && shell.errors.count > 7)
     }
@@ -132,7 +132,7 @@ struct LongReadTests {
         var request = TxnRequest(success: keys.map { RequestOp(request: .requestRange(RangeRequest(key: $0))) })
         for _ in 0..<3 { shell.send(.txn, request) }
         request.success.append(RequestOp(request: .requestPut(PutRequest(key: "a"))))
-        let write = shell.send(.txn, request, over: ClientConnection(number: 1, holdsLittle: true))
+        let write = shell.send(.txn, request, over: ClientConnection(number: 1, hasFewRequests: true))
         shell.get("a")
         shell.runUntilIdle()
         #expect(shell.errors[write] == nil && shell.errors.count == 1)

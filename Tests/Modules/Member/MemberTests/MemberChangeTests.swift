@@ -28,7 +28,7 @@ struct MemberChangeTests {
 
     /// One line of member_changes.txt.
     private func send(_ words: [String], to shell: TestShell, _ ids: [String: MemberID]) -> RequestID {
-        func id(_ place: Int) -> MemberID { ids[words[place]] ?? .none }
+        func id(_ index: Int) -> MemberID { ids[words[index]] ?? .none }
         switch words[0] {
         case "add": return shell.send(.memberAdd, MemberAddRequest(peerURLs: [words[1]]))
         case "learner": return shell.send(.memberAdd, MemberAddRequest(peerURLs: [words[1]], isLearner: true))

@@ -9,7 +9,7 @@ import StateMachine
 import Testing
 
 @Suite struct SharedQueueTests {
-    private let modest = ClientConnection(number: 1, holdsLittle: true)
+    private let modest = ClientConnection(number: 1, hasFewRequests: true)
 
     /// Sends requests until one is rejected. Then the same request must be accepted from a client that holds little.
     private func fill(_ shell: TestShell, with send: (ClientConnection) -> RequestID) {

@@ -57,8 +57,8 @@ struct TracingTests {
             "request-received", "request-proposed", "log-synced", "entry-applied",
             "request-completed",
         ]
-        let places = order.map { name in lines.firstIndex { $0.hasPrefix(name) } ?? -1 }
-        #expect(places == places.sorted() && !places.contains(-1), "\(places) in \(lines)")
+        let positions = order.map { name in lines.firstIndex { $0.hasPrefix(name) } ?? -1 }
+        #expect(positions == positions.sorted() && !positions.contains(-1), "\(positions) in \(lines)")
     }
 
     @Test("events for page batches, rejected requests, cancelled requests and the end")

@@ -16,8 +16,8 @@ internal import Testing
         ]
         // In HPACK, 0x83 and 0x86 mean POST and http, and 0 begins a name and a value with their lengths.
         var head: [UInt8] = [0x83, 0x86]
-        for (place, text) in fields.enumerated() {
-            head += (place % 2 == 0 ? [0] : []) + [UInt8(text.count)] + text.utf8
+        for (index, text) in fields.enumerated() {
+            head += (index % 2 == 0 ? [0] : []) + [UInt8(text.count)] + text.utf8
         }
         let client = RawClient(to: test.address, on: test.loop)
         let data = (0..<frames).flatMap { _ in Frame.frame(0, 0, 1, body.view.array) }

@@ -29,7 +29,7 @@ private final class Cutter: SocketHandler {
         return bytes.slice()
     }
 
-    /// The number of places at which a message can be cut, on both streams together.
+    /// The number of offsets at which a message can be cut, on both streams together.
     var cuts: Int { StreamKind.allCases.reduce(0) { $0 + frame(on: $1).count - 1 } }
 
     func socket(_ socket: Socket, received bytes: ByteView) {

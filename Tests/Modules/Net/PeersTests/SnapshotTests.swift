@@ -33,7 +33,7 @@ private final class Source: SnapshotSource {
         return ByteSlice((0..<partBytes).map { _ in UInt8.random(in: 0...255, using: &random) })
     }()
 
-    /// The same random bytes, beginning at another place.
+    /// The same random bytes, beginning at another offset.
     static func part(_ number: Int) -> ByteSlice {
         var bytes = ByteBuffer(capacity: partBytes)
         bytes.append(noise.dropFirst(number * 997 % partBytes))
@@ -94,10 +94,10 @@ private final class Sink: SnapshotSink {
     private func compare(_ part: ByteSlice) {
         var rest = part
         while !rest.isEmpty {
-            let place = count % Source.partBytes
-            if place == 0 { expected = Source.part(count / Source.partBytes) }
-            let length = min(rest.count, expected.count - place)
-            isEqual = isEqual && rest.prefix(length) == expected[place..<(place + length)]
+            let offset = count % Source.partBytes
+            if offset == 0 { expected = Source.part(count / Source.partBytes) }
+            let length = min(rest.count, expected.count - offset)
+            isEqual = isEqual && rest.prefix(length) == expected[offset..<(offset + length)]
             rest = rest.dropFirst(length)
             count += length
         }

@@ -4,7 +4,7 @@
 // and also use ranges, leases and nested transactions. Members crash, and leaders are cut off with entries that the next
 // leader replaces.
 //
-// READ NEXT  Damage.swift
+// READ NEXT  Corruption.swift
 
 import Bytes
 import Disk
@@ -67,9 +67,9 @@ final class KnownHistory {
 
     /// Keeps the log files that a member deletes.
     private func copyFiles() throws {
-        for (place, id) in cluster.ids.enumerated() {
-            if let old = members[place]["db"] { oldDatabases[place].append(old) }
-            members[place] = members[place].filter { $0.key.hasSuffix(".wal") }.merging(try files(of: id)) { _, new in
+        for (index, id) in cluster.ids.enumerated() {
+            if let old = members[index]["db"] { oldDatabases[index].append(old) }
+            members[index] = members[index].filter { $0.key.hasSuffix(".wal") }.merging(try files(of: id)) { _, new in
                 new
             }
         }

@@ -1,7 +1,7 @@
 // SalvageTests.swift: a campaign with known truth: no key is wrong or missing unless the findings say so. START HERE.
 //
 // Each seed is one history of a simulated cluster. From its files we make many directories, each with one to three
-// random damages. Half of them have lost their oldest log files, as in any cluster that has run for a while.
+// random corruptions. Half of them have lost their oldest log files, as in any cluster that has run for a while.
 //
 // READ NEXT  KnownHistory.swift
 
@@ -13,12 +13,12 @@ import Salvage
 import TestSupport
 import Testing
 
-/// Damaged files from one history.
+/// Corrupt files from one history.
 private struct Trial: CustomStringConvertible {
     var members: [MemberFiles] = []
     var backup: [UInt8]?
     var limit: Int64?
-    var damages: [Corruption] = []
+    var corruptions: [Corruption] = []
     let isPurged: Bool
 
     init(of history: KnownHistory, seed: UInt64, isIntact: Bool = false) {
@@ -27,35 +27,35 @@ private struct Trial: CustomStringConvertible {
         let chosen = (0..<random.roll(1...history.members.count)).map { ($0 + first) % history.members.count }
         isPurged = random.once(in: 2)
         members = chosen.map { history.members[$0] }
-        for place in members.indices where isPurged {
-            let logs = members[place].keys.filter { $0.hasSuffix(".wal") }.sorted()
+        for index in members.indices where isPurged {
+            let logs = members[index].keys.filter { $0.hasSuffix(".wal") }.sorted()
             // A member deletes a file only if a snapshot has replaced its entries. Both names end in an index.
-            let snapshot = members[place].keys.filter { $0.hasSuffix(".snap") }.max()?.dropFirst(17) ?? ""
+            let snapshot = members[index].keys.filter { $0.hasSuffix(".snap") }.max()?.dropFirst(17) ?? ""
             for (name, next) in zip(logs, logs.dropFirst()).prefix(random.roll(1...2))
             where next.dropFirst(17) < snapshot {
-                members[place][name] = nil
+                members[index][name] = nil
             }
         }
         for _ in 0..<(isIntact ? 0 : random.roll(1...3)) {
-            let (corruption, place) = (random.pick(Corruption.allCases), random.roll(members.count))
-            corruption.apply(to: &members[place], old: history.oldDatabases[chosen[place]], &random)
-            damages.append(corruption)
+            let (corruption, index) = (random.pick(Corruption.allCases), random.roll(members.count))
+            corruption.apply(to: &members[index], old: history.oldDatabases[chosen[index]], &random)
+            corruptions.append(corruption)
         }
         if random.once(in: 4) { backup = random.pick(history.oldDatabases[first]) }
         if random.once(in: 5) { limit = Int64(random.roll(1...Int(history.settled))) }
     }
 
     var description: String {
-        "\(damages) in \(members.count) directories, purged: \(isPurged), backup: \(backup != nil), until: \(limit ?? 0)"
+        "\(corruptions) in \(members.count) directories, purged: \(isPurged), backup: \(backup != nil), until: \(limit ?? 0)"
     }
 
     /// Why not everything can come back.
     var cause: String {
-        let hasDatabaseDamage = damages.contains { !$0.isInLog && $0 != .snapshotFiles }
-        guard damages.contains(where: \.isInLog) else {
+        let hasDatabaseCorruption = corruptions.contains { !$0.isInLog && $0 != .snapshotFiles }
+        guard corruptions.contains(where: \.isInLog) else {
             return isPurged ? "database, and the log is purged" : "database"
         }
-        return hasDatabaseDamage ? "log and database" : "log"
+        return hasDatabaseCorruption ? "log and database" : "log"
     }
 }
 
@@ -74,10 +74,10 @@ private final class KeyCounts: CustomStringConvertible {
     private var named = 0
     private var namedAndWrong = 0
 
-    func add(_ judge: Judge) {
-        let wrongKeys = judge.wrongKeys
+    func add(_ checker: OutcomeChecker) {
+        let wrongKeys = checker.wrongKeys
         wrong += wrongKeys.count
-        for (doubt, keys) in judge.outcome.findings.doubts {
+        for (doubt, keys) in checker.outcome.findings.doubts {
             if doubt.hasEvidence {
                 named += keys.count
                 namedAndWrong += keys.count { wrongKeys.contains($0.name) }
@@ -135,13 +135,13 @@ struct SalvageTests {
             Issue.record("\(name): \(error)")
             return "error"
         }
-        let judge = Judge(history: history, outcome: outcome, damages: trial.damages)
-        let verdict = judge.verdict
-        keyCounts.add(judge)
+        let checker = OutcomeChecker(history: history, outcome: outcome, corruptions: trial.corruptions)
+        let verdict = checker.verdict
+        keyCounts.add(checker)
         if case .wrong(let what) = verdict { Issue.record("\(name): \(what)") }
-        if trial.cause == "database" || trial.damages.isEmpty, history.members.count == 1 {
+        if trial.cause == "database" || trial.corruptions.isEmpty, history.members.count == 1 {
             // A deletion does not repeat its revision, so with a flipped bit it can seem to be later than the log.
-            let seemsLater = trial.damages.contains(.databaseBit) && outcome.findings.firstDoubt == "stray"
+            let seemsLater = trial.corruptions.contains(.databaseBit) && outcome.findings.firstDoubt == "stray"
             #expect(
                 verdict == .whole || (verdict == .rightButInDoubt && seemsLater),
                 "\(name): \(outcome.findings.firstDoubt)")
@@ -170,7 +170,7 @@ struct SalvageTests {
             3_012_018, 3_168_011,
             // A stale page has a key whose deletion might have been forbidden.
             4_765_028,
-            // A put repeats a pair: in a gap, and in the place of an anchor.
+            // A put repeats a key-value pair: in a gap, and in the place of an anchor.
             5_185_041, 5_260_019,
             // A put with a lease has failed, so the end of this lease has not deleted the key.
             5_190_009,
@@ -191,7 +191,10 @@ struct SalvageTests {
             let trial = Trial(of: history, seed: number)
             guard var outcome = try? Outcome(of: trial.members), !outcome.findings.doubts.isEmpty else { return false }
             outcome.findings.doubts = [:]
-            if case .wrong = Judge(history: history, outcome: outcome, damages: trial.damages).verdict { return true }
+            if case .wrong = OutcomeChecker(history: history, outcome: outcome, corruptions: trial.corruptions).verdict
+            {
+                return true
+            }
             return false
         }
         #expect(isNoticed)

@@ -330,7 +330,7 @@ struct TrapTests {
     }
 
     @Test("a put that repeats an older one does not make the log seem to reach back", arguments: [0, 7, 14])
-    func repeatedPut(place: Int) throws {
+    func repeatedPut(keyIndex: Int) throws {
         // Entries 21 to 29 are purged, and the leaf with their rows is lost. Entry 32 repeats a put of the backup.
         let keys = longKeys
         var file = try database(at: 32, keys, compacted: 16)
@@ -339,7 +339,7 @@ struct TrapTests {
         var log = WrittenLog()
         log.entry(30, put("y", "1"))
         log.entry(31, put("z", "1"))
-        log.entry(32, put(keys[place], "1"))
+        log.entry(32, put(keys[keyIndex], "1"))
         log.commit(32)
         let backup = try database(at: 20, Array(keys.prefix(15)), compacted: 16)
         let outcome = try Outcome(of: [log.files.merging(["db": file]) { $1 }], backup: backup)
@@ -364,11 +364,11 @@ struct TrapTests {
                 guard var bytes = files[name] else { continue }
                 for _ in 0..<random.roll(12) {
                     // The numbers that lead somewhere are at the beginning of a page.
-                    let place =
+                    let offset =
                         random.roll(bytes.count / 4096) * 4096 + random.roll(random.pick([16, 200, 1000, 4088]))
                     let value: UInt8 = random.pick([0, 1, 2, 0x7F, 0xFF, UInt8(random.roll(256))])
                     bytes.replaceSubrange(
-                        place..<place + 8, with: (0..<8).map { random.once(in: 2) ? value : bytes[place + $0] })
+                        offset..<offset + 8, with: (0..<8).map { random.once(in: 2) ? value : bytes[offset + $0] })
                 }
                 files[name] = bytes
             }

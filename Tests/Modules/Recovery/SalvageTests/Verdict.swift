@@ -86,13 +86,13 @@ enum Verdict: Comparable, Hashable {
     case wrong(String)
 }
 
-struct Judge {
+struct OutcomeChecker {
     let history: KnownHistory
     let outcome: Outcome
-    var damages: [Corruption] = []
+    var corruptions: [Corruption] = []
 
     private var findings: Findings { outcome.findings }
-    private var mayHide: Bool { damages.contains(where: \.canHide) }
+    private var mayHide: Bool { corruptions.contains(where: \.canHide) }
 
     /// The best verdict among the revisions that the findings allow.
     var verdict: Verdict {
@@ -111,7 +111,7 @@ struct Judge {
 
     private var allowedRevisions: [Int64] {
         let claimed = findings.revision.rawValue
-        let isShort = findings.end != .intact || damages.contains(where: \.isInLog)
+        let isShort = findings.end != .intact || corruptions.contains(where: \.isInLog)
         let candidates = (isShort ? 1 : history.settled)...history.revision
         return candidates.filter { $0 == claimed || findings.renumberedAfter != nil }
     }
@@ -134,12 +134,12 @@ struct Judge {
         let found = outcome.keys[key]
         let isUnverified = findings.unverified.contains { $0.name == key }
         if let found, !history.values.contains(found.value), doubt != .corrupt {
-            let mayBeDamaged = mayHide && (isUnverified || doubt != nil)
-            return mayBeDamaged ? .damageWithoutTrace : .wrong("the value of \(key) is invented")
+            let mayBeCorrupt = mayHide && (isUnverified || doubt != nil)
+            return mayBeCorrupt ? .damageWithoutTrace : .wrong("the value of \(key) is invented")
         }
         if let found, let truth, found.value == truth.value, found.lease == truth.lease {
             if doubt != nil || findings.renumberedAfter != nil || !findings.losses.isEmpty { return .rightButInDoubt }
-            return damages.contains(.databaseBit) ? .damageWithoutTrace : .wrong("\(key) has other numbers")
+            return corruptions.contains(.databaseBit) ? .damageWithoutTrace : .wrong("\(key) has other numbers")
         }
         if let doubt, doubt != .recounted { return .differencesReported }
         if found == nil, let written = truth?.modRevision.rawValue {
@@ -147,14 +147,14 @@ struct Judge {
                 return .differencesReported
             }
             // An older version of a leaf can lack rows, where a compaction has left no way to count them.
-            if damages.contains(.stalePage), written <= history.compacted, !findings.unverified.isEmpty {
+            if corruptions.contains(.stalePage), written <= history.compacted, !findings.unverified.isEmpty {
                 return .damageWithoutTrace
             }
             // A flipped bit in its name makes it another key.
             let isRenamed = outcome.keys.values.contains {
                 $0.modRevision == truth?.modRevision && $0.value == truth?.value
             }
-            if damages.contains(.databaseBit), isRenamed { return .damageWithoutTrace }
+            if corruptions.contains(.databaseBit), isRenamed { return .damageWithoutTrace }
         }
         if mayHide, isUnverified { return .damageWithoutTrace }
         let (ours, true_) = (found.map { "\($0.modRevision)" } ?? "none", truth.map { "\($0.modRevision)" } ?? "none")
@@ -168,7 +168,7 @@ struct Judge {
             (outcome.leases == history.leases || findings.hasLostLeases)
             && (outcome.roles == history.roles || findings.hasLostUsers)
         if isRight { return .whole }
-        return damages.contains(where: \.isInLog)
+        return corruptions.contains(where: \.isInLog)
             ? .endWithoutTrace : mayHide ? .damageWithoutTrace : .wrong("leases or roles differ")
     }
 }

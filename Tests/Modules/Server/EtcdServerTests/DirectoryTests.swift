@@ -119,8 +119,8 @@ extension Processes {
             let later = try failure { folder in
                 let file = URL(fileURLWithPath: folder[database])
                 var data = try Data(contentsOf: file)
-                while let place = data.range(of: Data("clusterVersion3.7.0".utf8)) {
-                    data.replaceSubrange(place, with: Data("clusterVersion3.8.0".utf8))
+                while let range = data.range(of: Data("clusterVersion3.7.0".utf8)) {
+                    data.replaceSubrange(range, with: Data("clusterVersion3.8.0".utf8))
                 }
                 try data.write(to: file)
             }

@@ -26,10 +26,13 @@ extension ServerProcess {
     }
 
     /// Puts many keys with a single process. Starting etcdctl for each of them would take much longer.
-    func put(_ pairs: [(key: String, value: String)]) throws {
+    func put(_ keyValues: [(key: String, value: String)]) throws {
         func base64(_ text: String) -> String { Data(text.utf8).base64EncodedString() }
-        let requests = pairs.map { pair in
-            ["-sf", "-d", #"{"key":"\#(base64(pair.key))","value":"\#(base64(pair.value))"}"#, "\(endpoint)/v3/kv/put"]
+        let requests = keyValues.map { keyValue in
+            [
+                "-sf", "-d", #"{"key":"\#(base64(keyValue.key))","value":"\#(base64(keyValue.value))"}"#,
+                "\(endpoint)/v3/kv/put",
+            ]
         }
         try runCommand(["curl"] + requests.joined(separator: ["--next"])).checked()
     }

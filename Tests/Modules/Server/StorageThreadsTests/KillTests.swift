@@ -75,8 +75,8 @@ extension OnRealFiles {
             let start = newest.map { LogPosition(term: $0.metadata.term, index: $0.metadata.index) } ?? LogPosition()
             let contents = try LogReader.read(folder["member/wal"], on: disk, from: start)
             #expect(contents.last.index.rawValue >= promised.entry, note)
-            for (place, entry) in contents.entries.enumerated() {
-                #expect(entry.index == start.index + (place + 1), note)
+            for (offset, entry) in contents.entries.enumerated() {
+                #expect(entry.index == start.index + (offset + 1), note)
                 #expect(entry.data == data(entry.index.rawValue, entry.term.rawValue), note)
             }
 

@@ -118,7 +118,7 @@ extension OnRealFiles {
             thread.stop()
             let opened = try folder.directory(segmentBytes: 4096).open()
             #expect(opened.snapshot == snapshot)
-            #expect(opened.memory.entries.count == 52)
+            #expect(opened.persistentState.entries.count == 52)
         }
 
         @Test("a disk error is reported once, and later batches are never reported as durable")

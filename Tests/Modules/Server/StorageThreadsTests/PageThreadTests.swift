@@ -116,7 +116,7 @@ extension OnRealFiles {
                 pages.stop()
             }
             var storage = try files.open()
-            #expect(storage.memory.snapshot.index == 7)
+            #expect(storage.persistentState.snapshot.index == 7)
             #expect(try storage.database.backend().applied.index == 7)
             let received = folder["member/snap/0000000000000007.snap.db"]
             #expect(try (FileSystem().status(of: received) != nil) == isInterrupted)

@@ -32,14 +32,14 @@ extension OnRealFiles {
                 buffer.append(bytes)
                 return buffer.slice()
             }
-            var pair = ByteBuffer()
-            pair.append(field(1, ByteSlice(utf8: key)))
-            pair.append(field(2, ByteSlice(utf8: value)))
+            var keyValue = ByteBuffer()
+            keyValue.append(field(1, ByteSlice(utf8: key)))
+            keyValue.append(field(2, ByteSlice(utf8: value)))
             var header = ByteBuffer()
             header.append(varint: 8)
             header.append(varint: id)
             var request = ByteBuffer()
-            request.append(field(4, pair.slice()))
+            request.append(field(4, keyValue.slice()))
             request.append(field(100, header.slice()))
             return request.slice()
         }
@@ -49,7 +49,7 @@ extension OnRealFiles {
         private struct Parts {
             let contents: LogContents
             let snapshot: Snapshot
-            let pairs: [(bucket: ByteSlice, key: ByteSlice, value: ByteSlice)]
+            let keyValues: [(bucket: ByteSlice, key: ByteSlice, value: ByteSlice)]
         }
 
         private func goldenParts(in folder: TemporaryDirectory) throws -> Parts {
@@ -64,7 +64,7 @@ extension OnRealFiles {
             let start = LogPosition(term: snapshot.metadata.term, index: snapshot.metadata.index)
             let database = try DatabaseFile.open(joinPath(snap, "db"), on: FileSystem(), reserving: 1 << 30).get()
             let version = try FrozenVersion(mapping: database.mapping.reserved, fileLength: database.mapping.count)
-            var pairs: [(bucket: ByteSlice, key: ByteSlice, value: ByteSlice)] = []
+            var keyValues: [(bucket: ByteSlice, key: ByteSlice, value: ByteSlice)] = []
             var buckets = version.root.cursor()
             try buckets.first()
             while buckets.isValid {
@@ -73,14 +73,15 @@ extension OnRealFiles {
                     var cursor = tree.cursor()
                     try cursor.first()
                     while cursor.isValid {
-                        pairs.append((name, ByteSlice(copying: cursor.key), ByteSlice(copying: cursor.value)))
+                        keyValues.append((name, ByteSlice(copying: cursor.key), ByteSlice(copying: cursor.value)))
                         try cursor.next()
                     }
-                    if !pairs.contains(where: { $0.bucket == name }) { pairs.append((name, "", "")) }
+                    if !keyValues.contains(where: { $0.bucket == name }) { keyValues.append((name, "", "")) }
                 }
                 try buckets.next()
             }
-            return Parts(contents: try LogReader.read(wal, on: disk, from: start), snapshot: snapshot, pairs: pairs)
+            return Parts(
+                contents: try LogReader.read(wal, on: disk, from: start), snapshot: snapshot, keyValues: keyValues)
         }
 
         /// Writes a data directory whose log has several files.
@@ -127,12 +128,12 @@ extension OnRealFiles {
             var file = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
             let thread = PageThread(database, in: files, report: inbox.reporter)
             var handles: [ByteSlice: BucketHandle] = [:]
-            for pair in parts.pairs {
-                if handles[pair.bucket] == nil {
-                    handles[pair.bucket] = try file.createBucket(pair.bucket.view, in: .root)
+            for keyValue in parts.keyValues {
+                if handles[keyValue.bucket] == nil {
+                    handles[keyValue.bucket] = try file.createBucket(keyValue.bucket.view, in: .root)
                 }
-                if !pair.key.isEmpty {
-                    try file.put(pair.key.view, pair.value.view, in: try #require(handles[pair.bucket]))
+                if !keyValue.key.isEmpty {
+                    try file.put(keyValue.key.view, keyValue.value.view, in: try #require(handles[keyValue.bucket]))
                 }
             }
             let batch = try #require(try file.freeze())

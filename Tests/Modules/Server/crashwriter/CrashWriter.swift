@@ -101,7 +101,7 @@ struct Miniature: ~Copyable {
         let promised = try disk.open(joinPath(directory, "promised"), .creatingIfMissing)
         var storage = try files.open(
             files.openDatabase().get(), beginningWith: FirstEntries(of: 1, in: 1, [], HardState()))
-        let (memory, database) = (storage.memory, storage.database)
+        let (persistentState, database) = (storage.persistentState, storage.database)
         let log = LogThread(try storage.beginWriting()) { inbox.put($0) }
 
         var tree = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
@@ -116,16 +116,16 @@ struct Miniature: ~Copyable {
         self.promised = promised
         self.tree = tree
         self.bucket = bucket
-        let start = memory.snapshot
-        let end = memory.entries.last.map { ($0.term, $0.index) } ?? (start.term, start.index)
-        term = max(memory.hardState.term, end.0).rawValue + 1
+        let start = persistentState.snapshot
+        let end = persistentState.entries.last.map { ($0.term, $0.index) } ?? (start.term, start.index)
+        term = max(persistentState.hardState.term, end.0).rawValue + 1
         last = end.1.rawValue
         durable = last
         snapshot = start.index.rawValue
         self.applied = applied
         appliedDurably = applied
         terms = [snapshot: start.term.rawValue]
-        for entry in memory.entries { terms[entry.index.rawValue] = entry.term.rawValue }
+        for entry in persistentState.entries { terms[entry.index.rawValue] = entry.term.rawValue }
     }
 
     private static func bucket(in tree: inout BoltFile) throws -> BucketHandle {

@@ -323,12 +323,12 @@ struct SimulatedDiskTests {
         try file.syncData()
         var random = RandomGenerator(seed: 0)
         let before = disk.afterCrash(.synced, random: &random)
-        let place = try disk.flipSomeBit(of: "a")
+        let offset = try disk.flipSomeBit(of: "a")
         for (left, what) in [(disk, "now"), (disk.afterCrash(.synced, random: &random), "after the crash")] {
             let bytes = try text(left)
             let changed = bytes.indices.filter { bytes[$0] != UInt8(ascii: "x") }
-            #expect(changed == [place], "\(what)")
-            #expect((bytes[place] ^ UInt8(ascii: "x")).nonzeroBitCount == 1)
+            #expect(changed == [offset], "\(what)")
+            #expect((bytes[offset] ^ UInt8(ascii: "x")).nonzeroBitCount == 1)
         }
         #expect(try text(before).allSatisfy { $0 == UInt8(ascii: "x") }, "an earlier crash has its own bytes (D3)")
     }
@@ -430,9 +430,10 @@ struct SimulatedDiskTests {
             for (path, content) in contents {
                 let bytes = try text(left, path)
                 if !content.wasCut { #expect(bytes.count >= content.bytes.count, "\(path), \(survival)") }
-                for place in content.bytes.indices where place < bytes.count && !content.touched.contains(place / 512) {
-                    guard bytes[place] != content.bytes[place] else { continue }
-                    Issue.record("byte \(place) of \(path) is not what was synced, \(survival)")
+                for offset in content.bytes.indices
+                where offset < bytes.count && !content.touched.contains(offset / 512) {
+                    guard bytes[offset] != content.bytes[offset] else { continue }
+                    Issue.record("byte \(offset) of \(path) is not what was synced, \(survival)")
                     return
                 }
             }

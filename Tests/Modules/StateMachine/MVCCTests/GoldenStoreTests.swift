@@ -60,7 +60,7 @@ struct GoldenStoreTests {
                     lease: LeaseID(rawValue: keyValue["lease"]?.integer() ?? 0))
             }
             #expect(mine.kvs == theirs && mine.count == range["count"]?.integer(), "at \(at)")
-            // Without values, the pairs come from the index where possible, and otherwise from the file.
+            // Without values, the key-value pairs come from the index where possible, and otherwise from the file.
             var keysOnly = request
             keysOnly.keysOnly = true
             let bare = theirs.map { keyValue in

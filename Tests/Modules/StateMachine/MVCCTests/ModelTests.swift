@@ -209,8 +209,8 @@ private final class Trial {
         #expect(fixture.store.revision.rawValue == model.revision, "\(label)")
         // A compaction during the response may have removed them.
         guard model.compacted < model.revision else { return }
-        for (place, change) in fixture.changes.enumerated() {
-            let record = model.history[model.history.count - fixture.changes.count + place]
+        for (index, change) in fixture.changes.enumerated() {
+            let record = model.history[model.history.count - fixture.changes.count + index]
             #expect(change.revision.main.rawValue == record.main && change.revision.sub == record.sub, "\(label)")
             #expect(
                 change.isDelete == (record.keyValue == nil) && change.lease == record.keyValue?.lease ?? .none,

@@ -16,7 +16,7 @@ import Testing
         try fixture.put("a", "1")
         try fixture.put("b", "2")
         try fixture.delete("a")
-        #expect(try Store.raiseRevision(by: 100, in: &fixture.backend) == 104)
+        #expect(try Store.bumpRevision(by: 100, in: &fixture.backend) == 104)
         try fixture.commit()
 
         let restored = try fixture.restarted()

@@ -119,10 +119,10 @@ struct RequestCheckTests {
         // 64 nested transactions with 63 deletions or puts each: 4,032 operations without overlaps.
         let inner = (0..<64).map { number in
             txn(
-                (0..<63).map { place in
-                    place % 2 == 0
-                        ? put("\(number)/\(place)")
-                        : delete("\(number)/\(place)", ByteSlice(utf8: "\(number)/\(place)!"))
+                (0..<63).map { index in
+                    index % 2 == 0
+                        ? put("\(number)/\(index)")
+                        : delete("\(number)/\(index)", ByteSlice(utf8: "\(number)/\(index)!"))
                 })
         }
         #expect(try check(inner) == nil)

@@ -114,8 +114,8 @@ struct StateMachineTests {
         ]
         let entries =
             [Self.add(1, at: 1), Self.add(2, at: 2)]
-            + commands.enumerated().map { place, command in
-                let index = UInt64(place + 3)
+            + commands.enumerated().map { offset, command in
+                let index = UInt64(offset + 3)
                 let request = InternalRaftRequest(command: command, header: RequestHeader(id: index))
                 return Entry(term: 1, index: LogIndex(rawValue: index), data: request.encoded())
             }

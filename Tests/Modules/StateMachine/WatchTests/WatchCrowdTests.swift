@@ -370,7 +370,7 @@ struct WatchCrowdTests {
         for id in 1...5_000 as ClosedRange<Int64> {
             try #require(try send(.cancelRequest(WatchCancelRequest(watchID: id)))?.canceled == true)
         }
-        rig.hub.checkRules()
+        rig.hub.checkInvariants()
         #expect(rig.hub.counts.watchers == 0)
     }
 
@@ -403,10 +403,10 @@ struct WatchCrowdTests {
             _ = try rig.hub.notify(rig.store, rig.backend, rig.header, &budget, limit: .max)
         }
         #expect(rig.hub.replies.count == puts)
-        rig.hub.checkRules()
+        rig.hub.checkInvariants()
         let closed = cpuTime { rig.close(1) }
         #expect(rig.hub.counts.watchers == 0)
-        rig.hub.checkRules()
+        rig.hub.checkInvariants()
         guard WatchSettings.isBenchmark else { return }
         print(
             "100,000 watchers of a key each: \(each) bytes allocated, \(resident) resident; CPU time: created ",

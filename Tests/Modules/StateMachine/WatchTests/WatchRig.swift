@@ -200,7 +200,7 @@ final class WatchRig {
         var budget = Budget(limit)
         try body(&budget)
         spent = budget.spent
-        hub.checkRules()
+        hub.checkInvariants()
         var streams: Set<WatchStreamID> = []
         while let reply = hub.replies.popFirst() {
             let message = bytes(of: reply)

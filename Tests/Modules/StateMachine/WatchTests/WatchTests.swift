@@ -97,7 +97,7 @@ struct WatchTests {
         #expect(rig.hub.counts.watchers == 6 && rig.hub.streamCount == 2)
         rig.close(1)
         #expect(rig.hub.counts.watchers == 1 && rig.hub.streamCount == 1)
-        rig.hub.checkRules()
+        rig.hub.checkInvariants()
     }
 
     @Test("cancelling a watcher gets one response and stops its events; an unknown ID gets no response")
@@ -225,7 +225,7 @@ struct WatchTests {
         try rig.cancel(0)
         try rig.cancel(0)
         #expect(rig.take().map(\.canceled) == [false, true])
-        rig.hub.checkRules()
+        rig.hub.checkInvariants()
     }
 
     @Test("a compaction cancels only lagging watchers that still need the deleted revisions")
@@ -368,7 +368,7 @@ struct WatchProgressTests {
             var slice = Budget(20)
             let result = rig.hub.close(1, &slice)
             #expect((result == .finished) == isClosed && rig.hub.counts.watchers == left)
-            rig.hub.checkRules()
+            rig.hub.checkInvariants()
         }
     }
 

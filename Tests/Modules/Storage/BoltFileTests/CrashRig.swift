@@ -82,7 +82,7 @@ final class CrashRig {
         for name in Self.names { buckets.append(try tree.createBucket(name.view)) }
         self.buckets = buckets
         if bug == .pageReusedTooEarly { tree.plantEarlyReuse() }
-        if bug == .shortenedTooEarly { tree.plantEarlyShortening() }
+        if bug == .shortenedTooEarly { tree.plantEarlyTruncation() }
         // The first commit creates the buckets. Crashes are simulated after it.
         if let batch = try tree.freeze() {
             try executeAtOnce(batch)

@@ -23,8 +23,10 @@ struct GoldenTests {
             let found = try tree.everything()
             #expect(found.count == entries.count, "\(bucket.name)")
             for (entry, found) in zip(entries, found) {
-                let pair = try #require(entry.elements).compactMap { $0.string.flatMap { ByteSlice(hex: $0)?.array } }
-                #expect(pair == [found.key, found.value], "\(bucket.name)")
+                let keyValue = try #require(entry.elements).compactMap {
+                    $0.string.flatMap { ByteSlice(hex: $0)?.array }
+                }
+                #expect(keyValue == [found.key, found.value], "\(bucket.name)")
             }
         }
     }

@@ -42,10 +42,10 @@ struct RecordingDisk: Disk {
             try inner.write(bytes, at: offset)
         }
         func write(gathering pieces: [ByteView], at offset: Int) throws(DiskError) {
-            var place = offset
+            var pieceOffset = offset
             for piece in pieces {
-                try write(piece, at: place)
-                place += piece.count
+                try write(piece, at: pieceOffset)
+                pieceOffset += piece.count
             }
         }
         func syncData() throws(DiskError) { try inner.syncData() }

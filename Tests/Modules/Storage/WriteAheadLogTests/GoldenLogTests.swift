@@ -19,9 +19,9 @@ struct GoldenLogTests {
         var lines: [String] = []
         let segments = try LogReader.segments(in: directory, on: disk, reachingBackTo: nil)
         _ = try LogReader.walk(segments, in: directory, on: disk) { (segment, record) throws(LogError) in
-            let place = "\(segment) @\(record.offset) len=\(record.recordBytes) pad=\(record.paddingBytes)"
+            let location = "\(segment) @\(record.offset) len=\(record.recordBytes) pad=\(record.paddingBytes)"
             let sum = String(record.checksum, radix: 16)
-            let head = "\(place) crc=\(String(repeating: "0", count: 8 - sum.count))\(sum) \(record.type)"
+            let head = "\(location) crc=\(String(repeating: "0", count: 8 - sum.count))\(sum) \(record.type)"
             lines.append((head + " " + numbers(record)).trimmingCharacters(in: .whitespaces))
         }
         return lines
@@ -172,9 +172,9 @@ struct GoldenLogTests {
         } catch {
             #expect(!starts, "a real etcd accepts this log: \(error)")
             let reason = row[7...].joined(separator: " ")
-            guard case .corrupt(let found, let place)? = error as? LogError else { throw error }
+            guard case .corrupt(let found, let location)? = error as? LogError else { throw error }
             #expect(found.name == (reason.contains("crc mismatch") ? "changed-bytes" : "absurd-length"))
-            #expect(place.offset == end)
+            #expect(location.offset == end)
             #expect(try LogFixture.bytes(of: segments[0].description, on: disk) == before)
         }
     }

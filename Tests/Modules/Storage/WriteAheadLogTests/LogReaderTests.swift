@@ -122,7 +122,7 @@ struct LogReaderTests {
         )
             -> LogInconsistency?
         {
-            do { _ = try read(from: start, body) } catch LogError.disordered(let disorder, _, _) {
+            do { _ = try read(from: start, body) } catch LogError.inconsistent(let disorder, _, _) {
                 return disorder
             } catch {}
             return nil
@@ -161,7 +161,7 @@ struct LogReaderTests {
         #expect(names.count > 3)
         try disk.remove(joinPath(LogFixture.directory, names[2].description))
         let error = #expect(throws: LogError.self) { try LogReader.read(LogFixture.directory, on: disk) }
-        guard case .disordered(.fileMissing(sequence: 2), _, _)? = error else {
+        guard case .inconsistent(.fileMissing(sequence: 2), _, _)? = error else {
             return #expect(Bool(false), "\(error!)")
         }
     }
@@ -183,7 +183,7 @@ struct LogReaderTests {
         bytes.appendFrame(.metadata, stranger.view, continuing: &checksum)
         try LogFixture.replace(names[1].description, with: bytes.view.array, on: disk)
         let error = #expect(throws: LogError.self) { try LogReader.read(LogFixture.directory, on: disk) }
-        guard case .disordered(.metadataDiffers, _, _)? = error else { return #expect(Bool(false), "\(error!)") }
+        guard case .inconsistent(.metadataDiffers, _, _)? = error else { return #expect(Bool(false), "\(error!)") }
     }
 
     @Test(

@@ -14,9 +14,9 @@ struct RecoveryTableTests {
     func total() {
         var used: Set<String> = []
         for finding in Finding.allCases {
-            for place in SegmentPosition.allCases {
-                let rows = Recovery.table.filter { $0.findings.contains(finding) && $0.positions.contains(place) }
-                #expect(rows.count == 1, "\(finding) in the \(place)")
+            for position in SegmentPosition.allCases {
+                let rows = Recovery.table.filter { $0.findings.contains(finding) && $0.positions.contains(position) }
+                #expect(rows.count == 1, "\(finding) in the \(position)")
                 used.formUnion(rows.map(\.name))
             }
         }
@@ -94,10 +94,10 @@ struct RecoveryTableTests {
         let row = try #require(Recovery.table.first { $0.name == name })
         if row.verdict == .reject {
             let error = #expect(throws: LogError.self) { _ = try LogFixture.open(on: disk) }
-            guard case .corrupt(let found, let place)? = error else { return #expect(Bool(false), "\(error!)") }
+            guard case .corrupt(let found, let location)? = error else { return #expect(Bool(false), "\(error!)") }
             #expect(found.name == name)
-            #expect(place.file == file)
-            #expect(place.offset == (corruption == .brokenChain ? 0 : last))
+            #expect(location.file == file)
+            #expect(location.offset == (corruption == .brokenChain ? 0 : last))
             // The error explains the problem and the remedy, and the file is unchanged.
             #expect("\(error!)".contains(row.meaning) && "\(error!)".contains(row.remedy))
             #expect(try LogFixture.bytes(of: file, on: disk) == bytes)
@@ -150,13 +150,13 @@ struct RecoveryTableTests {
         switch (corruption, result) {
         case (.none, .success(let contents)), (.cutAfterLast, .success(let contents)):
             #expect(contents.entries.count == 22)
-        case (.brokenChain, .failure(LogError.corrupt(let found, let place))):
+        case (.brokenChain, .failure(LogError.corrupt(let found, let location))):
             // This is the first file that is read, so its first checksum is not compared. The next record does not
             // match it.
-            #expect(found.name == "changed-bytes" && place.offset == 16)
-        case (_, .failure(LogError.corrupt(let found, let place))):
-            #expect(row.verdict == .reject && found.name == name && place.file == file)
-            #expect(place.offset == (corruption == .garbageAfterEnd ? end : last))
+            #expect(found.name == "changed-bytes" && location.offset == 16)
+        case (_, .failure(LogError.corrupt(let found, let location))):
+            #expect(row.verdict == .reject && found.name == name && location.file == file)
+            #expect(location.offset == (corruption == .garbageAfterEnd ? end : last))
             #expect(try LogFixture.bytes(of: file, on: disk) == bytes)
         default: #expect(Bool(false), "\(corruption): \(result)")
         }

@@ -61,13 +61,13 @@ struct SyncMarkTests {
         let intact = try LogReader.read(LogFixture.directory, on: disk)
         let bytes = try LogFixture.bytes(of: name, on: disk)
         let file = try disk.open(joinPath(LogFixture.directory, name), .writing)
-        for place in (starts[3] - 80)..<(starts[3] + 80) {
+        for offset in (starts[3] - 80)..<(starts[3] + 80) {
             for bit in 0..<8 {
-                try file.write([bytes[place] ^ 1 << bit], at: place)
+                try file.write([bytes[offset] ^ 1 << bit], at: offset)
                 guard let read = try? LogReader.read(LogFixture.directory, on: disk) else { continue }
-                #expect(read.entries == intact.entries && read.state == intact.state, "byte \(place), bit \(bit)")
+                #expect(read.entries == intact.entries && read.state == intact.state, "byte \(offset), bit \(bit)")
             }
-            try file.write([bytes[place]], at: place)
+            try file.write([bytes[offset]], at: offset)
         }
     }
 

@@ -20,9 +20,9 @@ struct BcryptTests {
         #expect(!Bcrypt.matches(wrong.view, stored: stored))
         #expect(Bcrypt.cost(of: stored) == 6)
         // If one character is missing, the hash is rejected.
-        for place in [7, 20, 45, 59] {
+        for offset in [7, 20, 45, 59] {
             var short = stored
-            short.remove(at: short.index(short.startIndex, offsetBy: place))
+            short.remove(at: short.index(short.startIndex, offsetBy: offset))
             #expect(!Bcrypt.matches(right.view, stored: short))
         }
     }

@@ -35,8 +35,8 @@ struct DiskContractTests {
         try simulated.createDirectory("/root", permissions: .privateDirectory)
         let onReal = RandomCalls(disk: FileSystem(), root: directory.path, seed: UInt64(seed)).run(calls: 400)
         let onSimulated = RandomCalls(disk: simulated, root: "/root", seed: UInt64(seed)).run(calls: 400)
-        for (place, (real, simulated)) in zip(onReal, onSimulated).enumerated() where real != simulated {
-            Issue.record("call \(place): real disk: \(real), simulated disk: \(simulated)")
+        for (index, (real, simulated)) in zip(onReal, onSimulated).enumerated() where real != simulated {
+            Issue.record("call \(index): real disk: \(real), simulated disk: \(simulated)")
             return
         }
         #expect(onReal.count == 400 && onSimulated.count == 400)

@@ -68,15 +68,15 @@ internal import Testing
         #expect(Self.text(try Self.ask(Self.fields + [("k", "v")], ends))?.last == "k: v")
         #expect(try Self.ask(Self.fields + [("connection", "close")], ends) == nil)
         #expect(try Self.ask(Self.fields + [(":path", "/b")], ends) == nil, "a path is given once")
-        for place in Self.fields.indices {
+        for index in Self.fields.indices {
             for isName in [true, false] {
                 var other = Self.fields
-                if isName { other[place].0 += "x" } else { other[place].1 += "x" }
+                if isName { other[index].0 += "x" } else { other[index].1 += "x" }
                 // An unknown pseudo-header field, or `te` with another value, makes the request malformed.
-                let isProper = isName ? place == 4 : place < 4
+                let isProper = isName ? index == 4 : index < 4
                 let received = try Self.ask(other, ends)
                 #expect(
-                    Self.text(received) == (isProper ? other.map { "\($0.0): \($0.1)" } : nil), "\(place) \(isName)")
+                    Self.text(received) == (isProper ? other.map { "\($0.0): \($0.1)" } : nil), "\(index) \(isName)")
             }
             #expect(Self.text(try Self.ask(Self.fields, ends)) == Self.text(known))
         }

@@ -37,10 +37,10 @@ struct SignatureTests {
         #expect(Data(signature.array).base64EncodedString() == "dBjftJeZ4CVP+mB92K27uhbUJU1p1r/wW1gFWFOEjXk=")
         #expect(signer.isValid(signature.view, for: text.view))
         #expect(!signer.isValid(signature.view.prefix(31), for: text.view))
-        for place in 0..<signature.count {
+        for offset in 0..<signature.count {
             for bit in 0..<8 {
                 var corrupt = signature.array
-                corrupt[place] ^= 1 << bit
+                corrupt[offset] ^= 1 << bit
                 let changed = ByteSlice(corrupt)
                 #expect(!signer.isValid(changed.view, for: text.view))
             }

@@ -53,7 +53,7 @@ struct TraceFilesTests {
         #expect(times.count == 5000)
         #expect(zip(times, times.dropFirst()).allSatisfy { $0.monotonic <= $1.monotonic })
         #expect(times.allSatisfy { $0.wall > before - 1_000_000_000 && $0.wall < before + 60_000_000_000 })
-        for place in written.indices { written[place].time = nil }
+        for index in written.indices { written[index].time = nil }
         #expect(written == memory.records)
     }
 
@@ -81,17 +81,17 @@ struct TraceFilesTests {
         let simulated = SimulatedDisk(random: RandomGenerator(seed: 1))
         let names = TraceNames(member: Self.member, directory: "trace")
         var given = BootEpoch(rawValue: 0)
-        var judged = 0
+        var checked = 0
         simulated.atCrashPoint = { [unowned simulated] _ in
-            for (place, survival) in Survival.all.enumerated() {
-                var random = RandomGenerator(seed: UInt64(place))
+            for (index, survival) in Survival.all.enumerated() {
+                var random = RandomGenerator(seed: UInt64(index))
                 let next = try? names.countStart(on: simulated.afterCrash(survival, random: &random))
                 #expect(next.map { $0 > given } == true, "\(survival)")
-                judged += 1
+                checked += 1
             }
         }
         for _ in 0..<5 { given = try names.countStart(on: simulated) }
-        #expect(given.rawValue == 5 && judged > 60)
+        #expect(given.rawValue == 5 && checked > 60)
     }
 
     /// With the large ring, the thread finds more events than fit into one file.
@@ -152,13 +152,13 @@ struct TraceFilesTests {
     /// Checks that sequence numbers are missing only where a `gap` event lists them.
     private func checkComplete(_ records: [TraceRecord], through last: UInt64, fromTheBeginning: Bool) throws {
         var next = fromTheBeginning ? 1 : try #require(records.first?.sequence.rawValue)
-        for (place, record) in records.enumerated() {
+        for (index, record) in records.enumerated() {
             guard case .gap(let gap) = record.event else {
-                #expect(record.sequence.rawValue == next, "at \(place)")
+                #expect(record.sequence.rawValue == next, "at \(index)")
                 next = record.sequence.rawValue + 1
                 continue
             }
-            #expect(gap.first.rawValue == next || (place == 0 && !fromTheBeginning))
+            #expect(gap.first.rawValue == next || (index == 0 && !fromTheBeginning))
             #expect(gap.last >= gap.first && record.sequence == gap.last)
             next = gap.last.rawValue + 1
         }

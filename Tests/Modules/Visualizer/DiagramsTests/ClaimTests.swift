@@ -28,15 +28,15 @@ struct ClaimTests {
             let isWhole = part == 0
             let history = Played.history(
                 isWhole ? run.records : run.cutTraces(seed: seed * 10 + UInt64(part)), isComplete: false)
-            let judge = Judge(run: run, history: history)
+            let checker = ClaimChecker(run: run, history: history)
             for (kind, filter) in Self.choices(history, seed: seed) {
                 var request = PictureRequest(history)
                 request.filter = filter
                 guard let picture = try? kind.draw(request, width: 100) else { continue }
                 for claim in picture.claims {
-                    counts[Judge.name(of: claim), default: 0] += 1
+                    counts[ClaimChecker.name(of: claim), default: 0] += 1
                     // The values in an `#expect` would fill megabytes.
-                    if judge.isTrue(claim) { continue }
+                    if checker.isTrue(claim) { continue }
                     Issue.record("\(kind) of \(isWhole ? "complete" : "cut") traces \(part): \(claim)")
                 }
             }
@@ -93,26 +93,26 @@ struct ClaimTests {
     func planted() throws {
         let run = ObservedRun(seed: 1)
         let history = Played.history(run.records, isComplete: false)
-        let judge = Judge(run: run, history: history)
+        let checker = ClaimChecker(run: run, history: history)
         let picture = try PictureKind.write.draw(PictureRequest(history), width: 100)
         for case .committed(let index, let term, let holders, let event) in picture.claims {
-            #expect(judge.isTrue(.committed(index, term, on: holders, at: event)))
-            #expect(!judge.isTrue(.committed(index, term, on: [holders[0]], at: event)), "one member is no majority")
-            #expect(!judge.isTrue(.committed(index, Term(rawValue: term.rawValue + 1), on: holders, at: event)))
-            #expect(!judge.isTrue(.overwritten(index, term)))
+            #expect(checker.isTrue(.committed(index, term, on: holders, at: event)))
+            #expect(!checker.isTrue(.committed(index, term, on: [holders[0]], at: event)), "one member is no majority")
+            #expect(!checker.isTrue(.committed(index, Term(rawValue: term.rawValue + 1), on: holders, at: event)))
+            #expect(!checker.isTrue(.overwritten(index, term)))
         }
         let received = try #require((0..<history.count).first { history.message(sentAt: $0)?.fate == .received })
-        #expect(!judge.isTrue(.message(.lost, at: received)) && judge.isTrue(.message(.received, at: received)))
+        #expect(!checker.isTrue(.message(.lost, at: received)) && checker.isTrue(.message(.received, at: received)))
         let (term, leader) = try #require(run.leaders.first)
         let other = try #require(run.samples[0].keys.first { $0 != leader })
-        #expect(!judge.isTrue(.leads(other, term, at: nil)) && !judge.isTrue(.elected(leader, term, false)))
-        #expect(!judge.isTrue(.inactive(leader, .down, at: received)))
-        #expect(!judge.isTrue(.confirmed(leader, by: [leader], at: received)))
+        #expect(!checker.isTrue(.leads(other, term, at: nil)) && !checker.isTrue(.elected(leader, term, false)))
+        #expect(!checker.isTrue(.inactive(leader, .down, at: received)))
+        #expect(!checker.isTrue(.confirmed(leader, by: [leader], at: received)))
     }
 }
 
 /// Compares the statements of pictures with a run.
-struct Judge {
+struct ClaimChecker {
     let run: ObservedRun
     let history: CausalHistory
 

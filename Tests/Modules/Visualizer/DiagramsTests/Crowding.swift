@@ -20,22 +20,22 @@ struct Crowding {
     private(set) var arrows: [(from: Point, to: Point)] = []
 
     init(_ dot: String) {
-        var places: [Int: Point] = [:]
+        var positions: [Int: Point] = [:]
         for line in dot.split(separator: "\n") {
             if let node = line.firstMatch(
                 of: /^ *n(\d+) \[pos="(-?[\d.]+),(-?[\d.]+)", width=([\d.]+), height=([\d.]+)/)
             {
-                let place = Point(Double(node.2)!, -Double(node.3)!)
+                let center = Point(Double(node.2)!, -Double(node.3)!)
                 let (width, height) = (Double(node.4)! * 72, Double(node.5)! * 72)
-                places[Int(node.1)!] = place
+                positions[Int(node.1)!] = center
                 // The box of a text is slightly larger than the letters.
-                let letters = Rectangle(center: place, width: width - 4, height: height - 3)
+                let letters = Rectangle(center: center, width: width - 4, height: height - 3)
                 let isWord = line.contains("shape=plaintext")
                 if isWord, line.contains("class=\"note") || line.contains("class=\"message") {
                     words.append(Shape(area: letters, words: Self.label(line)))
                 }
             } else if let edge = line.firstMatch(of: /^ *n(\d+) -> n(\d+) .*class="message/),
-                let from = places[Int(edge.1)!], let to = places[Int(edge.2)!]
+                let from = positions[Int(edge.1)!], let to = positions[Int(edge.2)!]
             {
                 arrows.append((from, to))
             }

@@ -99,7 +99,7 @@ struct DemoPicturesTests {
         let lost = records[..<crash].indices.filter { records[$0].member == records[crash].member }.suffix(40)
         var rest = records
         rest[crash].sequence = records[lost[lost.startIndex]].sequence
-        for place in lost.reversed() { rest.remove(at: place) }
+        for index in lost.reversed() { rest.remove(at: index) }
         let history = Played.history(rest)
         for kind in [PictureKind.election, .replication, .timeline] {
             let text = try kind.draw(PictureRequest(history), width: 200).text.plain
@@ -273,10 +273,10 @@ struct DemoPicturesTests {
             return Set(history.tallies(in: history.elections.flatMap(\.steps)).flatMap(\.claims))
         }
         for (number, skews) in [[0, 0, 0], [0, hour, -2 * hour], [9 * hour, -hour, 1]].enumerated() {
-            let stamped = records.enumerated().map { place, record in
+            let stamped = records.enumerated().map { index, record in
                 var record = record
                 // In the third run, all clocks run backwards.
-                let run = Int64(place) * 1_000_000 * (number == 2 ? -1 : 1)
+                let run = Int64(index) * 1_000_000 * (number == 2 ? -1 : 1)
                 let wall = 1_800_000_000_000_000_000 + skews[Int(record.member.rawValue) % 3] + run
                 record.time = TraceTime(monotonic: UInt64(bitPattern: wall), wall: wall)
                 return record

@@ -222,10 +222,10 @@ struct LayoutTests {
     @Test("members with the same name are shown with their IDs, and a filter selects all of them")
     func sameName() throws {
         var records = try Played.records("leader-dies")
-        for place in records.indices where records[place].member == 3 {
-            guard case .memberStarted(var started) = records[place].event else { continue }
+        for index in records.indices where records[index].member == 3 {
+            guard case .memberStarted(var started) = records[index].event else { continue }
             started.name = "n2"
-            records[place].event = .memberStarted(started)
+            records[index].event = .memberStarted(started)
         }
         let history = Played.history(records)
         #expect(try text(.timeline, history, Filter()).contains("n2:3 becomes leader in term 3"))
@@ -235,10 +235,10 @@ struct LayoutTests {
     @Test("a vote is rejected because of an old log, whatever the member voted for before")
     func rejectedPreVote() throws {
         var records = try Played.records("leader-dies")
-        for place in records.indices {
-            guard case .voteDecided(var reply) = records[place].event, reply.pre, reply.vote == 1 else { continue }
+        for index in records.indices {
+            guard case .voteDecided(var reply) = records[index].event, reply.pre, reply.vote == 1 else { continue }
             (reply.granted, reply.lastTerm, reply.lastIndex) = (false, 1, 1)
-            records[place].event = .voteDecided(reply)
+            records[index].event = .voteDecided(reply)
         }
         let timeline = try text(.timeline, Played.history(records), Filter())
         #expect(timeline.contains("n2 rejects n3: its log, which ends at 1/1"))

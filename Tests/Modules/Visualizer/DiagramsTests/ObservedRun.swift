@@ -28,7 +28,7 @@ final class ObservedRun {
         var members: [MemberID]
     }
 
-    struct Place: Hashable {
+    struct MemberEntry: Hashable {
         var member: MemberID
         var index: LogIndex
         var term: Term
@@ -46,7 +46,7 @@ final class ObservedRun {
     /// The terms of all committed entries.
     private(set) var committed: [LogIndex: Term] = [:]
     /// The millisecond after which an entry was on a member's disk.
-    private(set) var durable: [Place: Int] = [:]
+    private(set) var durable: [MemberEntry: Int] = [:]
     private(set) var leaders: [Term: MemberID] = [:]
     private(set) var votes: [Vote: MemberID] = [:]
     /// The messages that arrived.
@@ -134,14 +134,14 @@ final class ObservedRun {
             // A repair may have replaced entries that were durable before.
             let first = min(old.durable, raft.log.durable).rawValue
             for index in (first > 20 ? first - 20 : 0)..<raft.log.durable.rawValue {
-                let place = LogIndex(rawValue: index + 1)
-                guard let term = raft.log.term(at: place) else { continue }
-                let entry = Place(member: id, index: place, term: term)
+                let logIndex = LogIndex(rawValue: index + 1)
+                guard let term = raft.log.term(at: logIndex) else { continue }
+                let entry = MemberEntry(member: id, index: logIndex, term: term)
                 durable[entry] = durable[entry] ?? cluster.now
             }
             for index in old.committed.rawValue..<max(old.committed.rawValue, raft.log.committed.rawValue) {
-                let place = LogIndex(rawValue: index + 1)
-                if let term = raft.log.term(at: place) { committed[place] = term }
+                let logIndex = LogIndex(rawValue: index + 1)
+                if let term = raft.log.term(at: logIndex) { committed[logIndex] = term }
             }
             known[id] = (raft.log.durable, raft.log.committed)
         }

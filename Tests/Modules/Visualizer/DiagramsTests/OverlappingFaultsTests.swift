@@ -56,7 +56,7 @@ struct OverlappingFaultsTests {
         let crash = try #require(records.firstIndex { FaultInjected.payload(of: $0.event) != nil })
         let lost = records[..<crash].indices.filter { records[$0].member == records[crash].member }.suffix(18)
         records[crash].sequence = records[lost[lost.startIndex]].sequence
-        for place in lost.reversed() { records.remove(at: place) }
+        for index in lost.reversed() { records.remove(at: index) }
         let picture = try words(.election, records)
         #expect(picture.hasPrefix("n2 crashed.") && !picture.contains("`put x"))
     }
@@ -101,7 +101,7 @@ struct OverlappingFaultsTests {
     }
 
     @Test("a short lack of a majority appears with its length")
-    func shortShortage() throws {
+    func briefQuorumLoss() throws {
         let picture = try words(.election, records("crash n2; tick 20; crash n3; run 100; restart n3; tick 20"))
         #expect(picture.contains("For 100 ms, no 2 of them were both working and connected."))
     }
@@ -200,7 +200,7 @@ struct OverlappingFaultsTests {
     }
 
     @Test("a time without a majority is drawn, although an election came before it and none after it")
-    func laterShortage() throws {
+    func laterQuorumLoss() throws {
         let run = try records("crash n1; tick 30; pause n2; pause n3; tick 5; resume n2; resume n3; tick 3")
         #expect(try words(.election, run).contains("no 2 of them were both working and connected"))
     }
@@ -323,7 +323,7 @@ struct OverlappingFaultsTests {
     }
 
     @Test("the faults of a removed member do not appear in later pictures, and do not seem to end")
-    func removedWhileCutOff() throws {
+    func removedWhilePartitioned() throws {
         let run = try records(
             "partition n3 | n1 n2; tick 25; change n1 -n3; tick 3; crash n3; tick 3; "
                 + "disk n1 hangs; put n1 x=1; tick 3; disk n1 normal; tick 3")

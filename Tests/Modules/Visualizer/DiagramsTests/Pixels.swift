@@ -36,20 +36,20 @@ struct Pixels {
     /// Decodes a PNG with 8 bits per channel.
     init(png: ByteView) throws {
         func number(_ at: Int) -> Int { Int(png.bigEndian(at: at, as: UInt32.self)) }
-        var place = 8
+        var offset = 8
         var packed: [UInt8] = []
         var channels = 0
-        while place + 12 <= png.count {
-            let (size, kind) = (number(place), number(place + 4))
+        while offset + 12 <= png.count {
+            let (size, kind) = (number(offset), number(offset + 4))
             if kind == 0x4948_4452 {
-                width = number(place + 8)
-                height = number(place + 12)
-                guard png[place + 16] == 8 else { throw PixelError(reason: "\(png[place + 16]) bits a channel") }
-                channels = [0: 1, 2: 3, 4: 2, 6: 4][png[place + 17]] ?? 0
+                width = number(offset + 8)
+                height = number(offset + 12)
+                guard png[offset + 16] == 8 else { throw PixelError(reason: "\(png[offset + 16]) bits a channel") }
+                channels = [0: 1, 2: 3, 4: 2, 6: 4][png[offset + 17]] ?? 0
             } else if kind == 0x4944_4154 {
-                for byte in place + 8..<place + 8 + size { packed.append(png[byte]) }
+                for byte in offset + 8..<offset + 8 + size { packed.append(png[byte]) }
             }
-            place += 12 + size
+            offset += 12 + size
         }
         guard channels >= 3 else { throw PixelError(reason: "no colours") }
         var unpacking = Unpacking(bytes: packed)
@@ -104,7 +104,7 @@ struct PixelError: Error { var reason: String }
 /// Decodes a zlib stream with stored blocks and blocks with dynamic Huffman codes.
 private struct Unpacking {
     let bytes: [UInt8]
-    private var place = 2
+    private var offset = 2
     private var bits: UInt32 = 0
     private var count = 0
     private var output: [UInt8] = []
@@ -113,9 +113,9 @@ private struct Unpacking {
 
     private mutating func process(_ wanted: Int) throws -> Int {
         while count < wanted {
-            guard place < bytes.count else { throw PixelError(reason: "the stream ends too early") }
-            bits |= UInt32(bytes[place]) << UInt32(count)
-            place += 1
+            guard offset < bytes.count else { throw PixelError(reason: "the stream ends too early") }
+            bits |= UInt32(bytes[offset]) << UInt32(count)
+            offset += 1
             count += 8
         }
         defer {
@@ -156,9 +156,9 @@ private struct Unpacking {
             switch try process(2) {
             case 0:
                 (bits, count) = (0, 0)
-                let length = Int(bytes[place]) | Int(bytes[place + 1]) << 8
-                output += bytes[place + 4..<place + 4 + length]
-                place += 4 + length
+                let length = Int(bytes[offset]) | Int(bytes[offset + 1]) << 8
+                output += bytes[offset + 4..<offset + 4 + length]
+                offset += 4 + length
             case 1:
                 let lengths = (0..<288).map { $0 < 144 ? 8 : $0 < 256 ? 9 : $0 < 280 ? 7 : 8 }
                 try block(Code(lengths), Code([Int](repeating: 5, count: 30)))
@@ -173,8 +173,8 @@ private struct Unpacking {
     private mutating func describedBlock() throws {
         let (literals, distances, words) = (try process(5) + 257, try process(5) + 1, try process(4) + 4)
         var lengths = [Int](repeating: 0, count: 19)
-        for place in [16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15].prefix(words) {
-            lengths[place] = try process(3)
+        for index in [16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15].prefix(words) {
+            lengths[index] = try process(3)
         }
         let code = Code(lengths)
         var all: [Int] = []

@@ -40,7 +40,7 @@ struct PlainPicturesTests {
         for records in [run.records, run.cutTraces(seed: seed)] {
             var request = PictureRequest(Played.history(records, isComplete: false))
             request.level = level
-            let judge = Judge(run: run, history: request.history)
+            let checker = ClaimChecker(run: run, history: request.history)
             var choices = [PictureKind.election, .replication, .write, .read, .mvcc].map { ($0, request) }
             for episode in RunSummary(request.history).episodes.prefix(8) {
                 var chosen = request
@@ -58,9 +58,9 @@ struct PlainPicturesTests {
             }
             for (kind, request) in choices {
                 guard let picture = try? kind.draw(request, width: 80) else { continue }
-                let wrong = picture.claims.filter { !judge.isTrue($0) }.map { "\($0)" } + Self.excesses(of: picture)
+                let wrong = picture.claims.filter { !checker.isTrue($0) }.map { "\($0)" } + Self.excesses(of: picture)
                 if !wrong.isEmpty { Issue.record("\(wrong) in\n\(picture.text.plain)") }
-                stated.formUnion(picture.claims.map(Judge.name))
+                stated.formUnion(picture.claims.map(ClaimChecker.name))
             }
         }
         // These seeds show that the check is not empty. In other runs, the episodes may have no committed entry.

@@ -164,14 +164,14 @@ enum SampleHistories {
         for node in nodes { node.tracer.emit(role(node.id, leader: ids[0])) }
         let name = nodes[0].propose(.put, [("x", "3")])
         var sent: [TraceMessage] = []
-        for (place, node) in nodes.dropFirst().enumerated() {
+        for (index, node) in nodes.dropFirst().enumerated() {
             var message = TraceMessage()
             (message.type, message.from, message.to, message.term) = (.app, ids[0], node.id, 2)
             (message.index, message.entries, message.sizeBytes) = (4, 1, 30)
             nodes[0].wait(2)
             nodes[0].tracer.emit(
                 RaftMessageSent(message: message, afterTicket: 0),
-                message: MessageName(ConnectionID(rawValue: 0xA0 + UInt64(place)), 1))
+                message: MessageName(ConnectionID(rawValue: 0xA0 + UInt64(index)), 1))
             sent.append(message)
         }
         clock.now += 380_000

@@ -200,10 +200,10 @@ private func order(_ history: CausalHistory) -> [String] {
             let merged = traced.history()
             #expect(merged.problems.count == 0, "\(merged.problems.list)")
             #expect(merged.count == traced.trace.records.count)
-            var place = [Int](repeating: 0, count: merged.count)
-            for (position, event) in merged.order.enumerated() { place[Int(event)] = position }
+            var positions = [Int](repeating: 0, count: merged.count)
+            for (position, event) in merged.order.enumerated() { positions[Int(event)] = position }
             for lane in merged.lanes {
-                for event in lane.events.dropFirst() where place[event] <= place[event - 1] {
+                for event in lane.events.dropFirst() where positions[event] <= positions[event - 1] {
                     Issue.record("program order is broken at \(event)")
                 }
             }
@@ -211,7 +211,7 @@ private func order(_ history: CausalHistory) -> [String] {
             for event in 0..<merged.count where merged.payload(RaftMessageReceived.self, at: event) != nil {
                 guard let sending = merged.partner(of: event) else { continue }
                 pairs += 1
-                #expect(place[sending] < place[event])
+                #expect(positions[sending] < positions[event])
             }
             #expect(pairs > 100)
             #expect((0..<merged.count).contains(where: merged.isRepeated))

@@ -225,11 +225,11 @@ struct SpecificationChecker {
             try check(event, node)
         case "ApplyConfChange":
             try check(event, node)
-            guard let place = node.log.prefix(node.commit).lastIndex(where: { $0.members != nil }) else {
+            guard let offset = node.log.prefix(node.commit).lastIndex(where: { $0.members != nil }) else {
                 throw Violation(line: line, rule: "a committed change takes effect")
             }
-            node.members = node.log[place].members!
-            if node.role == "StateLeader", node.pendingChange > place { node.pendingChange = 0 }
+            node.members = node.log[offset].members!
+            if node.role == "StateLeader", node.pendingChange > offset { node.pendingChange = 0 }
         case "Ready":
             try check(event, node)
             node.durable = Durable(
@@ -319,10 +319,10 @@ struct SpecificationChecker {
 
     private mutating func receive(_ line: Message, _ id: String, _ node: inout Node) throws {
         try require(line.to == id, "a message reaches its receiver")
-        guard let place = inFlight.firstIndex(where: { $0.isDescribed(by: line) }) else {
+        guard let index = inFlight.firstIndex(where: { $0.isDescribed(by: line) }) else {
             throw Violation(line: self.line, rule: "\(line) was sent, and its sender was ready after that")
         }
-        let message = inFlight.remove(at: place)
+        let message = inFlight.remove(at: index)
         if message.term > node.term { (node.term, node.vote, node.role) = (message.term, "0", "StateFollower") }
         let isOld = message.term < node.term
         var reply = Message(type: "\(message.type)Resp", from: id, to: message.from, term: node.term)
@@ -360,9 +360,9 @@ struct SpecificationChecker {
             if isHeartbeat { node.commit = max(node.commit, message.commit) }
             return
         }
-        for (place, entry) in zip(start..<end, message.content) {
-            if place < node.log.count, node.log[place].term != entry.term { node.log.removeSubrange(place...) }
-            if place == node.log.count { node.log.append(entry) }
+        for (offset, entry) in zip(start..<end, message.content) {
+            if offset < node.log.count, node.log[offset].term != entry.term { node.log.removeSubrange(offset...) }
+            if offset == node.log.count { node.log.append(entry) }
         }
         node.commit = max(node.commit, min(message.commit, end))
         reply.index = end

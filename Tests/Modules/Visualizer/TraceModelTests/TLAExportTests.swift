@@ -212,13 +212,13 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
     @Test("a term that a member learns from a rejected pre-vote is reported as unsupported")
     func learnedTerm() throws {
         var records = try TracedCluster.records(of: "prevote")
-        let places = records.indices.filter { place in
-            guard case .raftMessageReceived(let received) = records[place].event else { return false }
+        let indices = records.indices.filter { index in
+            guard case .raftMessageReceived(let received) = records[index].event else { return false }
             return received.message.type == .preVoteResp
         }
         var message = TraceMessage()
         (message.type, message.from, message.to, message.term, message.reject) = (.preVoteResp, 2, 1, 9, true)
-        records[try #require(places.first)].event = .raftMessageReceived(RaftMessageReceived(message: message))
+        records[try #require(indices.first)].event = .raftMessageReceived(RaftMessageReceived(message: message))
         let remarks = TLAExport(TracedCluster.history(of: records)).remarks
         #expect(remarks.count == 1 && remarks[0].hasPrefix("member 1 learned term 9 from a message"), "\(remarks)")
     }
@@ -314,48 +314,48 @@ private func follow(_ traced: TracedCluster, named name: String) throws -> (Spec
             let receipt = rows.remove(at: try first("ReceiveRequestVoteRequest"))
             rows.insert(receipt, at: try first("SendRequestVoteRequest"))
         case "term back":
-            let place = try last("\"Ready\"")
-            rows[place] = rows[place].replacing("\"term\":", with: "\"term\":1")
+            let index = try last("\"Ready\"")
+            rows[index] = rows[index].replacing("\"term\":", with: "\"term\":1")
         case "shorter log":
-            let place = try last("InitState")
-            rows[place] = rows[place].replacing("\"log\":", with: "\"log\":1")
+            let index = try last("InitState")
+            rows[index] = rows[index].replacing("\"log\":", with: "\"log\":1")
         case "forgotten vote":
-            let place = try last("InitState")
-            rows[place] = rows[place].replacing(#/"vote":"\d+"/#, with: "\"vote\":\"0\"")
+            let index = try last("InitState")
+            rows[index] = rows[index].replacing(#/"vote":"\d+"/#, with: "\"vote\":\"0\"")
         case "another commit":
-            let place = try first("\"Commit\"")
-            rows[place] = rows[place].replacing(#/"commit":\d+/#, with: "\"commit\":3")
+            let index = try first("\"Commit\"")
+            rows[index] = rows[index].replacing(#/"commit":\d+/#, with: "\"commit\":3")
         case "received twice":
-            let place = try first("ReceiveRequestVoteRequest")
-            rows.insert(rows[place], at: place)
+            let index = try first("ReceiveRequestVoteRequest")
+            rows.insert(rows[index], at: index)
         case "wrong voters":
-            let place = try last("\"Ready\"")
-            rows[place] = rows[place].replacing("\"conf\":[[\"1\",", with: "\"conf\":[[\"9\",")
+            let index = try last("\"Ready\"")
+            rows[index] = rows[index].replacing("\"conf\":[[\"1\",", with: "\"conf\":[[\"9\",")
         case "unknown name":
-            let place = try last("\"Ready\"")
-            rows[place] = rows[place].replacing("\"Ready\"", with: "\"Rest\"")
+            let index = try last("\"Ready\"")
+            rows[index] = rows[index].replacing("\"Ready\"", with: "\"Rest\"")
         case "missing field":
-            let place = try last("\"Ready\"")
-            rows[place] = rows[place].replacing("\"role\"", with: "\"roll\"")
+            let index = try last("\"Ready\"")
+            rows[index] = rows[index].replacing("\"role\"", with: "\"roll\"")
         case "pre-candidate":
-            let place = try last("\"StateFollower\"")
-            rows[place] = rows[place].replacing("\"StateFollower\"", with: "\"StatePreCandidate\"")
+            let index = try last("\"StateFollower\"")
+            rows[index] = rows[index].replacing("\"StateFollower\"", with: "\"StatePreCandidate\"")
         case "steps down twice":
             // A follower that was a pre-candidate for a while. In the specification, it was a follower all the time.
             let row = rows[try last("\"name\":\"Ready\",\"nid\":\"3\"")]
             rows.append(row.replacing("\"Ready\"", with: "\"BecomeFollower\""))
         case "ignored request": break
         case "reply without rejection":
-            let place = try last("\"reject\":true")
-            rows[place] = rows[place].replacing("\"reject\":true", with: "\"reject\":false")
+            let index = try last("\"reject\":true")
+            rows[index] = rows[index].replacing("\"reject\":true", with: "\"reject\":false")
         case "snapshot":
-            let place = try first("\"entries\":3")
-            rows[place] = rows[place].replacing("\"MsgApp\"", with: "\"MsgSnap\"")
+            let index = try first("\"entries\":3")
+            rows[index] = rows[index].replacing("\"MsgApp\"", with: "\"MsgSnap\"")
         case "part of a snapshot":
-            for place in rows.indices { rows[place] = rows[place].replacing("\"entries\":3", with: "\"entries\":2") }
+            for index in rows.indices { rows[index] = rows[index].replacing("\"entries\":3", with: "\"entries\":2") }
         default:
-            let place = try last("InitState")
-            rows[place] = rows[place].replacing(#/"commit":\d+/#, with: "\"commit\":3")
+            let index = try last("InitState")
+            rows[index] = rows[index].replacing(#/"commit":\d+/#, with: "\"commit\":3")
         }
         let changed = try rows.map { row in
             let bytes = ByteSlice(utf8: row)

@@ -98,13 +98,17 @@ struct GatewayLiveTests {
             let (path, text) = sound[maker.random.roll(sound.count)]
             var body = Array(text.utf8)
             for _ in 0...maker.random.roll(3) where !body.isEmpty {
-                let place = maker.random.roll(body.count)
+                let offset = maker.random.roll(body.count)
                 switch maker.random.roll(4) {
-                case 0: body.remove(at: place)
-                case 1: body.insert(bytes[maker.random.roll(bytes.count)], at: place)
-                case 2: body[place] = bytes[maker.random.roll(bytes.count)]
+                case 0: body.remove(at: offset)
+                case 1: body.insert(bytes[maker.random.roll(bytes.count)], at: offset)
+                case 2: body[offset] = bytes[maker.random.roll(bytes.count)]
                 default:
-                    if maker.random.roll(4) == 0 { body.removeLast(body.count - place) } else { body.swapAt(place, 0) }
+                    if maker.random.roll(4) == 0 {
+                        body.removeLast(body.count - offset)
+                    } else {
+                        body.swapAt(offset, 0)
+                    }
                 }
             }
             requests.append((path, ByteSlice(body)))

@@ -9,7 +9,7 @@
 //     operation                                 limit       allocations
 //     decode a PutRequest into a view           15 ns       0
 //     decode a PutRequest that shares its input             0 for the fields (the input is one block)
-//     encode a RangeResponse with one pair      60 ns       0 into a reused buffer
+//     encode a RangeResponse with one key       60 ns       0 into a reused buffer
 //
 // The printed digest depends on the data that was read or written. An optimization must not change it.
 

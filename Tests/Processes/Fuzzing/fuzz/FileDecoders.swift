@@ -135,8 +135,8 @@ extension Decoder {
         }
     }
 
-    /// Reads all pairs in order. Stops after as many steps as the file has bytes, because damaged pages can form a
-    /// circle.
+    /// Reads all key-value pairs in order. Stops after as many steps as the file has bytes, because damaged pages can
+    /// form a circle.
     private static func walk(_ tree: Tree, within bytes: Int, depth: Int) {
         guard depth < 20 else { return }
         var cursor = tree.cursor()

@@ -59,7 +59,7 @@ import Simulation
         var count = 0
         for seed in seeds {
             feed(seed)
-            for _ in 0..<copies { feed(Self.corruption(seed, among: seeds, &random)) }
+            for _ in 0..<copies { feed(Self.mutated(seed, among: seeds, &random)) }
             count += 1 + copies
         }
         return count
@@ -79,19 +79,19 @@ import Simulation
     }
 
     /// Returns a copy with one to four errors.
-    static func corruption(_ seed: [UInt8], among seeds: [[UInt8]], _ random: inout RandomGenerator) -> [UInt8] {
+    static func mutated(_ seed: [UInt8], among seeds: [[UInt8]], _ random: inout RandomGenerator) -> [UInt8] {
         var bytes = seed
         for _ in 0...random.roll(4) where !bytes.isEmpty {
-            let place = random.roll(bytes.count)
+            let offset = random.roll(bytes.count)
             switch random.roll(6) {
-            case 0: bytes[place] ^= 1 << UInt8(random.roll(8))
-            case 1: bytes[place] = random.pick([0, 1, 0x7F, 0x80, 0xFF, UInt8(ascii: "\""), UInt8(ascii: "\\")])
-            case 2: bytes.removeSubrange(place...)
-            case 3: bytes.insert(contentsOf: bytes[place..<min(place + 32, bytes.count)], at: place)
-            case 4: bytes.replaceSubrange(place..<min(place + 4, bytes.count), with: [0xFF, 0xFF, 0xFF, 0x7F])
+            case 0: bytes[offset] ^= 1 << UInt8(random.roll(8))
+            case 1: bytes[offset] = random.pick([0, 1, 0x7F, 0x80, 0xFF, UInt8(ascii: "\""), UInt8(ascii: "\\")])
+            case 2: bytes.removeSubrange(offset...)
+            case 3: bytes.insert(contentsOf: bytes[offset..<min(offset + 32, bytes.count)], at: offset)
+            case 4: bytes.replaceSubrange(offset..<min(offset + 4, bytes.count), with: [0xFF, 0xFF, 0xFF, 0x7F])
             default:
                 let other = random.pick(seeds)
-                bytes.replaceSubrange(place..., with: other[random.roll(other.count)...].prefix(longest - place))
+                bytes.replaceSubrange(offset..., with: other[random.roll(other.count)...].prefix(longest - offset))
             }
         }
         return bytes

@@ -71,8 +71,8 @@ struct OwnStudent {
             try run(.proposeChange(.single(change)))
         case "compact":
             let (index, members) = (raft.log.applied, raft.configuration.confState)
-            let place = SnapshotMetadata(confState: members, index: index, term: raft.log.term(at: index)!)
-            emit("saveSnapshot", ["snapshot": Snapshot(data: state, metadata: place).shown])
+            let metadata = SnapshotMetadata(confState: members, index: index, term: raft.log.term(at: index)!)
+            emit("saveSnapshot", ["snapshot": Snapshot(data: state, metadata: metadata).shown])
             try run(.compact(through: index))
         default:
             let message = try Message(decoding: input.raw)
@@ -157,10 +157,10 @@ struct OwnStudent {
         emit("apply", ["index": .init(entry.index)])
         let command = try entry.command
         let first = puts.firstIndex { put in ["client", "sequence"].allSatisfy { put[$0] ?? .null == command[$0] } }
-        let place = first ?? puts.count
+        let putIndex = first ?? puts.count
         if command["type"] == .string("put"), first == nil { puts.append(command) }
         if waiting.removeValue(forKey: command.int("id")) != nil {
-            let (value, revision) = (value(of: command, afterPuts: place), JSONValue.number("\(place + 2)"))
+            let (value, revision) = (value(of: command, afterPuts: putIndex), JSONValue.number("\(putIndex + 2)"))
             emit("reply", ["id": command["id"]!, "ok": .bool(true), "value": value, "revision": revision])
         }
         return Raft.Change(entry).map { [.appliedChange($0.meaning, at: entry.index)] } ?? []
@@ -172,10 +172,10 @@ struct OwnStudent {
             emit("reply", ["id": get["id"]!, "ok": .bool(true), "value": value(of: get, afterPuts: count)])
             reads.removeFirst()
         }
-        for (place, watch) in watches.enumerated() {
+        for (index, watch) in watches.enumerated() {
             for (revision, put) in zip(2..., puts) where revision >= watch.next && put["key"] == watch.request["key"] {
                 emit("event", ["id": watch.request["id"]!, "revision": .number("\(revision)"), "value": put["value"]!])
-                watches[place].next = revision + 1
+                watches[index].next = revision + 1
             }
         }
         defer { effects = [] }
@@ -211,7 +211,7 @@ extension JSONValue {
 
     /// Each byte becomes two letters from a to p.
     init(_ bytes: ByteSlice) {
-        let letters = (0..<bytes.count).flatMap { place -> [UInt8] in [97 + bytes[place] / 16, 97 + bytes[place] % 16] }
+        let letters = (0..<bytes.count).flatMap { index -> [UInt8] in [97 + bytes[index] / 16, 97 + bytes[index] % 16] }
         self = .string(String(decoding: letters, as: UTF8.self))
     }
 

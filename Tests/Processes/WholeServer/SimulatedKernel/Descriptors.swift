@@ -33,8 +33,8 @@ struct DescriptorTable {
     private var open: [Descriptor?] = []
 
     subscript(number: Int32) -> Descriptor? {
-        let place = Int(number - Self.first)
-        return open.indices.contains(place) ? open[place] : nil
+        let index = Int(number - Self.first)
+        return open.indices.contains(index) ? open[index] : nil
     }
 
     func all(of process: Process) -> [Descriptor] { open.compactMap { $0?.owner === process ? $0 : nil } }
@@ -43,10 +43,10 @@ struct DescriptorTable {
     @discardableResult
     mutating func add(_ descriptor: Descriptor) throws -> Int {
         guard descriptor.owner.descriptorCount < descriptor.owner.descriptorLimit else { throw SystemFailure(EMFILE) }
-        let place = open.firstIndex { $0 == nil } ?? open.count
-        if place == open.count { open.append(nil) }
-        open[place] = descriptor
-        descriptor.number = Self.first + Int32(place)
+        let index = open.firstIndex { $0 == nil } ?? open.count
+        if index == open.count { open.append(nil) }
+        open[index] = descriptor
+        descriptor.number = Self.first + Int32(index)
         descriptor.owner.descriptorCount += 1
         return Int(descriptor.number)
     }
@@ -73,28 +73,28 @@ final class Epoll: Descriptor {
         if let wanted { watched.append((descriptor, wanted)) }
     }
 
-    private func readiness(_ place: Int) -> UInt32 {
-        let (descriptor, wanted) = watched[place]
+    private func readiness(_ index: Int) -> UInt32 {
+        let (descriptor, wanted) = watched[index]
         return descriptor.number < 0 ? 0 : UInt32(descriptor.readiness) & (wanted.events | UInt32(POLLERR | POLLHUP))
     }
 
     /// `epoll_wait`. It reports the events in a random order.
     func wait(into events: UnsafeMutablePointer<EpollEvent>, limit: Int, milliseconds: Int) -> Int {
         owner.observer?(.turn)
-        let places = watched.indices
+        let indices = watched.indices
         if milliseconds != 0 {
             let end = milliseconds < 0 ? .max : kernel.now + 1000 * milliseconds
-            kernel.wait(until: end) { [self] in places.contains { readiness($0) != 0 } }
+            kernel.wait(until: end) { [self] in indices.contains { readiness($0) != 0 } }
         }
         var count = 0
-        for place in places where readiness(place) != 0 && count < limit {
+        for index in indices where readiness(index) != 0 && count < limit {
             let other = kernel.random.roll(count + 1)
             unsafe events[count] = events[other]
-            unsafe events[other] = EpollEvent(events: readiness(place), data: watched[place].wanted.data)
+            unsafe events[other] = EpollEvent(events: readiness(index), data: watched[index].wanted.data)
             count += 1
 
             // Recent versions of libuv never read their `eventfd`. They ask to be told about each write only once.
-            let (descriptor, wanted) = watched[place]
+            let (descriptor, wanted) = watched[index]
             if wanted.events & epoll_edge_triggered != 0 { (descriptor as? Wakeup)?.count = 0 }
         }
         return count

@@ -14,45 +14,45 @@ internal import SystemCalls
 struct Arguments {
     let values: UnsafePointer<Int>
 
-    subscript(place: Int) -> Int { unsafe values[place] }
+    subscript(index: Int) -> Int { unsafe values[index] }
 
-    func int(_ place: Int) -> Int32 { Int32(truncatingIfNeeded: self[place]) }
+    func int(_ index: Int) -> Int32 { Int32(truncatingIfNeeded: self[index]) }
 
-    func pointer<Value>(_ place: Int) -> UnsafeMutablePointer<Value> { unsafe .init(bitPattern: self[place])! }
+    func pointer<Value>(_ index: Int) -> UnsafeMutablePointer<Value> { unsafe .init(bitPattern: self[index])! }
 
-    func load<Value>(_ place: Int) -> Value { unsafe pointer(place).pointee }
+    func load<Value>(_ index: Int) -> Value { unsafe pointer(index).pointee }
 
-    func store<Value>(_ value: Value, _ place: Int) { unsafe pointer(place).initialize(to: value) }
+    func store<Value>(_ value: Value, _ index: Int) { unsafe pointer(index).initialize(to: value) }
 
-    func text(_ place: Int) -> String { unsafe String(cString: pointer(place) as UnsafeMutablePointer<CChar>) }
+    func text(_ index: Int) -> String { unsafe String(cString: pointer(index) as UnsafeMutablePointer<CChar>) }
 
-    func bytes(_ place: Int, count: Int) -> ByteView {
-        unsafe ByteView(unsafeStart: pointer(place) as UnsafeMutablePointer<UInt8>, count: count)
+    func bytes(_ index: Int, count: Int) -> ByteView {
+        unsafe ByteView(unsafeStart: pointer(index) as UnsafeMutablePointer<UInt8>, count: count)
     }
 
-    func vectors(_ place: Int, count: Int32) -> [ByteView] {
-        let all: UnsafeMutablePointer<iovec> = unsafe pointer(place)
+    func vectors(_ index: Int, count: Int32) -> [ByteView] {
+        let all: UnsafeMutablePointer<iovec> = unsafe pointer(index)
         return (0..<Int(count)).map { unsafe ByteView(unsafeStart: all[$0].iov_base, count: all[$0].iov_len) }
     }
 
     @discardableResult
-    func fill(_ place: Int, from bytes: ByteView) -> Int {
-        let target = unsafe UnsafeMutableRawBufferPointer(start: .init(bitPattern: self[place]), count: bytes.count)
+    func fill(_ index: Int, from bytes: ByteView) -> Int {
+        let target = unsafe UnsafeMutableRawBufferPointer(start: .init(bitPattern: self[index]), count: bytes.count)
         unsafe bytes.withUnsafeBytes { unsafe target.copyMemory(from: $0) }
         return bytes.count
     }
 
-    func address(_ place: Int) -> Address {
-        let address: sockaddr_in = load(place)
+    func address(_ index: Int) -> Address {
+        let address: sockaddr_in = load(index)
         return Address(machine: Int(address.sin_addr.s_addr.bigEndian & 0xFF), port: Int(address.sin_port.bigEndian))
     }
 
-    func store(address: Address, _ place: Int) {
+    func store(address: Address, _ index: Int) {
         var result = sockaddr_in()
         (result.sin_family, result.sin_port) = (sa_family_t(AF_INET), UInt16(address.port).bigEndian)
         result.sin_addr.s_addr = UInt32(10 << 24 | address.machine).bigEndian
-        store(result, place)
-        store(socklen_t(MemoryLayout<sockaddr_in>.size), place + 1)
+        store(result, index)
+        store(socklen_t(MemoryLayout<sockaddr_in>.size), index + 1)
     }
 }
 
@@ -136,9 +136,9 @@ extension Kernel {
 
     private func poll(_ with: Arguments) throws -> Int {
         let requests = unsafe UnsafeMutableBufferPointer<pollfd>(start: with.pointer(0), count: with[1])
-        for place in 0..<requests.count {
-            unsafe requests[place].revents =
-                Int16(try descriptor(requests[place].fd).readiness) & requests[place].events
+        for index in 0..<requests.count {
+            unsafe requests[index].revents =
+                Int16(try descriptor(requests[index].fd).readiness) & requests[index].events
         }
         return unsafe requests.count { $0.revents != 0 }
     }

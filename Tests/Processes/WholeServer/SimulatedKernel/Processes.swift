@@ -95,7 +95,7 @@ package final class Process {
         var types = unsafe [UnsafeRawPointer?](repeating: nil, count: bytesInUse / 32)
         let count = unsafe memory_objects(Int32(number), &types, types.count)
         var counts: [Int: Int] = [:]
-        for place in 0..<count { counts[unsafe Int(bitPattern: types[place]), default: 0] += 1 }
+        for index in 0..<count { counts[unsafe Int(bitPattern: types[index]), default: 0] += 1 }
         let named = counts.sorted { $0.key < $1.key }.map {
             (unsafe _typeName(unsafeBitCast($0, to: Any.Type.self)), $1)
         }

@@ -19,16 +19,19 @@ extension Operator {
             ("KillFailpoint", crash), ("SIGTERM", terminate), ("paused", pause), ("hanging disk", hangDisk),
             ("disk error", breakDisk), ("no descriptors", takeDescriptors), ("broken client connections", breakClients),
             ("alarm", raiseAlarm), ("full database", fillDatabase), ("long jobs", delayJobs),
-            ("damaged log", damageLog),
+            ("damaged log", corruptLog),
         ]
         if run.hasProxy { any.append(("restarted proxy", { [self] _ in startProxy() })) }
         guard servers.count > 1 else { return any }
         return any + [
             ("BlackholePeerNetwork", { [self] server in disconnect(server) { [self] in kernel.sleep(someTime) } }),
             ("BlackholeUntilSnapshot", { [self] server in makeLag(server) }),
-            ("DelayPeerNetwork", { [self] in damageLinks(of: $0) { $0.delay = 25 * millisecond...125 * millisecond } }),
-            ("DropPeerNetwork", { [self] in damageLinks(of: $0) { $0.breaksPerMille = pick([30, 300]) } }),
-            ("slow links", { [self] in damageLinks(of: $0) { $0.bytesPerSecond = pick([5_000, 50_000, 500_000]) } }),
+            (
+                "DelayPeerNetwork",
+                { [self] in degradeLinks(of: $0) { $0.delay = 25 * millisecond...125 * millisecond } }
+            ),
+            ("DropPeerNetwork", { [self] in degradeLinks(of: $0) { $0.breaksPerMille = pick([30, 300]) } }),
+            ("slow links", { [self] in degradeLinks(of: $0) { $0.bytesPerSecond = pick([5_000, 50_000, 500_000]) } }),
             ("MemberReplace", replace), ("moved leader", moveLeader),
             ("all crash", { [self] _ in servers.forEach(crash) }),
         ]
@@ -91,13 +94,13 @@ extension Operator {
     }
 
     /// A member that starts must have all its durable entries, as at any start. One that refuses must change no file,
-    /// and then gets its undamaged disk back.
-    private func damageLog(_ server: Server) {
+    /// and then gets its intact disk back.
+    private func corruptLog(_ server: Server) {
         guard server.isReady, !run.hasLyingDisks else { return }
         kernel.kill(server.process)
         let (disk, folders) = (server.machine.disk, ["/data/member/wal", "/data/member/snap"])
-        let undamaged = disk.afterCrash(.killed, random: &kernel.random)
-        guard try! server.log.lastSyncs.corruption(logIn: folders[0], on: disk, random: &kernel.random) else { return }
+        let intactDisk = disk.afterCrash(.killed, random: &kernel.random)
+        guard try! server.log.lastSyncs.corrupt(logIn: folders[0], on: disk, random: &kernel.random) else { return }
         let before = try! disk.files(in: folders)
         server.start()
         server.excusedExits = [1]
@@ -108,7 +111,7 @@ extension Operator {
         if try! server.machine.disk.files(in: folders) != before {
             fail(.refusedStartsChangeNothing, "\(server.name) has changed its files")
         }
-        server.machine.disk = undamaged
+        server.machine.disk = intactDisk
     }
 
     private func takeDescriptors(_ server: Server) {
@@ -152,7 +155,7 @@ extension Operator {
         }
     }
 
-    func damageLinks(
+    func degradeLinks(
         of server: Server, toClients: Bool = false, while action: (() -> Void)? = nil,
         _ change: (inout LinkFault) -> Void
     ) {
@@ -167,13 +170,15 @@ extension Operator {
         kernel.network.fault = nil
     }
 
-    private func breakClients(_ server: Server) { damageLinks(of: server, toClients: true) { $0.breaksPerMille = 200 } }
-
-    private func disconnect(_ server: Server, while action: @escaping () -> Void) {
-        damageLinks(of: server, while: action) { $0.isCut = true }
+    private func breakClients(_ server: Server) {
+        degradeLinks(of: server, toClients: true) { $0.breaksPerMille = 200 }
     }
 
-    /// The others write and delete their log while this member is away, so it will need a snapshot.
+    private func disconnect(_ server: Server, while action: @escaping () -> Void) {
+        degradeLinks(of: server, while: action) { $0.isCut = true }
+    }
+
+    /// The others write and delete their log while this member is unavailable, so it will need a snapshot.
     func makeLag(_ server: Server) {
         if run.hasLargeValues { visitors += beginLongCalls(at: server) }
         if server.isReady, chance(300) {

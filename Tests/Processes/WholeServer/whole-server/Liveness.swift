@@ -75,7 +75,7 @@ struct Liveness {
 
     private func limitLinks(delay: Int, bytesPerSecond: Int, while action: @escaping () -> Void) {
         kernel.log("links of \(follower.name): \(delay / millisecond) ms each way, \(bytesPerSecond) bytes/s")
-        person.damageLinks(of: follower, while: action) {
+        person.degradeLinks(of: follower, while: action) {
             ($0.delay, $0.bytesPerSecond) = (delay...delay, bytesPerSecond)
         }
     }

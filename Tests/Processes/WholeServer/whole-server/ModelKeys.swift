@@ -7,16 +7,16 @@ import EtcdAPI
 import Identifiers
 
 struct ModelKeys {
-    typealias Pairs = [ByteSlice: KeyValue]
+    typealias KeyValues = [ByteSlice: KeyValue]
 
     /// Each revision refers to the one before it, so all copies of the model share the history.
     final class Version {
         let revision: Revision
-        let keyValues: Pairs
+        let keyValues: KeyValues
         let events: [Event]
         let before: Version?
 
-        init(_ revision: Revision, _ keyValues: Pairs, _ events: [Event], after before: Version?) {
+        init(_ revision: Revision, _ keyValues: KeyValues, _ events: [Event], after before: Version?) {
             self.revision = revision
             self.keyValues = keyValues
             self.events = events
@@ -27,7 +27,7 @@ struct ModelKeys {
     private(set) var newest = Version(Revision(rawValue: 1), [:], [], after: nil)
     private(set) var compacted = Revision.zero
     /// The keys and the events of the write in progress.
-    private var keyValues = Pairs()
+    private var keyValues = KeyValues()
     private var events: [Event] = []
 
     var revision: Revision { newest.revision }
@@ -120,10 +120,10 @@ struct ModelKeys {
         let all = (range.revision == .zero ? keyValues : versions(from: range.revision).last!.keyValues)
             .find(range.key, range.rangeEnd)
         var found = range.countOnly ? [] : all.filter(range.passes)
-        // Swift's sort is stable, so equal pairs stay in the order of their keys.
+        // Swift's sort is stable, so equal key-value pairs stay in the order of their keys.
         found.sort { range.sortOrder == .descend ? range.isBefore($1, $0) : range.isBefore($0, $1) }
         var keyValues = Array(found.prefix(range.limit > 0 ? Int(range.limit) : .max))
-        if range.keysOnly { for place in keyValues.indices { keyValues[place].value = ByteSlice() } }
+        if range.keysOnly { for index in keyValues.indices { keyValues[index].value = ByteSlice() } }
         return RangeResponse(
             header: header, kvs: keyValues, more: keyValues.count < found.count, count: Int64(all.count))
     }
@@ -159,7 +159,7 @@ struct ModelKeys {
     }
 }
 
-extension ModelKeys.Pairs {
+extension ModelKeys.KeyValues {
     func find(_ start: ByteSlice, _ end: ByteSlice) -> [KeyValue] {
         if end.isEmpty { return self[start].map { [$0] } ?? [] }
         return values.filter { $0.key.isIn(start, end) }.sorted { $0.key < $1.key }

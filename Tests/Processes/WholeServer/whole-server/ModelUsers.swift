@@ -64,8 +64,8 @@ struct ModelUsers {
         let granted = own.flatMap { roles[$0] ?? [] }.filter { [access, .readwrite].contains($0.permType) }
         // A gap begins at the first key, or where a permission ends.
         let ends = granted.map { $0.rangeEnd.isEmpty ? ByteSlice($0.key.array + [0]) : $0.rangeEnd }
-        for place in [key] + ends.filter({ $0.isIn(key, end) }) {
-            if !granted.contains(where: { place.isIn($0.key, $0.rangeEnd) }) { throw .permissionDenied }
+        for boundary in [key] + ends.filter({ $0.isIn(key, end) }) {
+            if !granted.contains(where: { boundary.isIn($0.key, $0.rangeEnd) }) { throw .permissionDenied }
         }
     }
 

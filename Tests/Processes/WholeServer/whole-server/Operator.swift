@@ -160,12 +160,12 @@ final class Operator {
     }
 
     private func disturbClient() {
-        let place = roll(0...clients.count - 1)
-        let (kind, main, process) = clients[place]
+        let index = roll(0...clients.count - 1)
+        let (kind, main, process) = clients[index]
         kernel.log("disturbing \(process.name)")
         run.count("disturbed clients")
         if chance(400) { return process.pausedUntil = kernel.now + 2 * someTime }
         if chance(500) { kernel.kill(process) } else { kernel.cutPower(of: process) }
-        clients[place].process = run.startClient(kind, main: main)
+        clients[index].process = run.startClient(kind, main: main)
     }
 }

@@ -167,9 +167,9 @@ extension Connection {
 extension ByteSlice {
     func occurrences(of text: ByteSlice) -> Int {
         var (rest, found) = (view, 0)
-        while let place = rest.firstIndex(of: text.view[0]) {
-            if rest.dropFirst(place).starts(with: text.view) { found += 1 }
-            rest = rest.dropFirst(place + 1)
+        while let offset = rest.firstIndex(of: text.view[0]) {
+            if rest.dropFirst(offset).starts(with: text.view) { found += 1 }
+            rest = rest.dropFirst(offset + 1)
         }
         return found
     }

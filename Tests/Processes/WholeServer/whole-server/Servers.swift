@@ -175,7 +175,7 @@ final class Server {
         } catch { fail("\(error)") }
         run.history.checkDurability(
             of: member.raft, since: exchange(&raftBeforeTurn, with: DurabilityRules.Before(member.raft))!)
-        if let broken = member.brokenRule { fail("\(name) has \(broken)") }
+        if let broken = member.violatedInvariant { fail("\(name) has \(broken)") }
         let nextCheck = checkedIndex.map { $0 + run.entriesBetweenChecks } ?? .zero
         if !member.isBusyWithJob, case let applied = member.applied, applied >= nextCheck {
             run.history.check(member.state, of: name, since: exchange(&checkedIndex, with: applied))

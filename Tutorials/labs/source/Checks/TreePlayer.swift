@@ -11,7 +11,7 @@ final class Player {
     private let memory: StableBytes
     private var file: BoltFile
     private let bucket: BucketHandle
-    private var pairs: [String: ByteSlice] = [:]
+    private var keyValues: [String: ByteSlice] = [:]
     let traceLines = ""
 
     init() throws {
@@ -36,14 +36,14 @@ final class Player {
             }
             return ["\(file.usedByteCount / 4096) pages"]
         case "read":
-            for name in pairs.keys.sorted() {
+            for name in keyValues.keys.sorted() {
                 let key = ByteSlice(utf8: name)
-                if try file.get(key.view, in: bucket) != pairs[name]?.view { return ["\(name) is lost"] }
+                if try file.get(key.view, in: bucket) != keyValues[name]?.view { return ["\(name) is lost"] }
             }
             return ["all found"]
         case "filled":
             // An element has a head of 16 bytes.
-            let bytes = pairs.reduce(0) { $0 + 16 + $1.key.count + $1.value.count }
+            let bytes = keyValues.reduce(0) { $0 + 16 + $1.key.count + $1.value.count }
             let percent = 100 * bytes / file.usedByteCount
             return [try percent >= words.number(1) ? "yes" : "only \(percent) percent"]
         default: throw words.unknown
@@ -52,8 +52,8 @@ final class Player {
 
     private func put(_ name: String, valueBytes: Int) throws {
         let key = ByteSlice(utf8: name)
-        let value = ByteSlice(Array(repeating: UInt8(pairs.count % 256), count: valueBytes))
+        let value = ByteSlice(Array(repeating: UInt8(keyValues.count % 256), count: valueBytes))
         try file.put(key.view, value.view, in: bucket)
-        pairs[name] = value
+        keyValues[name] = value
     }
 }

@@ -47,10 +47,10 @@ struct Store {
     /// Old changes, new ones and those from a snapshot all take this path, so none is missed or sent twice.
     mutating func events() -> [Effect] {
         var events: [Effect] = []
-        for (place, watch) in watches.enumerated() {
+        for (index, watch) in watches.enumerated() {
             for (revision, put) in zip(2..., puts) where revision >= watch.next && put.key == watch.key {
                 events.append(.event(id: watch.id, value: put.value, revision: revision))
-                watches[place].next = revision + 1
+                watches[index].next = revision + 1
             }
         }
         return events

@@ -22,7 +22,7 @@ struct Footnotes: Sendable {
         problems = history.problems
         let names = names ?? MemberNames(history)
         // Of an excerpt, every trace ends early.
-        for member in history.cutOff where !history.isExcerpt {
+        for member in history.truncatedMembers where !history.isExcerpt {
             let reason = history.hasCrashed(member) ? "it was killed before it wrote its last events" : Self.delay
             hint("The trace of \(names[member]) ends early: \(reason).")
         }

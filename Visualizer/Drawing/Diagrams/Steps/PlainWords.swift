@@ -134,17 +134,17 @@ struct PlainWords {
         switch obstacle {
         case .down, .removed: "\(list(members)) started again"
         case .paused: "\(list(members)) resumed"
-        case .cutOff, .noLink: "the network was repaired"
+        case .partitioned, .noLink: "the network was repaired"
         case .hangingDisk, .slowDisk: "the \(Set(members).count == 1 ? "disk" : "disks") of \(list(members)) recovered"
         }
     }
 
     /// One clause for each kind of obstacle that has kept members from `leader`.
     func clauses(_ obstacles: [MemberID: Obstacle], towards leader: MemberID) -> [String] {
-        let kinds = obstacles.mapValues { $0.isOfLink ? .cutOff : $0 }
+        let kinds = obstacles.mapValues { $0.isOfLink ? .partitioned : $0 }
         return Set(kinds.values).sorted().map { kind in
             let members = kinds.filter { $0.value == kind }.map(\.key)
-            guard kind == .cutOff else { return clause(kind, of: members) }
+            guard kind == .partitioned else { return clause(kind, of: members) }
             return "the network separated \(names[leader]) from \(list(members))"
         }
     }
@@ -200,7 +200,7 @@ extension MemberNames {
         case .down: "down"
         case .paused: "paused"
         case .removed: "removed"
-        case .cutOff: "cut off"
+        case .partitioned: "cut off"
         case .noLink(let peer): "no link to \(self[peer])"
         case .hangingDisk: "disk hangs"
         case .slowDisk: "slow disk"

@@ -257,7 +257,7 @@ struct RepairSteps {
 
     // MARK: No log differs
 
-    /// For example, a member was away, but the entries it missed were discarded later.
+    /// For example, a member was unavailable, but the entries it missed were discarded later.
     private mutating func tellNothingMissed(by members: [MemberID], at time: Int64) {
         guard let state = logs.moment(at: time)?.state,
             let leader = state.values.leader ?? state.values.max(by: { ($0.last, $0.member) < ($1.last, $1.member) }),
@@ -458,9 +458,9 @@ struct RepairSteps {
             return .outlined(
                 words.say("committed,\nin memory", or: "[\(cell(term))]" + unsaved), term, isDurable: false)
         }
-        let place = log.durable == .zero ? "in its log" : "on disk"
+        let location = log.durable == .zero ? "in its log" : "on disk"
         return .outlined(
-            words.say(isDurable ? place : "in memory", or: cell(term) + unsaved), term, isDurable: isDurable)
+            words.say(isDurable ? location : "in memory", or: cell(term) + unsaved), term, isDurable: isDurable)
     }
 
     /// An append: the entry that the follower must have, and the entries that follow it.

@@ -102,7 +102,7 @@ struct RequestFigure {
             let (before, after) = (old.trouble(of: member), new.trouble(of: member))
             if let after, after != before { begun[after, default: []].append(member) }
             if let before, after == nil, new.obstacles[member] == nil {
-                ended[before.isOfLink ? .cutOff : before, default: []].append(member)
+                ended[before.isOfLink ? .partitioned : before, default: []].append(member)
             }
             if let term = new.leading(member)?.term, term != old.leading(member)?.term {
                 add("\(words.names[member]) won term \(term)") { $0.leading(member)?.term == term }
@@ -173,17 +173,17 @@ extension StepPicture {
         }
         heads = (["client"] + members.map { words.names[$0] }).map { Tile(text: $0, isBold: true) }
         var row = Row()
-        for (place, member) in members.enumerated() {
-            row.tiles[place + 1] = history.obstacle(of: member, during: typed).map { .fault(words.names.label($0)) }
+        for (index, member) in members.enumerated() {
+            row.tiles[index + 1] = history.obstacle(of: member, during: typed).map { .fault(words.names.label($0)) }
         }
         if !faults.isEmpty { step("Earlier, \(PlainWords.list(words.beginnings(of: faults, leader: nil))).", row) }
-        if let place = members.firstIndex(where: { words.names[$0] == typed.endpoints }),
-            let obstacle = history.obstacle(of: members[place], during: typed),
+        if let index = members.firstIndex(where: { words.names[$0] == typed.endpoints }),
+            let obstacle = history.obstacle(of: members[index], during: typed),
             [.down, .removed].contains(obstacle), typed.reply.isFailure
         {
-            let name = words.names[members[place]]
+            let name = words.names[members[index]]
             summary = ["The client tried only \(name), which was \(words.names.label(obstacle))."]
-            let attempt = Row(messages: .init(label: "request", hub: 0, fates: [place + 1: .lost]))
+            let attempt = Row(messages: .init(label: "request", hub: 0, fates: [index + 1: .lost]))
             // A prompt no longer knows the address of a member that was removed.
             if obstacle == .down { step("The client tried to reach \(name).", attempt) }
         }

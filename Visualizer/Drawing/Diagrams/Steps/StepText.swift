@@ -70,7 +70,7 @@ private struct TextFigure {
         mutating func put(_ text: String, at start: Int, _ ink: TextInk = .plain) {
             let end = start + TextPage.columns(text)
             guard start >= 0, start < end, end <= spans.count else { return }
-            for place in start..<end { spans[place] = TextSpan(place == start ? text : "", ink) }
+            for offset in start..<end { spans[offset] = TextSpan(offset == start ? text : "", ink) }
         }
     }
 
@@ -90,14 +90,14 @@ private struct TextFigure {
             return hasLanes && TextPage.columns(joined) < pitch - 2 ? [joined] : StepPicture.lines(tile.text, fit: fit)
         }
         var lines = Array(repeating: empty, count: max(1, labels.count, texts.values.map(\.count).max() ?? 0))
-        for (place, label) in labels.enumerated() { lines[place].put(label, at: isTable ? 0 : 3) }
+        for (index, label) in labels.enumerated() { lines[index].put(label, at: isTable ? 0 : 3) }
         for (column, tile) in row.tiles {
             let left = margin + column * pitch
-            for (place, text) in (texts[column] ?? []).enumerated() {
+            for (index, text) in (texts[column] ?? []).enumerated() {
                 let length = TextPage.columns(text)
-                lines[place].put(
+                lines[index].put(
                     text, at: isTable ? left : left + (pitch - length) / 2, tile.isBold ? .bold : tile.color.ink)
-                guard place == 0, let span = tile.span else { continue }
+                guard index == 0, let span = tile.span else { continue }
                 for rest in stride(from: length + 1, to: span * pitch - 1, by: 1) { lines[0].put("─", at: left + rest) }
             }
         }
@@ -115,14 +115,14 @@ private struct TextFigure {
             for (from, to, fate) in arrows {
                 let wall = fate == .lost ? row.wall(from: from, to: to) : nil
                 let tip = (wall.map { margin + ($0 + 1) * pitch - 1 } ?? center(to)) + (to > from ? -1 : 1)
-                let places = min(center(from), tip)...max(center(from), tip)
+                let extent = min(center(from), tip)...max(center(from), tip)
                 let head = to > from ? ">" : "<"
-                for place in places { lines[tier].put(messages.look.stroke == .solid ? "─" : "╌", at: place) }
+                for offset in extent { lines[tier].put(messages.look.stroke == .solid ? "─" : "╌", at: offset) }
                 lines[tier].put("●", at: center(from))
                 lines[tier].put(fate == .notRecorded ? "?" : "×", at: tip, .failure)
                 if fate == .received { lines[tier].put(head, at: tip) }
-                guard length + 4 <= places.count else { continue }
-                lines[tier].put(" \(messages.label) ", at: places.lowerBound + (places.count - length - 2) / 2)
+                guard length + 4 <= extent.count else { continue }
+                lines[tier].put(" \(messages.label) ", at: extent.lowerBound + (extent.count - length - 2) / 2)
                 hasLabel = true
             }
         }

@@ -106,11 +106,11 @@ extension VotingSteps {
         guard voters.count > 1 else { return [] }
         let hasChanges = episode.lastFault != nil && episode.steps.contains { $0.kind == .newMembers }
         let rule = "An election, and each write, needs a majority: \(need)\(hasChanges ? " of that time" : "")."
-        if let shortage = episode.shortage {
-            let time = words.time("For ", from: shortage.begin.events[0], to: shortage.end)
+        if let quorumLoss = episode.quorumLoss {
+            let time = words.time("For ", from: quorumLoss.begin.events[0], to: quorumLoss.end)
             let lack =
                 "\(time.isEmpty ? "Then" : time), no \(voters.count / 2 + 1) of them were both working and connected."
-            let survives = shortage.end != nil && election == nil && episode.workingLeader != nil
+            let survives = quorumLoss.end != nil && election == nil && episode.workingLeader != nil
             return [rule, lack]
                 + (survives ? ["The leader kept its role, but could commit no new write in that time."] : [])
         }

@@ -61,16 +61,16 @@ extension VotingSteps {
         }
         // The steps in between belong to the picture, too. A filter uses the causal order, which is not that of time.
         let lastTerm = excerpt.filter.terms?.upperBound ?? .max
-        let places = all.prefix { $0.step.term?.rawValue ?? 0 <= lastTerm }.indices.filter {
+        let indices = all.prefix { $0.step.term?.rawValue ?? 0 <= lastTerm }.indices.filter {
             all[$0].step.events.contains(where: events.contains)
         }
-        guard let first = places.first, let last = places.last else { return [] }
+        guard let first = indices.first, let last = indices.last else { return [] }
         return Array(all[first...last])
     }
 
     /// If clients write all the time, this is how long they could not.
     private var outage: [String] {
-        guard episode.predecessor != nil, episode.shortage == nil, let write = episode.outage.firstWrite,
+        guard episode.predecessor != nil, episode.quorumLoss == nil, let write = episode.outage.firstWrite,
             history.hasTimes
         else { return [] }
         let time = Waterfall.spelled(history.moment(of: write) &- history.moment(of: episode.outage.begin))

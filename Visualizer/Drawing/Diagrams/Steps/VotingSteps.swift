@@ -49,8 +49,8 @@ struct VotingSteps {
     {
         var kept: [Part] = []
         var omitted = 0
-        for (place, part) in parts.enumerated() {
-            if shown.contains(place) {
+        for (index, part) in parts.enumerated() {
+            if shown.contains(index) {
                 kept.append(part)
             } else if withMentions, let mention = part.mention {
                 kept[kept.count - 1].sentence += " \(part.time.isEmpty ? "Later" : "At " + part.time): \(mention)"
@@ -118,7 +118,7 @@ struct VotingSteps {
                 episode.steps.contains { $0.kind == .transfer && !episode.hasFailed($0) }
                 && election.map { $0.before.values.leader?.term != term } == true
             return isHandedOver ? nil : 5
-        case .repair where episode.shortage != nil || episode.waitsForRepair: return 7
+        case .repair where episode.quorumLoss != nil || episode.waitsForRepair: return 7
         case .repair: return words.level == .plain || election == nil ? 4 : 1
         case .votes(let term): return election?.kind == .elected(term) ? nil : 3
         case .asking:
@@ -153,7 +153,7 @@ struct VotingSteps {
             }
         }
         var parts = [preVotes(before: step), part, firstAppend(after: step)].compactMap(\.self)
-        for place in parts.indices { parts[place].walls = walls }
+        for index in parts.indices { parts[index].walls = walls }
         return parts
     }
 
@@ -167,7 +167,7 @@ struct VotingSteps {
             var state = columns.row(news)
             state.label = part.time
             var rows = part.causes + [state] + part.effects
-            for place in rows.indices { rows[place].walls = part.walls }
+            for index in rows.indices { rows[index].walls = part.walls }
             picture.step(part.sentence, rows)
             for (member, role) in part.roles { shown[member] = role }
         }
@@ -188,9 +188,9 @@ struct VotingSteps {
         let networks =
             [episode.faults(before: episode.steps[0])]
             + episode.steps.filter { $0.kind == .cut }.prefix(4).map { $0.faults }
-        let sides = members.indices.map { place in
-            networks.map { faults in members.firstIndex { !Fault.isCut(members[place], from: $0, by: faults) } ?? 0
-            } + [place]
+        let sides = members.indices.map { index in
+            networks.map { faults in members.firstIndex { !Fault.isCut(members[index], from: $0, by: faults) } ?? 0
+            } + [index]
         }
         return members.indices.sorted { sides[$0].lexicographicallyPrecedes(sides[$1]) }.map { members[$0] }
     }
@@ -198,9 +198,9 @@ struct VotingSteps {
     /// A removed member has no links, so it cannot bridge a partition.
     private func walls(_ faults: [Fault], at moment: Int64) -> [Int] {
         let members = columns.groups.map { $0[0] }
-        let places = members.indices.filter { !history.isRemoved(members[$0], at: moment) }
-        return zip(places, places.dropFirst()).compactMap { last, first in
-            let (left, right) = (places.filter { $0 <= last }, places.filter { $0 >= first })
+        let indices = members.indices.filter { !history.isRemoved(members[$0], at: moment) }
+        return zip(indices, indices.dropFirst()).compactMap { last, first in
+            let (left, right) = (indices.filter { $0 <= last }, indices.filter { $0 >= first })
             let isSplit = left.allSatisfy { one in
                 right.allSatisfy { Fault.isCut(members[one], from: members[$0], by: faults) }
             }

@@ -159,8 +159,8 @@ struct WriteSteps {
             tiles[leader] = .quiet(led.synced == nil ? "not on disk" : "on disk only later" + time(leader))
         }
         for member in write.lateHolders {
-            let place = write.members.obstacles[member] == nil ? "on disk" : "on disk only later"
-            tiles[member] = .quiet((time(member).isEmpty ? place : time(member)) + "\nnot waited for")
+            let location = write.members.obstacles[member] == nil ? "on disk" : "on disk only later"
+            tiles[member] = .quiet((time(member).isEmpty ? location : time(member)) + "\nnot waited for")
         }
         for member in holders { tiles[member] = .outlined("on disk" + time(member), led.term) }
         var sentence =

@@ -142,7 +142,7 @@ extension Timeline {
     private mutating func addCatchUp(_ episode: Episode, _ run: RunSummary) {
         let name = names[episode.members[0]]
         let discards = "\(name) discards uncommitted entries"
-        guard let since = episode.jobStartedAt else {
+        guard let since = episode.unavailableSince else {
             let caption = "\(name) discarded entries that the new leader didn't have."
             notes.append(Note(time: episode.start, text: discards, rank: .flag, members: episode.members))
             return mark(episode, caption, about: episode.members[0], at: episode.start, else: discards)

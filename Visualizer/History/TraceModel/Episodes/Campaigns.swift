@@ -178,7 +178,7 @@ extension ElectionEpisode {
                 switch history.payload(FaultInjected.self, at: event)?.fault {
                 case nil: .down
                 case .resume: .paused
-                case .linksCut, .linksHealed: .cutOff
+                case .linksCut, .linksHealed: .partitioned
                 default: .slowDisk
                 }
             if let known = ends.lastIndex(where: { $0.obstacle == obstacle }),

@@ -74,7 +74,7 @@ package struct Participants {
     /// What is wrong with a member. Of the two ends of a cut link, an isolated member counts as cut off, or else the follower.
     package func trouble(of member: MemberID) -> Obstacle? {
         if let own = obstacles[member], !own.isOfLink { return own }
-        if isolated.contains(member) { return .cutOff }
+        if isolated.contains(member) { return .partitioned }
         guard lacksLeader else {
             return obstacles[member] != nil && !isolated.contains(leader) ? .noLink(to: leader) : nil
         }

@@ -28,7 +28,7 @@ package struct ElectionEpisode {
 
     /// The voters when it mattered: at the election, or else during the last fault.
     package var voters: [MemberID] {
-        voters(after: election ?? shortage?.begin ?? lastFault ?? steps[steps.count - 1])
+        voters(after: election ?? quorumLoss?.begin ?? lastFault ?? steps[steps.count - 1])
     }
 
     package var lastFault: ElectionStep? { steps.last { $0.kind == .fault || $0.kind == .cut } }
@@ -119,19 +119,19 @@ package struct ElectionEpisode {
     }
 
     /// A time in which no majority could work together.
-    package struct Shortage {
+    package struct QuorumLoss {
         package let begin: ElectionStep
         package let end: Int?
     }
 
     /// Nil unless a majority was missing after the last disturbance before the election.
-    package var shortage: Shortage? {
+    package var quorumLoss: QuorumLoss? {
         let changes = steps.prefix { !$0.isElection }.filter { $0.isDisturbance || $0.kind == .repair }
         guard let last = changes.lastIndex(where: \.isDisturbance),
             let first = changes[...last].reversed().prefix(while: isShort).last
         else { return nil }
         let end = changes[last...].first { !isShort(after: $0) }
-        return Shortage(begin: first, end: end?.events[0])
+        return QuorumLoss(begin: first, end: end?.events[0])
     }
 
     private func isShort(after step: ElectionStep) -> Bool {
@@ -140,7 +140,7 @@ package struct ElectionEpisode {
 
     /// Whether a majority was missing, perhaps since an earlier episode, and a fault ended before the election.
     package var waitsForRepair: Bool {
-        (shortage != nil || steps[0].isStepDown && isShort(after: steps[0]))
+        (quorumLoss != nil || steps[0].isStepDown && isShort(after: steps[0]))
             && steps.prefix { !$0.isElection }.contains { $0.kind == .repair }
     }
 
@@ -179,11 +179,11 @@ package struct ElectionEpisode {
             let kind: ElectionStep.Kind = isStuck ? .stuckWrite : .write
             let isExample = !found.contains { $0.kind == kind } && (isStuck || path.term == final.values.leader?.term)
             guard isStuck || isCommitted, all || isExample, history.moment(of: event) < end else { continue }
-            let place = found.firstIndex { history.moment(of: $0.events[0]) > history.moment(of: event) }
+            let index = found.firstIndex { history.moment(of: $0.events[0]) > history.moment(of: event) }
             let step = ElectionStep(
                 kind: kind, events: [event, arrival], before: state, after: state,
                 faults: history.faults(lastingAt: event))
-            found.insert(step, at: place ?? found.count)
+            found.insert(step, at: index ?? found.count)
         }
         return found
     }
@@ -220,10 +220,10 @@ extension CausalHistory {
     package var elections: [ElectionEpisode] {
         let all = ElectionSteps(self).episodes
         let refusals = refusals
-        return all.indices.map { place in
+        return all.indices.map { index in
             ElectionEpisode(
-                history: self, steps: all[place], later: Array(all[(place + 1)...].joined()),
-                earlierWinners: all[..<place].joined().filter(\.isElection).map { member(at: $0.events[0]) },
+                history: self, steps: all[index], later: Array(all[(index + 1)...].joined()),
+                earlierWinners: all[..<index].joined().filter(\.isElection).map { member(at: $0.events[0]) },
                 allRefusals: refusals)
         }
     }

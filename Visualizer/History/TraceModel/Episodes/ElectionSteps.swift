@@ -53,15 +53,15 @@ struct ElectionSteps {
         self.history = history
         for interval in history.roles {
             let event = interval.event
-            var place = max(0, steps.count - 1)
+            var index = max(0, steps.count - 1)
             if let kind = kind(of: interval) {
-                place = add(event, as: kind)
-                for later in place..<steps.count { steps[later].faults = history.faults(lastingAt: event) }
+                index = add(event, as: kind)
+                for later in index..<steps.count { steps[later].faults = history.faults(lastingAt: event) }
             }
             replicas = interval.replicas
             // A step must not show the effect of a later one, except that a leader has woken up and stepped down.
-            if !steps.dropFirst(place + 1).allSatisfy(\.isStepDown) { place = steps.count - 1 }
-            for later in place..<steps.count { steps[later].after = replicas }
+            if !steps.dropFirst(index + 1).allSatisfy(\.isStepDown) { index = steps.count - 1 }
+            for later in index..<steps.count { steps[later].after = replicas }
         }
     }
 
@@ -73,12 +73,12 @@ struct ElectionSteps {
             step.kind != kind
                 && (kind == .repair && step.isStepDown || [.cut, .repair].contains(kind) && age(step) == 0)
         }
-        if let place = steps.indices.dropLast(between.count).last, steps[place].kind == kind,
-            ![.fault, .newMembers, .asking].contains(kind), age(steps[place]) < CausalHistory.reportingTime,
-            age(steps[place]) == 0 || between.allSatisfy(\.isStepDown)
+        if let index = steps.indices.dropLast(between.count).last, steps[index].kind == kind,
+            ![.fault, .newMembers, .asking].contains(kind), age(steps[index]) < CausalHistory.reportingTime,
+            age(steps[index]) == 0 || between.allSatisfy(\.isStepDown)
         {
-            steps[place].events.append(event)
-            return place
+            steps[index].events.append(event)
+            return index
         }
         steps.append(ElectionStep(kind: kind, events: [event], before: replicas, after: replicas, faults: []))
         return steps.count - 1

@@ -18,13 +18,13 @@ import Trace
 package enum Obstacle: Hashable, Comparable {
     case down, paused, removed
     /// The network separates it from most of the others.
-    case cutOff
+    case partitioned
     /// It still reaches most of the others.
     case noLink(to: MemberID)
     case hangingDisk, slowDisk
 
     package var isOfDisk: Bool { self == .hangingDisk || self == .slowDisk }
-    package var isOfLink: Bool { if case .noLink = self { true } else { self == .cutOff } }
+    package var isOfLink: Bool { if case .noLink = self { true } else { self == .partitioned } }
 }
 
 /// Proof that the members broke a rule of Raft, as those of a disaster or of a student do. A picture of such traces must not
@@ -147,7 +147,7 @@ extension CausalHistory {
         if let fault = own.last(where: { $0.target == .process }) { return isPause(fault) ? .paused : .down }
         if Fault.isCut(member, from: other, by: faults) {
             let lost = members.count { Fault.isCut(member, from: $0, by: faults) }
-            return 2 * lost >= members.count ? .cutOff : .noLink(to: other)
+            return 2 * lost >= members.count ? .partitioned : .noLink(to: other)
         }
         if own.contains(where: { $0.target == .hangingDisk }) { return .hangingDisk }
         return own.contains(where: \.target.isDisk) ? .slowDisk : nil

@@ -38,7 +38,7 @@ package struct LogStates: Sendable {
 
     /// The logs after one of `events`.
     package struct Moment {
-        let place: Int
+        let position: Int
         package let event: Int
         package let state: [MemberID: Replica]
     }
@@ -108,10 +108,10 @@ package struct LogStates: Sendable {
     /// Passes each moment, until `visit` returns false.
     func replay(_ visit: (Moment) -> Bool) {
         var replicas: [MemberID: Replica] = [:]
-        for (place, event) in events.enumerated() {
+        for (position, event) in events.enumerated() {
             let record = history.record(at: event)
             replicas[record.member, default: Replica(record.member)].apply(record.event)
-            if !visit(Moment(place: place, event: event, state: replicas)) { return }
+            if !visit(Moment(position: position, event: event, state: replicas)) { return }
         }
     }
 
@@ -119,7 +119,7 @@ package struct LogStates: Sendable {
     func first(from start: Int, where holds: ([MemberID: Replica]) -> Bool = { _ in true }) -> Moment? {
         var found: Moment?
         replay { moment in
-            if moment.place >= start, holds(moment.state) { found = moment }
+            if moment.position >= start, holds(moment.state) { found = moment }
             return found == nil
         }
         return found
@@ -200,7 +200,7 @@ package struct LogStates: Sendable {
             index: index, leader: leader,
             obstacles: history.obstacles(towards: leader.member, among: history.faults(lastingAt: appended.event)),
             appended: appended, appends: write.followers.compactMap { history.content($0.sent) },
-            committed: first(from: appended.place) { $0.values.contains { has($0) && $0.commit >= index } },
+            committed: first(from: appended.position) { $0.values.contains { has($0) && $0.commit >= index } },
             holders: history.voters(of: leader).compactMap { final[$0] }.filter(has))
     }
 }

@@ -25,7 +25,7 @@ package struct RepairEpisode {
 
     package var obstacle: Obstacle? { obstacles[log.member] }
     /// Whether the logs were compared at the end of the traces.
-    package var isAtEnd: Bool { moment.place == logs.events.count - 1 }
+    package var isAtEnd: Bool { moment.position == logs.events.count - 1 }
     package var hasConflict: Bool { log.conflicts(at: first, with: leader) }
     /// The highest commit index that any member knew. An excerpt can lack that of a leader that was paused.
     package var commit: LogIndex { hasConflict ? leader.commit : moment.state.values.map(\.commit).max() ?? .zero }
@@ -49,7 +49,7 @@ package struct RepairEpisode {
 
     /// Whether the member had caught up by a later moment.
     package func isOver(at later: LogStates.Moment) -> Bool {
-        catchingUp(of: log.member).map { $0.end.place <= later.place } ?? false
+        catchingUp(of: log.member).map { $0.end.position <= later.position } ?? false
     }
 
     /// Whether a later difference is what remains of this one, while the member catches up.
@@ -155,10 +155,10 @@ package struct RepairEpisode {
         guard obstacle != nil, let begin = own.first?.begin else { return nil }
         let handover = history.handover(before: begin)
         let start = history.moment(of: handover ?? begin)
-        guard let place = logs.events[...moment.place].lastIndex(where: { history.moment(of: $0) < start }),
-            let old = logs.first(from: place)?.state.values.leader, members.contains(old.member)
+        guard let position = logs.events[...moment.position].lastIndex(where: { history.moment(of: $0) < start }),
+            let old = logs.first(from: position)?.state.values.leader, members.contains(old.member)
         else { return nil }
-        let election = logs.events[place...moment.place].first { event in
+        let election = logs.events[position...moment.position].first { event in
             history.payload(RoleChanged.self, at: event).map { $0.isElection && $0.term > old.term } == true
         }
         return (old.member, election.map(history.member).flatMap { members.contains($0) ? nil : $0 }, handover != nil)
@@ -187,19 +187,19 @@ package struct RepairEpisode {
     package func catchingUp(of member: MemberID) -> CatchingUp? {
         // The last entries of that leader may be discarded, and then never arrive.
         let kept = leader.indexes.last { $0 >= first && logs.applied[$0] == leader.term(at: $0) } ?? leader.last
-        let end = logs.first(from: moment.place + 1) { state in
+        let end = logs.first(from: moment.position + 1) { state in
             guard let log = state[member] else { return false }
             return log.durable >= kept && log.term(at: kept) == leader.term(at: kept) || log.first > kept
         }
         guard let end else { return nil }
-        func places(of kinds: EventKinds) -> [Int] {
-            (moment.place + 1...end.place).filter {
+        func positions(of kinds: EventKinds) -> [Int] {
+            (moment.position + 1...end.position).filter {
                 history.member(at: logs.events[$0]) == member && history.isAny(of: kinds, logs.events[$0])
             }
         }
         // A leader that wakes up may first append the proposals that have waited for it.
-        let changes = places(of: LogStates.changes).filter { place in
-            let term = history.payload(EntriesAppended.self, at: logs.events[place])?.entries.last?.term
+        let changes = positions(of: LogStates.changes).filter { position in
+            let term = history.payload(EntriesAppended.self, at: logs.events[position])?.entries.last?.term
             return obstacle?.isOfDisk != true && !(log.role == .leader && obstacle == .paused && term == log.term)
         }
         let change = changes.first
@@ -207,11 +207,11 @@ package struct RepairEpisode {
         let last = changes.last.map { logs.events[$0] }
         return CatchingUp(
             member: member, end: end,
-            settled: logs.first(from: end.place) { $0[member]?.commit ?? .zero >= kept } ?? end,
-            deletion: places(of: EventKinds(EntriesTruncated.kind)).first.flatMap { logs.first(from: $0) },
+            settled: logs.first(from: end.position) { $0[member]?.commit ?? .zero >= kept } ?? end,
+            deletion: positions(of: EventKinds(EntriesTruncated.kind)).first.flatMap { logs.first(from: $0) },
             before: change.flatMap { logs.first(from: $0 - 1) },
             attempts: change.map { logs.attempts(before: logs.events[$0]) } ?? [],
-            isBySnapshot: !places(of: EventKinds(SnapshotRestored.kind)).isEmpty,
+            isBySnapshot: !positions(of: EventKinds(SnapshotRestored.kind)).isEmpty,
             lastMessage: last.flatMap { logs.attempts(before: $0).last },
             hasWaited: last.map(history.ownFaults)?.contains(where: history.isPause) ?? false,
             isDespiteCut: obstacle?.isOfLink == true && Fault.isCut(member, from: leader.member, by: lasting))
@@ -270,7 +270,8 @@ extension LogStates {
         var repairs: [RepairEpisode] = []
         var healing: Moment?
         replay { moment in
-            guard history.detailed.contains(history.moment(of: moment.event)) || moment.place == events.count - 1 else {
+            guard history.detailed.contains(history.moment(of: moment.event)) || moment.position == events.count - 1
+            else {
                 return true
             }
             // The members report the end of one fault one after the other, and the deletion follows.
@@ -293,7 +294,7 @@ extension LogStates {
     /// `healing` is the moment at which the first of several faults ended. Until a new entry is created, the ends that follow
     /// at once are judged with the logs of that moment, in which no member has begun to catch up.
     private func repairs(at moment: Moment, healing: inout Moment?) -> [RepairEpisode] {
-        guard moment.place + 1 < events.count else {
+        guard moment.position + 1 < events.count else {
             return repairs(
                 at: moment, after: history.faults.filter { history.isActive($0, at: history.detailed.upperBound) })
         }
@@ -307,7 +308,7 @@ extension LogStates {
             }
             return repairs(at: healing ?? moment, after: ended).filter { isStart || $0.obstacle != .down }
         }
-        let next = events[moment.place + 1]
+        let next = events[moment.position + 1]
         guard history.isAny(of: Self.changes, next), let log = moment.state[history.member(at: next)],
             log.isWhole && log.last == .zero || history.payload(EntriesTruncated.self, at: next) != nil,
             let leader = moment.state.values.leader, leader.term == log.term

@@ -269,8 +269,8 @@ struct InferredMembers {
             first = first.previous
         }
         guard first <= last, last.rawValue - other.first.rawValue < UInt64(other.entries.count) else { return }
-        let places = Int(first.rawValue - other.first.rawValue)...Int(last.rawValue - other.first.rawValue)
-        add(.entriesAppended(.init(first: first, last: last, entries: Array(other.entries[places]))), &node, moment)
+        let offsets = Int(first.rawValue - other.first.rawValue)...Int(last.rawValue - other.first.rawValue)
+        add(.entriesAppended(.init(first: first, last: last, entries: Array(other.entries[offsets]))), &node, moment)
     }
 
     private mutating func advance(_ commit: LogIndex, _ node: inout Node, _ moment: Int64) {

@@ -18,7 +18,7 @@ package struct Watchers: Sendable {
     /// Oldest first.
     package private(set) var all: [Watcher] = []
     /// The position in `all`, by the event that created the watcher.
-    private var places: [Int: Int] = [:]
+    private var indexByCreation: [Int: Int] = [:]
 
     package init() {}
 
@@ -26,19 +26,19 @@ package struct Watchers: Sendable {
     @discardableResult
     package mutating func apply(_ event: Int, of history: CausalHistory) -> Watcher? {
         if let created = history.payload(WatcherCreated.self, at: event) {
-            places[event] = all.count
+            indexByCreation[event] = all.count
             all.append(Watcher(created: created, isSynced: created.synced))
         }
-        guard let creation = history.watchers[event], let place = places[creation] else { return nil }
+        guard let creation = history.watchers[event], let index = indexByCreation[creation] else { return nil }
         switch history.record(at: event).event {
         case .watchEventsSent(let sent):
-            all[place].changes &+= sent.events
-            all[place].revision = sent.revision
-        case .watcherFellBehind: all[place].isSynced = false
-        case .watcherCaughtUp: all[place].isSynced = true
-        case .watcherCancelled: all[place].isCancelled = true
+            all[index].changes &+= sent.events
+            all[index].revision = sent.revision
+        case .watcherFellBehind: all[index].isSynced = false
+        case .watcherCaughtUp: all[index].isSynced = true
+        case .watcherCancelled: all[index].isCancelled = true
         default: break
         }
-        return all[place]
+        return all[index]
     }
 }

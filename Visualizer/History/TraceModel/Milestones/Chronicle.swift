@@ -10,7 +10,7 @@
 package import Identifiers
 package import Trace
 
-/// One event at its place in the order of time.
+/// One event at its position in the order of time.
 package struct Occurrence: Sendable {
     package let event: Int
     /// Its position in `CausalHistory.order`.

@@ -67,7 +67,7 @@ package struct CausalHistory: Sendable {
     package let problems: Problems
     /// Members whose traces end before those of the others, who received later messages from them. A killed member
     /// could not write its last events, and a running one writes them a moment later.
-    package let cutOff: [MemberID]
+    package let truncatedMembers: [MemberID]
     /// Whether every event has a time.
     package let hasTimes: Bool
     /// Whether only a part of the traces was read (RunReader.swift).

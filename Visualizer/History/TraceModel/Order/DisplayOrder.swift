@@ -28,7 +28,7 @@ package import Identifiers
 import Trace
 
 extension CausalHistory {
-    /// An event at its place in a display.
+    /// An event at its position in a display.
     package struct Shown: Sendable {
         /// Its position in `order`.
         package let position: Int

@@ -217,36 +217,36 @@ package struct HistoryLoader: ~Copyable {
     }
 
     private mutating func build() -> CausalHistory {
-        let (places, lanes) = arrange()
+        let (oldPositions, lanes) = arrange()
         var position = [Int32](repeating: -1, count: kinds.count)
-        for (new, old) in places.enumerated() { position[Int(old)] = Int32(new) }
-        noteGaps(places, lanes)
-        let sorted = places.map { kinds[Int($0)] }
-        let (names, transmitted) = transmitted(places, position, lanes)
+        for (new, old) in oldPositions.enumerated() { position[Int(old)] = Int32(new) }
+        noteGaps(oldPositions, lanes)
+        let sorted = oldPositions.map { kinds[Int($0)] }
+        let (names, transmitted) = transmitted(oldPositions, position, lanes)
         let ends = matchEnds(position, sorted, lanes, names)
-        let cutOff = explain(ends.unsent, places, lanes)
+        let truncatedMembers = explain(ends.unsent, oldPositions, lanes)
         let releases = findReleases(position, sorted, lanes)
-        var clocks = CausalOrder(lanes: lanes, count: places.count)
+        var clocks = CausalOrder(lanes: lanes, count: oldPositions.count)
         for (receipt, sending) in ends.arrows {
             clocks.addArrow(from: transmitted[sending] ?? (releases[sending] ?? sending) ?? sending, to: receipt)
         }
         for event in clocks.run() {
             // The event would be its own cause.
-            note(places[event]) { "event \($0) received a message that it caused itself; its sending is ignored" }
+            note(oldPositions[event]) { "event \($0) received a message that it caused itself; its sending is ignored" }
         }
         // Copy the records into lane order, so that reading along a lane reads memory sequentially.
         var moved = ByteBuffer(capacity: records.count)
         var movedOffsets: [Int] = [0]
-        movedOffsets.reserveCapacity(places.count + 1)
-        for old in places {
+        movedOffsets.reserveCapacity(oldPositions.count + 1)
+        for old in oldPositions {
             moved.append(record(old))
             movedOffsets.append(moved.count)
         }
-        let times = credibleTimes(places, lanes)
+        let times = credibleTimes(oldPositions, lanes)
         var history = CausalHistory(
-            lanes: lanes, order: clocks.sorted(), problems: problems, cutOff: cutOff,
+            lanes: lanes, order: clocks.sorted(), problems: problems, truncatedMembers: truncatedMembers,
             hasTimes: !times.isEmpty && !times.contains { $0 == nil }, isExcerpt: isExcerpt,
-            sequences: places.map { sequences[Int($0)] },
+            sequences: oldPositions.map { sequences[Int($0)] },
             kinds: sorted, offsets: movedOffsets, records: moved.slice(),
             partners: ends.partners, arrows: clocks.before, lamport: clocks.numbers,
             times: times, releases: releases, unsent: ends.contents)
@@ -263,24 +263,24 @@ package struct HistoryLoader: ~Copyable {
     }
 
     /// The times in lane order. Empty if no event has a time, or if a time cannot be true.
-    private mutating func credibleTimes(_ places: [Int32], _ lanes: [Lane]) -> [TraceTime?] {
+    private mutating func credibleTimes(_ oldPositions: [Int32], _ lanes: [Lane]) -> [TraceTime?] {
         if times.isEmpty { return [] }
-        let sorted = places.map { times[Int($0)] }
+        let sorted = oldPositions.map { times[Int($0)] }
         guard let wrong = sorted.firstIncredible(in: lanes) else { return sorted }
-        note(places[wrong]) { "the time of event \($0) cannot be true, so all times are ignored" }
+        note(oldPositions[wrong]) { "the time of event \($0) cannot be true, so all times are ignored" }
         return []
     }
 
-    /// Groups the events into lanes, sorted by member and boot, and drops duplicates. `places` maps new positions to
-    /// old ones.
-    private mutating func arrange() -> (places: [Int32], lanes: [Lane]) {
+    /// Groups the events into lanes, sorted by member and boot, and drops duplicates. `oldPositions` maps new positions
+    /// to old ones.
+    private mutating func arrange() -> (oldPositions: [Int32], lanes: [Lane]) {
         let sorted = origins.indices.sorted { left, right in
             (origins[left].member, origins[left].epoch) < (origins[right].member, origins[right].epoch)
         }
         var members = [[Int32]](repeating: [], count: origins.count)
         for event in kinds.indices { members[Int(rowOf[event])].append(Int32(event)) }
-        var places: [Int32] = []
-        places.reserveCapacity(kinds.count)
+        var oldPositions: [Int32] = []
+        oldPositions.reserveCapacity(kinds.count)
         var lanes: [Lane] = []
         for row in sorted {
             var events = members[row]
@@ -291,11 +291,12 @@ package struct HistoryLoader: ~Copyable {
                 events.sort { (sequences[Int($0)], $0) < (sequences[Int($1)], $1) }
                 dropRepeated(&events)
             }
-            let first = places.count
-            places += events
-            lanes.append(Lane(member: origins[row].member, epoch: origins[row].epoch, events: first..<places.count))
+            let first = oldPositions.count
+            oldPositions += events
+            lanes.append(
+                Lane(member: origins[row].member, epoch: origins[row].epoch, events: first..<oldPositions.count))
         }
-        return (places, lanes)
+        return (oldPositions, lanes)
     }
 
     private mutating func dropRepeated(_ events: inout [Int32]) {
@@ -311,15 +312,15 @@ package struct HistoryLoader: ~Copyable {
         events = kept
     }
 
-    private mutating func noteGaps(_ places: [Int32], _ lanes: [Lane]) {
+    private mutating func noteGaps(_ oldPositions: [Int32], _ lanes: [Lane]) {
         for lane in lanes {
             var expected: UInt64 = 1
             for event in lane.events {
-                let old = Int(places[event])
+                let old = Int(oldPositions[event])
                 let isGap = kinds[old] == Gap.kind.number
                 if sequences[old] > expected && !isExcerpt && kinds[old] != IdleRemoved.kind.number || isGap {
                     let reason = isGap && !isExcerpt ? "the trace itself reports the loss" : "a file may be missing"
-                    note(places[event]) { number in
+                    note(oldPositions[event]) { number in
                         "events \(min(expected, number)) to \(isGap ? number : number - 1) are missing; \(reason)"
                     }
                 }
@@ -344,15 +345,15 @@ package struct HistoryLoader: ~Copyable {
     /// What real members wrote to their connections: the name of each message, by the old position of the event that
     /// reported it, and the event that reported the transmission, by the new one.
     private func transmitted(
-        _ places: [Int32], _ position: [Int32], _ lanes: [Lane]
+        _ oldPositions: [Int32], _ position: [Int32], _ lanes: [Lane]
     ) -> (names: [Int32: MessageName], events: [Int: Int]) {
         var names: [Int32: MessageName] = [:]
         var events: [Int: Int] = [:]
         for (event, name, sent) in transmissions where position[Int(event)] >= 0 {
             let own = lanes[CausalOrder.lane(of: Int(position[Int(event)]), in: lanes)].events
-            let found = own.partitioningIndex { sequences[Int(places[$0])] >= sent.rawValue }
-            guard found < own.upperBound, sequences[Int(places[found])] == sent.rawValue else { continue }
-            names[places[found]] = name
+            let found = own.partitioningIndex { sequences[Int(oldPositions[$0])] >= sent.rawValue }
+            guard found < own.upperBound, sequences[Int(oldPositions[found])] == sent.rawValue else { continue }
+            names[oldPositions[found]] = name
             events[found] = Int(position[Int(event)])
         }
         return (names, events)
@@ -408,22 +409,23 @@ package struct HistoryLoader: ~Copyable {
     /// Explains why others received messages that a member's trace does not contain. This is expected at the end of the
     /// trace, and if the member was killed. Returns these members, and reports the others as problems.
     private mutating func explain(
-        _ unsent: [MemberID: (all: Int, late: Int)], _ places: [Int32], _ lanes: [Lane]
+        _ unsent: [MemberID: (all: Int, late: Int)], _ oldPositions: [Int32], _ lanes: [Lane]
     ) -> [MemberID] {
-        let killed = Set(lanes.filter { endsWithCrash($0, places) }.map(\.member))
-        let cutOff = unsent.filter { killed.contains($0.key) || $0.value.late == $0.value.all }.keys.sorted()
-        for (member, count) in unsent.sorted(by: { $0.key < $1.key }) where !cutOff.contains(member) && !isExcerpt {
+        let killed = Set(lanes.filter { endsWithCrash($0, oldPositions) }.map(\.member))
+        let truncatedMembers = unsent.filter { killed.contains($0.key) || $0.value.late == $0.value.all }.keys.sorted()
+        for (member, count) in unsent.sorted(by: { $0.key < $1.key })
+        where !truncatedMembers.contains(member) && !isExcerpt {
             note(
                 "member \(member): its trace lacks \(count.all) of the messages that others received; a file may be "
                     + "missing")
         }
-        return cutOff
+        return truncatedMembers
     }
 
-    private func endsWithCrash(_ lane: Lane, _ places: [Int32]) -> Bool {
+    private func endsWithCrash(_ lane: Lane, _ oldPositions: [Int32]) -> Bool {
         let origin = TraceOrigin(member: lane.member, epoch: lane.epoch)
-        guard let last = lane.events.last, kinds[Int(places[last])] == FaultInjected.kind.number,
-            case .faultInjected(let fault)? = try? TraceRecord(compact: record(places[last]), from: origin).event
+        guard let last = lane.events.last, kinds[Int(oldPositions[last])] == FaultInjected.kind.number,
+            case .faultInjected(let fault)? = try? TraceRecord(compact: record(oldPositions[last]), from: origin).event
         else { return false }
         return fault.fault.isCrash
     }

@@ -13,7 +13,7 @@ import Trace
 struct LongTrace: Sendable {
     let files: [(path: String, bytes: Range<Int>)]
     var size: Int { files.last?.bytes.upperBound ?? 0 }
-    /// How much is read to find the time at one place.
+    /// How much is read to find the time at one offset.
     private static let probeBytes = 16 << 10
 
     init(_ paths: [String], on disk: some Disk) throws(DiskError) {

@@ -158,7 +158,7 @@ package struct RunReader<D: Disk> {
     /// The logs began to differ long before the member came back. Returns everyone's appends since just before that index.
     private func appends(missedIn episode: Episode, before window: ClosedRange<Int64>) -> [TraceRecord] {
         let kind = ["entries-appended"]
-        let since = episode.jobStartedAt ?? episode.start
+        let since = episode.unavailableSince ?? episode.start
         var firsts: [LogIndex] = []
         for (trace, outline) in zip(traces, outlines) where outline.records.first?.member == episode.members.first {
             let last = trace.last(of: kind, before: trace.bytes(during: since...since, on: disk).lowerBound, on: disk)

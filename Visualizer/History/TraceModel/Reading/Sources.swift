@@ -17,7 +17,7 @@ import Trace
 
 extension HistoryLoader {
     /// How many undecodable lines of one file are skipped before reading stops.
-    private static var patience: Int { 100 }
+    private static var maxBadLines: Int { 100 }
 
     package mutating func load(_ path: String, on disk: some Disk) throws(DiskError) {
         for file in try Self.files(at: path, on: disk) { try loadFile(file, on: disk) }
@@ -46,7 +46,7 @@ extension HistoryLoader {
             offset += count
             lines.feed(piece.view)
             bad += process(&lines, path)
-            if bad > Self.patience { return }
+            if bad > Self.maxBadLines { return }
         }
         noteEnd(lines.unfinishedBytes, of: path)
     }
@@ -61,7 +61,7 @@ extension HistoryLoader {
     /// Adds all complete lines. Returns the number of lines that could not be decoded.
     mutating func process(_ lines: inout TraceLines, _ source: String) -> Int {
         var bad = 0
-        while bad <= Self.patience {
+        while bad <= Self.maxBadLines {
             do {
                 let found: Void? = try lines.nextLine { (line) throws(TraceLineError) in try add(line: line) }
                 guard found != nil else { break }

@@ -29,8 +29,8 @@ package struct Episode: Sendable {
     package let start: Int64
     /// When the election was won or the request took effect.
     package var end: Int64
-    /// For replication: since when the members were away.
-    package var jobStartedAt: Int64?
+    /// For replication: since when the members were unavailable.
+    package var unavailableSince: Int64?
     /// For replication: whether they had to discard entries.
     package var discards = false
     /// The event at `start`. It lets us find the episode again in a history that has more detail.
@@ -60,7 +60,7 @@ package struct RunSummary {
     package let data: RunData
     package let requests: RunRequests
     package private(set) var episodes: [Episode] = []
-    /// The members that are still away at the end, and missing entries.
+    /// The members that are still unavailable at the end, and missing entries.
     package private(set) var absences: [Episode] = []
 
     package init(_ history: CausalHistory) {
@@ -98,22 +98,23 @@ package struct RunSummary {
         let ofLoad = requests.load.filter { $0.value.isWrite && $0.value.reply == .success }.map(\.end)
         var found: [Episode] = []
         for member in history.members {
-            // Being away only matters if another member's log grew in the meantime.
+            // Being unavailable only matters if another member's log grew in the meantime.
             let growth = data.growth.filter { $0.leader != member }.map(\.moment) + ofLoad
-            for away in unavailableIntervals(of: member)
-            where growth.contains(where: { away.start <= $0 && $0 <= away.end }) {
-                let next = phases.first { $0.start == away.end }?.value.members[member]
+            for interval in unavailableIntervals(of: member)
+            where growth.contains(where: { interval.start <= $0 && $0 <= interval.end }) {
+                let next = phases.first { $0.start == interval.end }?.value.members[member]
                 let episode = Episode(
-                    kind: .replication, members: [member], start: away.end, end: away.end, jobStartedAt: away.start)
+                    kind: .replication, members: [member], start: interval.end, end: interval.end,
+                    unavailableSince: interval.start)
                 if next?.presence == .running {
                     found.append(episode)
-                } else if away.end == phases.last?.end {
+                } else if interval.end == phases.last?.end {
                     absences.append(episode)
                 }
             }
         }
 
-        // Entries are usually discarded right after a return, but a leader that lost its followers was never away itself.
+        // Entries are usually discarded right after a return, but a leader that lost its followers has no such return.
         for event in Chronicle(history, only: EventKinds(EntriesTruncated.kind)).remainingEvents {
             let (member, moment) = (history.member(at: event), history.moment(of: event))
             let known = found.lastIndex { $0.members == [member] && (0..<3_000_000_000).contains(moment - $0.start) }
@@ -133,7 +134,7 @@ package struct RunSummary {
             leader = phase.leader ?? leader
             guard let state = phase.members[member], ![.unknown, .removed].contains(state.presence) else { return nil }
             if state.presence == .notStarted { return founders[member] == nil ? true : nil }
-            // When the leader is isolated, its followers aren't away, unless they had lost their link before.
+            // When the leader is isolated, its followers aren't unavailable, unless they had lost their link before.
             isCut =
                 phase.isInMinority(member) || (isCut ? state.unreachable : phase.lostLinks(of: member)).contains(leader)
             return state.presence != .running || state.disk == .hangingDisk || isCut ? true : nil

@@ -59,9 +59,9 @@ private func continuedWatches(_ etcd: EtcdClient) async throws {
     try await etcd.delete(keys)
     try await etcd.put("c/a", "")
     let all = try await changes.prefix(7).reduce([]) { $0 + [$1] }
-    for (place, change) in all.enumerated().dropLast() {
+    for (index, change) in all.enumerated().dropLast() {
         let next = try await etcd.watch(keys, after: change).first { _ in true }
-        expect(next == all[place + 1], "\(change) is followed by \(next as Any)")
+        expect(next == all[index + 1], "\(change) is followed by \(next as Any)")
     }
     let whole = etcd.watch(keys, after: all[0].entry.modRevision, key: "elsewhere")
     expect(try await whole.first { _ in true } == all[0])

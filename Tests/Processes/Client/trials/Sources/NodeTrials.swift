@@ -30,26 +30,26 @@ private struct World {
     var largestMessage = Int.max
     var oversized = 0
 
-    func start(_ place: Int) throws -> RaftNode {
-        try RaftNode(id: UInt64(place + 1), founders: [1, 2, 3], records: disks[place], traces: traces)
+    func start(_ nodeIndex: Int) throws -> RaftNode {
+        try RaftNode(id: UInt64(nodeIndex + 1), founders: [1, 2, 3], records: disks[nodeIndex], traces: traces)
     }
 
     /// Returns whether the node has nothing more to do.
     @discardableResult
-    mutating func work(_ place: Int, atMost limit: Int = .max) -> Bool {
+    mutating func work(_ nodeIndex: Int, atMost limit: Int = .max) -> Bool {
         for _ in 0..<limit {
-            switch nodes[place].nextAction() {
+            switch nodes[nodeIndex].nextAction() {
             case nil: return true
-            case .save(let record, let replacesAll): disks[place] = (replacesAll ? [] : disks[place]) + [record]
+            case .save(let record, let replacesAll): disks[nodeIndex] = (replacesAll ? [] : disks[nodeIndex]) + [record]
             case .send(let message, let id):
                 if message.count > largestMessage { oversized += 1 } else { network.append((message, id)) }
-            case .apply(let command, _): add(command, to: place)
+            case .apply(let command, _): add(command, to: nodeIndex)
             case .restore(let snapshot):
-                (states[place], restores) = ([], restores + 1)
-                add(snapshot, to: place)
+                (states[nodeIndex], restores) = ([], restores + 1)
+                add(snapshot, to: nodeIndex)
             case .read(let id):
                 expect(reads[Int(id)] != nil, "a read was answered twice")
-                expect(states[place].count >= reads[Int(id)]!, "an outdated read")
+                expect(states[nodeIndex].count >= reads[Int(id)]!, "an outdated read")
                 reads[Int(id)] = nil
                 answers += 1
             }
@@ -57,10 +57,10 @@ private struct World {
         return false
     }
 
-    private mutating func add(_ bytes: [UInt8], to place: Int) {
-        let start = states[place].count
-        states[place] += bytes
-        history += states[place].dropFirst(history.count)
+    private mutating func add(_ bytes: [UInt8], to nodeIndex: Int) {
+        let start = states[nodeIndex].count
+        states[nodeIndex] += bytes
+        history += states[nodeIndex].dropFirst(history.count)
         expect(history[start...].starts(with: bytes), "two histories")
     }
 
@@ -71,37 +71,37 @@ private struct World {
     }
 
     /// Each command is another number of two bytes.
-    mutating func propose(at place: Int) throws {
+    mutating func propose(at nodeIndex: Int) throws {
         proposals += 1
-        try nodes[place].propose([UInt8(proposals >> 8), UInt8(proposals & 255)])
+        try nodes[nodeIndex].propose([UInt8(proposals >> 8), UInt8(proposals & 255)])
     }
 
     var commands: [ArraySlice<UInt8>] { stride(from: 0, to: history.count, by: 2).map { history[$0..<$0 + 2] } }
 
     mutating func disturb() throws {
-        let place = dice.below(4)
+        let nodeIndex = dice.below(4)
         switch dice.below(100) {
-        case 0: (nodes[place], states[place]) = (try start(place), [])
-        case 1...2: if work(place) { nodes[place].compact(snapshot: states[place]) }
-        case 3...7: try? propose(at: place)
-        case 8: try? nodes[place].propose(.addVoter(4))
+        case 0: (nodes[nodeIndex], states[nodeIndex]) = (try start(nodeIndex), [])
+        case 1...2: if work(nodeIndex) { nodes[nodeIndex].compact(snapshot: states[nodeIndex]) }
+        case 3...7: try? propose(at: nodeIndex)
+        case 8: try? nodes[nodeIndex].propose(.addVoter(4))
         case 9...10:
-            nodes[place].read(id: UInt64(reads.count))
+            nodes[nodeIndex].read(id: UInt64(reads.count))
             reads.append(history.count)
         case 11...14: if !network.isEmpty { network.remove(at: dice.below(network.count)) }
-        case 15...26: nodes[place].tick()
+        case 15...26: nodes[nodeIndex].tick()
         case 27...32:
             let recent = delivered.suffix(dice.below(2) == 0 ? 10 : 1000)
             if !recent.isEmpty { network.insert(recent[recent.startIndex + dice.below(recent.count)], at: 0) }
         default: if !network.isEmpty { try deliver(dice.below(min(network.count, 4))) }
         }
-        work(place, atMost: dice.below(12))
+        work(nodeIndex, atMost: dice.below(12))
     }
 
     mutating func heal() throws {
         for round in 0..<120 {
             if round % 20 == 0 { try? nodes[0].propose(.addVoter(4)) }
-            for place in 0..<4 { nodes[place].tick() }
+            for nodeIndex in 0..<4 { nodes[nodeIndex].tick() }
             try settle()
         }
     }
@@ -109,7 +109,7 @@ private struct World {
     mutating func settle() throws {
         repeat {
             while !network.isEmpty { try deliver(0) }
-            for place in 0..<4 { work(place) }
+            for nodeIndex in 0..<4 { work(nodeIndex) }
         } while !network.isEmpty
     }
 }
@@ -148,7 +148,7 @@ private func thrift() throws {
     var world = World(dice: Dice(state: 0))
     world.nodes = try (0..<4).map(world.start)
     for _ in 0..<40 {
-        for place in 0..<3 { world.nodes[place].tick() }
+        for nodeIndex in 0..<3 { world.nodes[nodeIndex].tick() }
         try world.settle()
     }
     let leader = Int(world.nodes[0].leader!) - 1

@@ -23,7 +23,7 @@ struct Report: Codable {
     let worker: String
 }
 
-enum Place {
+enum Prefix {
     static let all = "service/"
     static let workers = "service/workers/"
     static let waiting = "service/waiting/"
@@ -66,9 +66,9 @@ actor JobService {
     /// Reads its jobs, and then watches from that revision on, so that no job falls in between.
     private func work() async throws {
         try await etcd.withLease(ttl: ttl) { lease in
-            try await insisting { try await etcd.put(Place.workers + name, "", lease: lease) }
+            try await insisting { try await etcd.put(Prefix.workers + name, "", lease: lease) }
             say("registered")
-            let own = EtcdClient.Keys.prefix(Place.assigned + name + "/")
+            let own = EtcdClient.Keys.prefix(Prefix.assigned + name + "/")
             let listing = try await insisting { try await etcd.list(own, options: [.sorted(by: .createRevision)]) }
             for entry in listing.entries { try await finish(entry) }
             for try await change in etcd.watch(own, after: listing.revision).onlyPuts { try await finish(change.entry) }
@@ -85,29 +85,29 @@ actor JobService {
         // The condition fails if the job was given to another worker, or if an earlier attempt has succeeded.
         try await insisting {
             try await etcd.transaction(
-                if: [.isUnchanged(entry)], then: [.delete(.key(entry.key)), .put(Place.done + entry.lastPart, result)])
+                if: [.isUnchanged(entry)], then: [.delete(.key(entry.key)), .put(Prefix.done + entry.lastPart, result)])
         }
     }
 
     private func followLeaders() async throws {
-        for try await leader in etcd.leaders(of: Place.election) { say("the leader is \(leader?.value ?? "missing")") }
+        for try await leader in etcd.leaders(of: Prefix.election) { say("the leader is \(leader?.value ?? "missing")") }
     }
 
     // MARK: The leader
 
     /// Waits for its turn. As the leader, it looks at the whole state again after each change.
     private func lead() async throws {
-        try await etcd.withLeadership(of: Place.election, as: name, ttl: ttl) { leadership in
+        try await etcd.withLeadership(of: Prefix.election, as: name, ttl: ttl) { leadership in
             say("I lead")
             while true {
-                let places = [Place.workers, Place.assigned, Place.waiting]
-                let state = try await insisting { try await etcd.transaction(then: places.map { .get(.prefix($0)) }) }
-                let workers = state.entries.filter { $0.key.hasPrefix(Place.workers) }.map(\.lastPart)
+                let prefixes = [Prefix.workers, Prefix.assigned, Prefix.waiting]
+                let state = try await insisting { try await etcd.transaction(then: prefixes.map { .get(.prefix($0)) }) }
+                let workers = state.entries.filter { $0.key.hasPrefix(Prefix.workers) }.map(\.lastPart)
                 for job in state.entries where !workers.isEmpty && needsWorker(job, among: workers) {
                     try await assign(job, to: workers[assignments % workers.count], as: leadership)
                     assignments += 1
                 }
-                _ = try await etcd.watch(.prefix(Place.all), after: state.revision).revisions.first { @Sendable _ in
+                _ = try await etcd.watch(.prefix(Prefix.all), after: state.revision).revisions.first { @Sendable _ in
                     true
                 }
             }
@@ -115,16 +115,16 @@ actor JobService {
     }
 
     private func needsWorker(_ entry: EtcdClient.Entry, among workers: [String]) -> Bool {
-        guard entry.key.hasPrefix(Place.assigned) else { return entry.key.hasPrefix(Place.waiting) }
-        return !workers.contains { entry.key.hasPrefix(Place.assigned + $0 + "/") }
+        guard entry.key.hasPrefix(Prefix.assigned) else { return entry.key.hasPrefix(Prefix.waiting) }
+        return !workers.contains { entry.key.hasPrefix(Prefix.assigned + $0 + "/") }
     }
 
     /// The first condition rejects the write of a leader that was replaced and does not know it yet.
     private func assign(_ job: EtcdClient.Entry, to worker: String, as leadership: EtcdClient.Lock) async throws {
         try await insisting {
             try await etcd.transaction(
-                if: [.holds(leadership), .isUnchanged(job), .exists(Place.workers + worker)],
-                then: [.delete(.key(job.key)), .put(Place.assigned + worker + "/" + job.lastPart, job.data)])
+                if: [.holds(leadership), .isUnchanged(job), .exists(Prefix.workers + worker)],
+                then: [.delete(.key(job.key)), .put(Prefix.assigned + worker + "/" + job.lastPart, job.data)])
         }
     }
 

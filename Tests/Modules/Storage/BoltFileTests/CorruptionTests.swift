@@ -1,4 +1,4 @@
-// DamageTests.swift: files that are damaged, truncated or of another format.
+// CorruptionTests.swift: files that are corrupt, truncated or of another format.
 
 import BoltFile
 import Bytes
@@ -7,7 +7,7 @@ import Simulation
 import Testing
 
 @Suite("Damaged files")
-struct DamageTests {
+struct CorruptionTests {
     private let name: ByteSlice = "b"
     private let key: ByteSlice = "k"
 
@@ -41,7 +41,7 @@ struct DamageTests {
             #expect(try number(in: disk) == "\(last)")
             disk.image.write(disk.mapping[pages[0] + byte] ^ 0x10, at: pages[0] + byte)
             #expect(try number(in: disk) == "\(last - 1)", "byte \(byte)")
-            // The next commit overwrites the damaged meta page, not the valid one.
+            // The next commit overwrites the corrupt meta page, not the valid one.
             var file = try disk.open()
             let bucket = try #require(try file.open(name))
             let value: ByteSlice = "again"
@@ -135,7 +135,7 @@ struct DamageTests {
         try Seeds.each(100) { seed in
             var random = RandomGenerator(seed: seed)
             let disk = try workedFile(&random)
-            // Do not damage the meta pages, because then the file could not be opened and nothing else would be
+            // Do not corrupt the meta pages, because then the file could not be opened and nothing else would be
             // tested.
             let pageSize = try disk.version().meta.pageSize
             let bytes = try disk.version().byteCount

@@ -6,8 +6,8 @@
 //     the write                                       the image             result
 //     any                                             agrees                fine
 //     may have had its row in a gap                   differs               take the write; the key is in doubt
-//     has certainly taken effect                      differs               the same: a page is stale or damaged
-//     can have failed only through auth or an alarm   differs, has damage   the key is in doubt
+//     has certainly taken effect                      differs               the same: a page is stale or corrupt
+//     can have failed only through auth or an alarm   differs, is corrupt   the key is in doubt
 //     may have failed, and no gap is near             differs               fine: it has failed
 //
 // If the log has all entries between the anchors around a gap, this names every key that the gap can have changed.
@@ -149,7 +149,7 @@ private struct LogAudit {
         mayReject = image.hasAuth || !image[.alarm].isEmpty || !digest.ruleChanges.isEmpty
     }
 
-    private var isDamaged: Bool { !image.gaps.isEmpty || !image.staleRows.isEmpty }
+    private var isCorrupt: Bool { !image.gaps.isEmpty || !image.staleRows.isEmpty }
 
     func row(of key: ByteSlice) -> Row? { newest[key.view].map { image.rows[$0] } }
 
@@ -210,7 +210,7 @@ private struct LogAudit {
         let hasOwnRow = row != nil && write.gap == nil && !write.isAfterRow
         if isSure(write) || hasOwnRow { inDoubt.remove(write.key) }
         guard write.gap != nil, write.put != nil else { return }
-        // If the put repeats a pair, the row may be that of the earlier one.
+        // If the put repeats a key-value pair, the row may be that of the earlier one.
         if write.isAfterRow || row.flatMap(digest.entries)?.lowerBound != write.index { inDoubt.insert(write.key) }
     }
 
@@ -226,7 +226,7 @@ private struct LogAudit {
     /// The write has probably failed, so the image stays as it is.
     private mutating func noteFailed(_ write: Write) {
         let isUnexplained = write.index > unexplainedAfter ?? write.index
-        if (write.isSureIfAllowed && isDamaged) || isUnexplained {
+        if (write.isSureIfAllowed && isCorrupt) || isUnexplained {
             inDoubt.insert(write.key)
         } else if write.put?.lease != LeaseID.none, guesses[write.key]?.needsWholeLog == true {
             // The end of this lease would explain why the key is missing.

@@ -1,4 +1,4 @@
-// Damage.swift: what disks, power failures and people do to the files of a member.
+// Corruption.swift: what disks, power failures and people do to the files of a member.
 //
 // READ NEXT  Verdict.swift
 
@@ -18,7 +18,7 @@ enum Corruption: CaseIterable {
             let logs = files.keys.filter { $0.hasSuffix(".wal") }.sorted()
             guard let newest = logs.last else { return }
             let name = random.pick([newest, random.pick(logs)])
-            for name in self == .noLog ? logs : [name] { files[name] = damagedLog(files[name] ?? [], &random) }
+            for name in self == .noLog ? logs : [name] { files[name] = corruptedLog(files[name] ?? [], &random) }
         } else if self == .snapshotFiles {
             for name in files.keys.sorted() where name.hasSuffix(".snap") {
                 files[name] = random.pick([nil, [], [1, 2, 3]])
@@ -30,14 +30,14 @@ enum Corruption: CaseIterable {
 
     private static let page = 4096
 
-    private func damagedLog(_ file: [UInt8], _ random: inout RandomGenerator) -> [UInt8]? {
+    private func corruptedLog(_ file: [UInt8], _ random: inout RandomGenerator) -> [UInt8]? {
         guard let last = file.lastIndex(where: { $0 != 0 }) else { return file }
         var file = file
-        let place = random.roll(last + 1)
+        let offset = random.roll(last + 1)
         switch self {
-        case .logBit: file[place] ^= 1 << random.roll(8)
-        case .logSector: file.zero(from: place / 512 * 512, count: random.pick([512, 512, 4096]))
-        case .logCut: file.removeLast(file.count - place)
+        case .logBit: file[offset] ^= 1 << random.roll(8)
+        case .logSector: file.zero(from: offset / 512 * 512, count: random.pick([512, 512, 4096]))
+        case .logCut: file.removeLast(file.count - offset)
         default: return nil
         }
         return file
@@ -53,11 +53,11 @@ enum Corruption: CaseIterable {
         let (target, other) = (random.pick(used), random.pick(used))
         let start = target * Self.page
         // Headers are short, and would rarely be hit.
-        let place = start + random.roll(random.pick([64, 512, Self.page]))
+        let offset = start + random.roll(random.pick([64, 512, Self.page]))
         func overwrite(with bytes: [UInt8]) { file.replaceSubrange(start..<start + bytes.count, with: bytes) }
         switch self {
-        case .databaseBit: file[place] ^= 1 << random.roll(8)
-        case .databaseSector: file.zero(from: place / 512 * 512, count: 512)
+        case .databaseBit: file[offset] ^= 1 << random.roll(8)
+        case .databaseSector: file.zero(from: offset / 512 * 512, count: 512)
         case .zeroedPage: file.zero(from: start, count: Self.page)
         case .misplacedPage:
             overwrite(with: page(other, of: file))
@@ -66,7 +66,7 @@ enum Corruption: CaseIterable {
             let versions = old.map { page(target, of: $0) }.filter { $0 != page(target, of: file) }
             overwrite(with: versions.last ?? [])
         case .metaPages: file.zero(from: 0, count: 2 * Self.page)
-        case .databaseCut: file.removeLast(file.count - place)
+        case .databaseCut: file.removeLast(file.count - offset)
         case .emptyDatabase: return []
         case .oldDatabase: return random.pick(old)
         default: return nil
@@ -77,6 +77,6 @@ enum Corruption: CaseIterable {
 
 extension [UInt8] {
     mutating func zero(from start: Int, count length: Int) {
-        for place in start..<Swift.min(count, start + length) { self[place] = 0 }
+        for offset in start..<Swift.min(count, start + length) { self[offset] = 0 }
     }
 }

@@ -1,6 +1,6 @@
-// ChosenDamage.swift: a person damages the files of a member, and starts it again.
+// ManualCorruption.swift: a person corrupts the files of a member, and starts it again.
 //
-// The simulator demands that a member finds everything that it had synced (SyncedState.swift). After such damage it
+// The simulator demands that a member finds everything that it had synced (SyncedState.swift). After such corruption it
 // cannot, so only the member's own checks decide whether it starts.
 //
 // READ NEXT  SyncedState.swift
@@ -12,7 +12,7 @@ import Membership
 
 extension Cluster {
     /// Changes the disk of a member that is down.
-    package func damageDisk(of id: MemberID, _ change: (SimulatedDisk) throws(DiskError) -> Void) throws(DiskError) {
+    package func corruptDisk(of id: MemberID, _ change: (SimulatedDisk) throws(DiskError) -> Void) throws(DiskError) {
         let member = member(id)
         precondition(!member.isUp, "member \(id) uses its disk")
         (member.synced, member.failure) = (SyncedState(), nil)

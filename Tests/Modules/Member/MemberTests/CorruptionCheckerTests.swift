@@ -1,4 +1,4 @@
-// DataCheckTests.swift: the leader finds the member whose database was changed while it was down.
+// CorruptionCheckerTests.swift: the leader finds the member whose database was changed while it was down.
 
 import Backend
 import Bytes
@@ -11,14 +11,14 @@ import Protobuf
 import Testing
 
 @Suite("Comparing the data of all members")
-struct DataCheckTests {
+struct CorruptionCheckerTests {
     struct Case: Sendable, CustomTestStringConvertible {
         var members = 3
         /// Compares the hashes of compactions instead of the newest data.
         var comparesCompactions = false
-        /// The damaged member compares itself with the others.
+        /// The corrupt member compares itself with the others.
         var isLeader = false
-        /// Whether the alarm can name the damaged member.
+        /// Whether the alarm can name the corrupt member.
         var isNamed = true
 
         var testDescription: String {
@@ -27,7 +27,7 @@ struct DataCheckTests {
     }
 
     /// Replaces the value of the first revision.
-    private func corruption(_ disks: MemoryDisks, value: ByteSlice) throws {
+    private func overwrite(_ disks: MemoryDisks, value: ByteSlice) throws {
         let key: ByteSlice = [0, 0, 0, 0, 0, 0, 0, 2, 0x5f, 0, 0, 0, 0, 0, 0, 0, 0]
         let keyValue = KeyValue(key: "a", createRevision: 2, modRevision: 2, version: 1, value: value).encoded()
         try disks.change { backend in try backend.put(key.view, keyValue.view, in: .key) }
@@ -42,7 +42,7 @@ struct DataCheckTests {
         ])
     func corrupt(at row: Case) throws {
         var options = TestShell.options
-        options.dataCheckMilliseconds = row.comparesCompactions ? 0 : 500
+        options.corruptCheckMilliseconds = row.comparesCompactions ? 0 : 500
         options.compactionCheckMilliseconds = row.comparesCompactions ? 500 : 0
         let group = try Group(row.members, options: options)
         let leader = try group.elect()
@@ -52,7 +52,7 @@ struct DataCheckTests {
         #expect(group.shells.values.allSatisfy { $0.member.alarms.isEmpty && $0.member.revision == 2 })
 
         let bad = group.shells.keys.first { $0 != leader.member.id.rawValue }!
-        try corruption(group[bad].disks, value: "wrong")
+        try overwrite(group[bad].disks, value: "wrong")
         group.shells[bad] = try group[bad].crashed(options: options)
         group.wait(milliseconds: 300)
         if row.isLeader { leader.send(.moveLeader, MoveLeaderRequest(targetID: MemberID(rawValue: bad))) }
@@ -65,7 +65,7 @@ struct DataCheckTests {
         group.wait(milliseconds: 300)
         #expect(leader.errors[put] == .corrupt)
 
-        try corruption(group[bad].disks, value: "right")
+        try overwrite(group[bad].disks, value: "right")
         group.shells[bad] = try group[bad].crashed(options: options)
         _ = try group.elect()
         group.wait(milliseconds: 300)

@@ -1,10 +1,10 @@
-// Shortages.swift: takes memory back from slow clients when others need it.
+// MemoryPressure.swift: takes memory back from slow clients when others need it.
 //
 // Waiting for memory helps only if its holders release it. But a client can read one byte a second, or send half of a
-// request, and no time limit for silence notices that. The question is therefore not whether a connection moves, but
+// request, and no idle timeout notices that. The question is therefore not whether a connection moves, but
 // how fast compared with what it holds. It is SLOW if in two seconds it has transferred less than an eighth of that.
 //
-// A slow connection does no harm as long as there is enough memory. There is a SHORTAGE if work waits although its own
+// A slow connection does no harm while memory is plentiful. There is MEMORY PRESSURE if work waits although its own
 // client has read everything, if events wait for other clients, or if so little is free that large requests are
 // refused. Four times a second:
 //
@@ -39,14 +39,14 @@ struct Pace {
     }
 }
 
-struct Shortage {
+struct MemoryPressure {
     /// In nanoseconds.
     static let checkInterval: UInt64 = 250_000_000
 
     /// The account whose work has waited longest for memory that others hold, and what is promised to it.
     private(set) weak var first: MemoryAccount?
     private(set) var promisedBytes = 0
-    /// For how many checks the shortage has lasted without progress.
+    /// For how many checks the pressure has lasted without progress.
     fileprivate var checks = 0
 
     /// Call this when a client has read the events of a stream, which frees memory for those that wait.
@@ -61,23 +61,25 @@ struct Shortage {
 
 extension ClientMemory {
     /// The three steps above.
-    func relieveShortage() {
+    func relievePressure() {
         let all = openAccounts.map { (account: $0, bytes: $0.bytesAwaitingClient) }
         for (account, bytes) in all { account.pace.check(holding: bytes) }
 
-        let first = all.lazy.map(\.account).filter(isStarved).min { $0.placeInLine < $1.placeInLine }
+        let first = all.lazy.map(\.account).filter(isStarved).min { $0.queuePosition < $1.queuePosition }
         let wanted = first?.wantedBytes ?? 0
         // Work that needs most of the budget must not stop all other work.
-        shortage.promise(min(wanted, limit / 8), to: first)
-        guard first != nil || eventsLackMemory || staying > limit - limit / 16 else { return shortage = Shortage() }
-        shortage.checks += 1
+        pressure.promise(min(wanted, limit / 8), to: first)
+        guard first != nil || eventsLackMemory || staying > limit - limit / 16 else {
+            return pressure = MemoryPressure()
+        }
+        pressure.checks += 1
 
         let holders = all.sorted { ($0.bytes, $0.account.number) > ($1.bytes, $1.account.number) }
         if closeSlow(holders.filter(\.account.pace.isSlow)) { return serveNewestFirst() }
-        guard shortage.checks >= 20, let largest = holders.first, largest.bytes > max(wanted, Self.littleBytes) else {
+        guard pressure.checks >= 20, let largest = holders.first, largest.bytes > max(wanted, Self.littleBytes) else {
             return
         }
-        close(becauseOfShortage: largest.account)
+        close(underPressure: largest.account)
         serveNewestFirst()
     }
 
@@ -95,7 +97,7 @@ extension ClientMemory {
         let notReading = slow.filter { $0.bytes > $0.account.held[.requests] + Self.littleBytes }
         for (account, bytes) in notReading + slow where held > limit / 16 && !account.isClosed {
             held -= bytes
-            close(becauseOfShortage: account)
+            close(underPressure: account)
         }
         return held < before
     }

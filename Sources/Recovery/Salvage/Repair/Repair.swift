@@ -1,4 +1,4 @@
-// Mending.swift: step 2, which makes the best of a database that has no checksums.
+// Repair.swift: step 2, which makes the best of a database that has no checksums.
 //
 //     Borrowing.swift    rows from other images and from free pages fill its gaps
 //     Alignment.swift    its rows are matched with the puts in the log, which confirms or corrects their values
@@ -23,7 +23,7 @@ internal import WriteAheadLog
 
 extension Salvage {
     /// Returns the image at the next hole in the log. `sure` is the result of step 1.
-    func mend(_ original: StoreImage, after sure: StoreImage?, until limit: Int64?) throws -> StoreImage {
+    func repair(_ original: StoreImage, after sure: StoreImage?, until limit: Int64?) throws -> StoreImage {
         tools.progress("comparing \(original.source) with the other sources", 0, 1)
         var image = original
         if let sure { image.continueFrom(sure) }
@@ -91,7 +91,7 @@ extension Salvage {
         guard !image.rows.isEmpty else { return nil }
         image.gaps = [.all]
         image.completeAfter = image.revision - 1
-        image.damagedBuckets = Set(BackendBucket.allCases)
+        image.corruptBuckets = Set(BackendBucket.allCases)
         image.position.index = log.lastIndex
         let last = Alignment(image, digest).anchors.last
         // Later entries are applied again, so their rows must go.
@@ -122,7 +122,9 @@ extension StoreImage {
     fileprivate func doubtingVersions(thatDifferIn original: StoreImage, from first: Int64) -> StoreImage {
         var image = self
         for row in original.rows where row.main >= first && !row.isSuspect {
-            if let own = place(of: row.revision), !rows[own].isSame(as: row) { image.doubts.add(.recounted, row.key) }
+            if let own = rowIndex(of: row.revision), !rows[own].isSame(as: row) {
+                image.doubts.add(.recounted, row.key)
+            }
         }
         return image
     }

@@ -1,7 +1,7 @@
 // Alignment.swift: finding out which entry of the log has written which row.
 //
 // An entry does not know its revision, and a row does not know its entry. But both contain the key and the value. If
-// only one entry puts this pair, it is an ANCHOR, which ties an index to a revision:
+// only one entry puts this key-value pair, it is an ANCHOR, which ties an index to a revision:
 //
 //     entry    51 put a=x     52 put b=y     53 txn, fails     54 put a=z
 //                 |              :                                |
@@ -9,9 +9,9 @@
 //
 // Row 21_0 must come from an entry between 51 and 54, so its value is y, whatever the page says (Salvage-S3).
 //
-// A pair can also match by chance, for example if the same put is older than the log. True anchors have an order: an
-// entry makes at most one revision, so the index minus the revision never decreases. We keep the longest such chain,
-// without a beginning that the rows around it contradict.
+// A key-value pair can also match by chance, for example if the same put is older than the log. True anchors have an
+// order: an entry makes at most one revision, so the index minus the revision never decreases. We keep the longest such
+// chain, without a beginning that the rows around it contradict.
 //
 // READ NEXT  LogAudit.swift
 
@@ -26,9 +26,9 @@ internal import WriteAheadLog
 
 /// What one pass over the log finds.
 struct LogDigest {
-    /// For each pair, the first and the last entry that may have put it.
+    /// For each key-value pair, the first and the last entry that may have put it.
     private var puts: [UInt64: ClosedRange<LogIndex>] = [:]
-    /// Keys with a put that does not contain all of its pair, and the last such entry.
+    /// Keys with a put that does not contain all of its key-value pair, and the last such entry.
     private(set) var partlyPut: [ByteSlice: LogIndex] = [:]
     /// The keys whose values a transaction compares. Nil if it may be any key.
     private var comparedValues: Set<ByteSlice>? = []
@@ -101,7 +101,7 @@ struct Anchor {
 struct Alignment {
     /// In ascending order.
     private(set) var anchors: [Anchor]
-    /// For each row of the image, the entries that put its pair.
+    /// For each row of the image, the entries that put its key-value pair.
     fileprivate let matches: [ClosedRange<LogIndex>?]
 
     init(_ image: StoreImage, _ digest: LogDigest) {
@@ -111,7 +111,7 @@ struct Alignment {
             guard let entries, entries.lowerBound == entries.upperBound, entries.upperBound <= image.position.index,
                 candidates.last?.revision != row.main
             else { continue }
-            // A later put that keeps the value writes the same pair again.
+            // A later put that keeps the value writes the same key-value pair again.
             if digest.partlyPut[ByteSlice(copying: row.key)] ?? .zero > entries.lowerBound { continue }
             candidates.append(Anchor(revision: row.main, index: entries.lowerBound))
         }
@@ -121,10 +121,10 @@ struct Alignment {
     private static func longestChain(in candidates: [Anchor]) -> [Anchor] {
         // For each length, the chain that ends with the lowest lead; for each candidate, the one before it in its chain.
         var (ends, previous): ([Int], [Int?]) = ([], [])
-        for (place, candidate) in candidates.enumerated() {
+        for (index, candidate) in candidates.enumerated() {
             let length = ends.countLeading { candidates[$0].lead <= candidate.lead }
             previous.append(length > 0 ? ends[length - 1] : nil)
-            if length == ends.count { ends.append(place) } else { ends[length] = place }
+            if length == ends.count { ends.append(index) } else { ends[length] = index }
         }
         guard let last = ends.last else { return [] }
         return sequence(first: last) { previous[$0] }.map { candidates[$0] }.reversed()
@@ -186,13 +186,13 @@ extension Salvage {
     func correctValues(of image: inout StoreImage, _ alignment: Alignment) {
         var gaps: [Gap] = []
         var entriesLeft = 20 * log.slots.count
-        for (place, row) in image.rows.enumerated() where row.isPut && !row.isVerified {
+        for (rowIndex, row) in image.rows.enumerated() where row.isPut && !row.isVerified {
             let before = alignment.anchor(atOrBefore: row.main)?.index
             let after = alignment.anchor(atOrAfter: row.main)?.index ?? image.position.index
-            if let entries = alignment.matches[place], entries.upperBound >= before ?? .zero,
+            if let entries = alignment.matches[rowIndex], entries.upperBound >= before ?? .zero,
                 entries.lowerBound <= after
             {
-                (image.rows[place].isVerified, image.rows[place].isSuspect) = (true, false)
+                (image.rows[rowIndex].isVerified, image.rows[rowIndex].isSuspect) = (true, false)
                 continue
             }
             guard let before, log.isWhole(from: before, to: after),
@@ -200,19 +200,19 @@ extension Salvage {
             else { continue }
             entriesLeft -= log.slots(from: before, to: after).count
             if entriesLeft >= 0, let corrected = correction(of: row, from: before, to: after) {
-                image.rows[place] = corrected
+                image.rows[rowIndex] = corrected
             } else {
-                image.rows[place].isSuspect = true
+                image.rows[rowIndex].isSuspect = true
                 // Without a later anchor, the row may be right, and the position of the image wrong.
                 let isEnclosed = alignment.anchor(atOrAfter: row.main) != nil
-                image.rows[place].isRefuted = isEnclosed && alignment.matches[place] == nil
+                image.rows[rowIndex].isRefuted = isEnclosed && alignment.matches[rowIndex] == nil
                 gaps.append(row.revision..<row.revision.successor)
             }
         }
         image.add(gaps: gaps)
     }
 
-    /// Damage changes bytes, but not their number. Nil unless exactly one entry fits.
+    /// Corruption changes bytes, but not their number. Nil unless exactly one entry fits.
     private func correction(of row: Row, from first: LogIndex, to last: LogIndex) -> Row? {
         let keyValue = row.keyValue
         let puts = log.effects(from: first, to: last).flatMap { effects in

@@ -24,11 +24,11 @@ extension StoreImage {
         let (early, newest) = (rows.prefix { $0.revision < end }, sure.newest())
         let later = rows.dropFirst(early.count)
         for row in early where row.isPut && !row.isSuspect && newest[row.key] == nil {
-            if sure.place(of: row.revision) == nil { doubts.add(.lost, row.key) }
+            if sure.rowIndex(of: row.revision) == nil { doubts.add(.lost, row.key) }
         }
         guard sure.revision >= completeAfter else {
             // A compaction since then has deleted rows without a trace, so only this image knows which keys are left.
-            let kept = early.compactMap { sure.place(of: $0.revision) }.filter { newest[sure.rows[$0].key] == $0 }
+            let kept = early.compactMap { sure.rowIndex(of: $0.revision) }.filter { newest[sure.rows[$0].key] == $0 }
             return rows = kept.map { sure.rows[$0] } + later
         }
         rows = sure.rows + later
@@ -82,15 +82,15 @@ extension StoreImage {
 
     /// Returns false if this image has no row with that revision.
     private mutating func compare(with other: Row) -> Bool {
-        guard let place = self.place(of: other.revision) else { return false }
-        let own = rows[place]
+        guard let index = rowIndex(of: other.revision) else { return false }
+        let own = rows[index]
         guard !own.isVerified, !other.isSuspect else { return true }
         if other.isVerified || (own.isSuspect && own.bytes.count == other.bytes.count) {
-            rows[place] = other
+            rows[index] = other
             // A third copy does not decide between two that differ.
-            if !other.isVerified { rows[place].isSuspect = !own.looksZeroed(comparedTo: other) }
+            if !other.isVerified { rows[index].isSuspect = !own.looksZeroed(comparedTo: other) }
         } else if !own.isSame(as: other) {
-            rows[place].isSuspect = true
+            rows[index].isSuspect = true
         }
         return true
     }
@@ -146,9 +146,9 @@ extension Salvage {
     func borrowBuckets(for image: inout StoreImage, from others: [StoreImage]) {
         let lenders = others.filter { $0.position.index <= image.position.index }
             .sorted { $0.position.index > $1.position.index }
-        for group in [[.lease], StoreImage.userBuckets + [.alarm]] where !image.damagedBuckets.isDisjoint(with: group) {
-            let lender = lenders.first { $0.damagedBuckets.isDisjoint(with: group) }
-            for bucket in group where image.damagedBuckets.contains(bucket) {
+        for group in [[.lease], StoreImage.userBuckets + [.alarm]] where !image.corruptBuckets.isDisjoint(with: group) {
+            let lender = lenders.first { $0.corruptBuckets.isDisjoint(with: group) }
+            for bucket in group where image.corruptBuckets.contains(bucket) {
                 image[bucket].merge(lender?[bucket] ?? [:]) { own, _ in own }
             }
             let between = (lender?.position.index ?? .zero).next

@@ -1,15 +1,15 @@
-// DamagedLogs.swift: a disk loses bytes of the log that it had synced.
+// CorruptLogs.swift: a disk loses bytes of the log that it had synced.
 //
-// Crashes only affect data that is not synced, and Raft is designed for that. Damage to older data is another kind of
+// Crashes only affect data that is unsynced, and Raft is designed for that. Corruption of older data is another kind of
 // fault: a member that started without noticing it would have forgotten its promises. While a member is down, this file
 // zeroes a sector of its log, or flips a bit. One of two things must then happen at its next start:
 //
-//     it starts     with everything that it had synced, because the damage is harmless      Simulation-C2
-//     it refuses    and no file has changed. The operator then brings an undamaged copy      Simulation-C13
+//     it starts     with everything that it had synced, because the corruption is harmless   Simulation-C2
+//     it refuses    and no file has changed. The operator then brings an intact copy         Simulation-C13
 //
-// The last sync is spared, because damage there looks like a torn write (WriteAheadLog/Recovery.swift).
+// The last sync is spared, because corruption there looks like a torn write (WriteAheadLog/Recovery.swift).
 //
-// READ NEXT  ChosenDamage.swift
+// READ NEXT  ManualCorruption.swift
 
 package import Bytes
 package import Disk
@@ -32,8 +32,8 @@ package struct LastSyncs {
         last = end
     }
 
-    /// Damages a sector that was complete before the last sync. Returns false if the log is too short.
-    package func corruption(
+    /// Corrupts a sector that was complete before the last sync. Returns false if the log is too short.
+    package func corrupt(
         logIn directory: String, on disk: SimulatedDisk, random: inout RandomGenerator
     ) throws(DiskError) -> Bool {
         guard let beforeLast else { return false }
@@ -43,7 +43,7 @@ package struct LastSyncs {
         let file = try disk.open(joinPath(directory, segment.description), .writing)
         let sectors = try (segment == beforeLast.segment ? beforeLast.offset : file.size()) / Frame.sectorBytes
         guard sectors > 0 else { return false }
-        // Choose the last sector in half of the cases. Damage there is the hardest to tell from a torn write, because
+        // Choose the last sector in half the cases. Corruption there is the hardest to tell from a torn write, because
         // the fewest sync marks follow it.
         let start = random.pick([sectors - 1, random.roll(sectors)]) * Frame.sectorBytes
         var bytes = ByteBuffer()
@@ -78,18 +78,18 @@ extension SimulatedDisk {
 }
 
 extension Cluster {
-    /// Damages the log of a member that is down, and starts it.
-    package func startWithDamagedLog(_ id: MemberID) {
+    /// Corrupts the log of a member that is down, and starts it.
+    package func startWithCorruptLog(_ id: MemberID) {
         let member = self.member(id)
         guard broken == nil, !member.isUp, !member.wasRemoved else { return }
         let folders = ["/data/member/wal", "/data/member/snap"]
-        let undamaged = member.disk.afterCrash(.killed, random: &random)
+        let intactDisk = member.disk.afterCrash(.killed, random: &random)
         member.disk.crashAt(point: .max)
         do throws(DiskError) {
-            guard try member.lastSyncs.corruption(logIn: folders[0], on: member.disk, random: &random) else {
+            guard try member.lastSyncs.corrupt(logIn: folders[0], on: member.disk, random: &random) else {
                 return start(id)
             }
-            counts[.damagedLogs] += 1
+            counts[.corruptLogs] += 1
             let before = try member.disk.files(in: folders)
             guard let refusal = tryToStart(member) else { return }
             if refusal.hasForgotten { return fail(.recoveryKeepsWhatWasSynced, "member \(id): \(refusal)") }
@@ -99,7 +99,7 @@ extension Cluster {
         } catch { preconditionFailure("the simulated disk of member \(id) has failed: \(error)") }
         counts[.refusedStarts] += 1
         member.endProcess(.killed, random: &random)
-        member.disk = undamaged
+        member.disk = intactDisk
         onExternalEvent?(.crashed(id, torn: false))
     }
 }

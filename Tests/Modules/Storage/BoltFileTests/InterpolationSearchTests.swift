@@ -1,4 +1,4 @@
-// GuessedSearchTests.swift: interpolation search returns correct results for any distribution of keys.
+// InterpolationSearchTests.swift: interpolation search returns correct results for any distribution of keys.
 
 import BoltFile
 import Bytes
@@ -8,7 +8,7 @@ import Simulation
 import Testing
 
 @Suite("Interpolation search")
-struct GuessedSearchTests {
+struct InterpolationSearchTests {
     /// Distributions of keys for which the estimated position is exact, slightly wrong, or useless.
     enum Shape: String, CaseIterable, CustomTestStringConvertible {
         case counted, gaps, growing, oneNumber, twoNumbers, short, high, words
@@ -95,10 +95,10 @@ struct GuessedSearchTests {
             let (disk, model) = try file(shape, 300, &random)
             defer { withExtendedLifetime(disk) {} }
             for _ in 0..<200 {
-                // Skip the two meta pages. Damage to the first hundred bytes of a page has the most effect.
+                // Skip the two meta pages. Corruption of the first hundred bytes of a page has the most effect.
                 let page = 2 + random.roll(disk.length / 1024 - 2)
-                let place = random.roll(2) == 0 ? random.roll(1024) : random.roll(100)
-                disk.image.write(UInt8(truncatingIfNeeded: random.roll(256)), at: page * 1024 + place)
+                let offset = random.roll(2) == 0 ? random.roll(1024) : random.roll(100)
+                disk.image.write(UInt8(truncatingIfNeeded: random.roll(256)), at: page * 1024 + offset)
             }
             for key in model.keys {
                 let slice = ByteSlice(key)
