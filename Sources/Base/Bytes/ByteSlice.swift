@@ -1,8 +1,8 @@
 // ByteSlice.swift: immutable bytes that several owners share without copying.
 //
-// The value of a `put` request is needed in many places: the Raft proposal, the log, the messages to two followers,
-// the store and the watch events. Copying it for each of them would be wasteful. Instead the bytes are stored once, in
-// a reference-counted block, and each of these places holds a slice of that block.
+// The value in a `put` request ends up in the Raft proposal, the Raft log, the messages to two followers, the store and
+// the watch events. Copying it for each would be wasteful, and a borrowed view wouldn't stay valid long enough. So we
+// store the bytes once, in a reference-counted block, and everyone who needs them holds a slice of that block.
 //
 //     ByteBlock: one allocation with a reference count. This one contains a "put" request from the socket.
 //     +--------------------------------------+
@@ -11,15 +11,15 @@
 //           ^~~~~     ^~~~~~~~~
 //           slice     slice                      24 bytes each: block, address, count
 //
-// COST     A slice of a slice: one retain, about 5 ns. A slice from a view: one allocation and one copy. A slice keeps
-//          its whole block alive, so to keep four bytes of a megabyte for a long time, copy them.
-// RULES    Bytes-S1  The bytes of a block never change once it has a slice.
-//          Bytes-S2  Order, equality and hash are those of the bytes.
-//          Bytes-S3  `slice(of:)` accepts only views into the same slice.
+// COST     Slicing a slice takes one retain, about 5 ns. Copying a view into a slice takes one allocation and one copy.
+//          A slice keeps its whole block alive, so if you need four bytes of a megabyte for a long time, copy them.
+// RULES    Bytes-S1  Once a slice refers to a block, the block's bytes never change.
+//          Bytes-S2  Slices are ordered, compared and hashed by their contents.
+//          Bytes-S3  `slice(of:)` only accepts a view that points into the slice it's called on.
 //
 // READ NEXT  ByteBuffer.swift, for bytes that are still being written.
 
-/// The memory of slices: a ManagedBuffer without a header, so block and bytes are one allocation.
+/// The storage behind slices. It's a ManagedBuffer with no header, so the object and its bytes share one allocation.
 @usableFromInline
 final class ByteBlock: ManagedBuffer<Void, UInt8> {
     #if !hasFeature(Embedded)
@@ -108,8 +108,8 @@ public struct ByteSlice: @unchecked Sendable {
         }
     }
 
-    /// The slice of the same block that has the bytes of `part`, a view into this slice. A decoder works on views and
-    /// uses this to keep a field without copying it.
+    /// Turns `part`, a view into this slice, into a slice that shares the same block. Decoders work on views, and use
+    /// this to keep a field without copying it.
     @inlinable
     public func slice(of part: ByteView) -> ByteSlice {
         guard part.count > 0 else { return ByteSlice() }

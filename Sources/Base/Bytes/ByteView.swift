@@ -1,7 +1,8 @@
 // ByteView.swift: a pointer and a length, with bounds checks.
 //
-// A key arrives in a network buffer, and a value is stored on a page of a memory-mapped file. To compare or decode
-// them we only need to know where they are. Copying them first would cost more than the work itself.
+// A key arrives in a network buffer, and a value sits on a page of a memory-mapped file. To compare or decode them we
+// only need to know where they are, and copying them first would cost more than the work itself. So we use a view,
+// which borrows the bytes from whoever owns that memory:
 //
 //     owner:   ByteBuffer, ByteSlice, a mapped file, a C library's buffer
 //              +-----------------------------------------------+
@@ -10,18 +11,18 @@
 //                        ^~~~~       ^~~~~~~~~
 //                        view        view                 16 bytes each, no reference count
 //
-// Every access outside [0, count) traps, in release builds too. But a view does not keep its memory alive, and the
-// compiler does not check its lifetime. These rules prevent a use after the owner has freed or reused the memory:
+// Any access outside [0, count) traps, even in release builds. But a view doesn't keep its memory alive and the
+// compiler doesn't check its lifetime, so it dangles once the owner frees or reuses the memory. We prevent
+// use-after-free bugs by following these rules:
 //
-// RULES    Bytes-V1  The owner of the bytes creates the view and defines how long it is valid. For example, a view of a
-//              network buffer is valid until the handler returns, and a view of a page until its read transaction
-//              ends.
-//          Bytes-V2  To keep the bytes longer, copy them: `ByteSlice(copying:)`.
-//          Bytes-V3  Do not store a view in something that outlives the call that received it, unless the head comment
-//              there names the owner and explains why the view stays valid.
-//          Bytes-V4  The owner must be in a named variable. In `ByteSlice(a).view` the slice is a temporary value, and
-//              Swift may free it before the view is read. Tests/Modules/Architecture rejects such expressions.
-//          Bytes-V5  Only this module and the wrappers of C libraries create views from pointers.
+// RULES    Bytes-V1  The owner of the bytes creates the view and says how long it's valid. For example, a view of a
+//              network buffer is valid until the handler returns, and a view of a page until its read transaction ends.
+//          Bytes-V2  If you need the bytes for longer, copy them with `ByteSlice(copying:)`.
+//          Bytes-V3  Don't store a view in anything that outlives the call that received it, unless that file's header
+//              names the owner and explains why the view stays valid.
+//          Bytes-V4  Keep the owner in a named variable. In `ByteSlice(a).view` the slice is a temporary, which Swift
+//              may free before the view is read. Tests/Modules/Architecture rejects such expressions.
+//          Bytes-V5  Only modules that may use unsafe code (listed in Bytes.swift) create views from pointers.
 // READ NEXT  ByteSlice.swift, for bytes that several owners share.
 
 /// Borrowed, read-only bytes: an address and a length. Copying a view neither copies nor retains the bytes.

@@ -1,14 +1,15 @@
 // Containers.swift: collections for millions of small values. START HERE.
 //
-// Swift's `Array` and `Dictionary` grow by copying all of their elements to a larger allocation. With millions of keys,
-// watchers or leases, that takes a tenth of a second, and twice the memory. These collections grow a little at a time:
+// When Swift's `Array` or `Dictionary` fills up, it copies all its elements into a larger allocation. With millions of
+// keys, watchers or leases, that takes twice the memory and stalls the server for a tenth of a second, long enough to
+// miss a heartbeat. The first three collections here avoid the stall by growing a little at a time:
 //
-//     KeyArena            short byte strings, without an allocation for each
+//     KeyArena            stores short byte strings without allocating each one separately
 //     Slab                an array whose elements never move
-//     GradualDictionary   a dictionary that splits one small part at a time
-//     Queue, FairQueue    first in, first out; several owners that take turns
+//     GradualDictionary   a dictionary made of small parts, which it splits one at a time (linear hashing)
+//     Queue, FairQueue    a first-in, first-out queue, and one that serves several owners round-robin
 //
-// None of this is needed to understand etcd: read them as an array, a dictionary and a queue. Like Bytes, this module
-// may use pointers, and checks every access.
+// You don't need any of this to understand etcd. When you meet these types, think of an ordinary array, dictionary or
+// queue. Like Bytes, this module is allowed to use pointers, and it bounds-checks every access.
 //
-// READ NEXT  KeyArena.swift. Each file then names the next one.
+// READ NEXT  KeyArena.swift. From there, each file points to the next.

@@ -1,28 +1,28 @@
-// Disk.swift: the file operations that the storage code uses, and what a crash may do to files.
+// Disk.swift: the storage layer's file system interface, and what a crash can do to files.
 //
-// The write-ahead log and the B+tree file must survive crashes. To test this, they have to run on a disk that can
-// crash at any moment. They therefore access files only through the three protocols in this file, which have two
-// implementations. `FileSystem` (module Files) makes system calls. `SimulatedDisk` (module Simulation) keeps all files
-// in memory and computes which data a crash would leave.
+// The write-ahead log (WAL) and the B+tree file have to survive crashes, and to test that we need a disk we can crash
+// at any moment. So they only access files through the three protocols below, which have two main implementations.
+// `FileSystem` (in the Files module) makes real system calls. `SimulatedDisk` (in Simulation) keeps its files in memory
+// and works out what a crash would leave behind.
 //
-//     Disk           names: open, list, rename, remove, sync a directory
-//       DiskFile       one open file: read, write, sync, size, lock
-//         FileMapping    the bytes of a file as memory, at an address that never changes
+//     Disk               paths: open, list, rename, remove, fsync a directory
+//       DiskFile         one open file: read, write, fsync, size, lock
+//         FileMapping    a memory-mapped file, at an address that never changes
 //
-// The protocols guarantee what POSIX guarantees about a crash, and nothing beyond it. A sector is the unit in which the
-// device stores data, usually 512 or 4096 bytes.
+// The protocols give you POSIX's crash guarantees and nothing more. Data isn't durable until an fsync has flushed it to
+// the device, which stores it in sectors, usually of 512 or 4096 bytes.
 //
-//     after this call returned     a crash may still
-//     write, truncate              lose any of the written sectors, in any order, or write one partially
-//     syncData, sync               lose nothing: all bytes written to this file before the call are durable
-//     open (if it creates),        undo it, because the name is stored in the directory, and the directory
-//       rename, remove,              has not been synced
+//     after this call returns      a crash can
+//     write, truncate              lose any of the written sectors, in any order, or write part of one (a torn write)
+//     syncData, sync               lose nothing: everything written to this file before the call is durable
+//     open (if it creates),        undo the call, because the name is stored in the parent directory,
+//       rename, remove,              which hasn't been fsynced yet
 //       createDirectory
 //     syncDirectory                lose nothing: the names in this directory are durable
 //
-// A new file is thus durable only after TWO syncs: one of the file, and one of the directory that contains its name.
+// So it takes two fsyncs to make a new file durable: one for the file and one for the directory that holds its name.
 //
-// COST     That of the system call. Callers are generic (`WriteAheadLog<D: Disk>`) and specialized by the compiler.
+// COST       Just the system call. Callers are generic (`WriteAheadLog<D: Disk>`), and the compiler specializes them.
 // READ NEXT  DiskError.swift.
 
 package import Bytes
@@ -61,7 +61,7 @@ package protocol Disk {
 }
 
 /// An open file. It is closed, and its locks are released, when the last reference to it goes away. There is no
-/// `close()`, because every error that matters has already been reported by a sync.
+/// `close()`, because fsync has already reported every error that matters.
 package protocol DiskFile: AnyObject {
     associatedtype Mapping: FileMapping
 
@@ -85,17 +85,17 @@ package protocol DiskFile: AnyObject {
     /// Writes several byte ranges one after the other, starting at `offset`, with a single system call.
     func write(gathering pieces: [ByteView], at offset: Int) throws(DiskError)
 
-    /// Has the same result as `write`, but may make the next `syncData` cheaper. For a log, which promises three
-    /// things: `pages` and `offset` are multiples of 4096 bytes, the rest of the file contains only zeroes, and from
-    /// now on it neither reads through this object nor uses the other two ways to write.
+    /// Has the same result as `write`, but may make the next `syncData` cheaper. It's meant for the WAL. The caller
+    /// must guarantee that `pages.count` and `offset` are multiples of 4096, that the rest of the file is all zeroes,
+    /// and that from now on it won't read through this object or use the other two write methods.
     func write(lastPages pages: ByteView, at offset: Int) throws(DiskError)
 
     /// Makes all earlier writes durable, and the file size if it is needed to read them (`fdatasync`).
     ///
-    /// If a sync fails, the data may be lost even though it can still be read, and the next sync may succeed without
-    /// saving it: Linux reports the error once and then treats its cached data as written. Retrying is not safe: a
-    /// caller that receives an error from `syncData` or `sync` must stop using the file. The simulated disk behaves in
-    /// the same way.
+    /// If an fsync fails, the data may be lost even though you can still read it, and the next fsync may succeed
+    /// without saving it. That's because Linux reports the error once and then treats its cached data as written. So
+    /// retrying isn't safe: after an error from `syncData` or `sync`, the caller must stop using the file. The
+    /// simulated disk behaves the same way.
     func syncData() throws(DiskError)
 
     /// Like `syncData`, but also makes metadata such as the modification time durable (`fsync`).
@@ -217,8 +217,8 @@ package struct FileStatus: Hashable, Sendable {
 /// other two kinds. To exclude etcd and its tools, lock each file with the kind that they use for it.
 @frozen
 package enum LockKind: Hashable, Sendable {
-    /// `fcntl(F_OFD_SETLK)` on the whole file, exclusive. For files of the write-ahead log. The lock belongs to one
-    /// `open`, not to the process, so a second `open` in the same process cannot lock the file either.
+    /// An exclusive `fcntl(F_OFD_SETLK)` lock on the whole file, used for WAL segments. It belongs to one `open` rather
+    /// than to the process, so a second `open` in the same process can't lock the file either.
     case openFileDescription
     /// `flock(LOCK_EX)`. For a process that writes the B+tree file.
     case exclusive

@@ -1,12 +1,12 @@
-// GoText.swift: text as Go programs write it. START HERE.
+// GoText.swift: formatting values the way Go does. START HERE.
 //
-// Scripts read what etcd's tools print, and some compare it with a known text. The original tools are Go programs, and
-// much of their output is in the format of Go's library. Ours must have the same format:
+// Scripts parse the output of etcd's tools, and some compare it with an exact string. Those tools are written in Go, so
+// much of their output is formatted by Go's standard library. To keep the scripts working, we use the same formats:
 //
-//     bytes       "k\xff\x01\n"      as %q in Go: quotes, and escapes for everything that is not printable
-//     duration    1.502ms            one unit below a minute; above it hours, minutes and seconds, as in 1h2m3s
+//     bytes       "k\xff\x01\n"      like Go's %q: quoted, with anything unprintable escaped
+//     duration    1.502ms            a single unit below one minute, otherwise hours, minutes and seconds (1h2m3s)
 //
-// READ NEXT  GoValues.swift, which reads values
+// READ NEXT  GoValues.swift, which parses values written in Go's syntax.
 // SHOWN BY   GoTextTests
 
 package import Bytes
@@ -61,8 +61,8 @@ package enum GoText {
         scalar.value < 0x10000 ? "\\u" + hex(scalar.value, width: 4) : "\\U" + hex(scalar.value, width: 8)
     }
 
-    /// Removes a text in quotes from the start of `rest`, and returns its content, which may be any bytes. Nil if
-    /// `rest` does not begin with a complete text in quotes.
+    /// Consumes a quoted string from the start of `rest` and returns its unescaped contents, which can be any bytes.
+    /// Returns nil if `rest` doesn't start with a complete, valid quoted string.
     package static func takeQuoted(_ rest: inout Substring) -> ByteSlice? {
         guard rest.first == "\"" else { return nil }
         var characters = rest.dropFirst().unicodeScalars
@@ -137,8 +137,8 @@ package enum GoText {
             unit *= 1000
             names.removeFirst()
         }
-        // Go's tool rounds twice: to one digit after the point, and then, if the number is not below 10, to a whole
-        // one.
+
+        // The Go original rounds twice: first to one decimal place, and then to a whole number if it's 10 or more.
         let tenths = (bytes / unit) * 10 + ((bytes % unit) * 10 + unit / 2) / unit
         if tenths < 100, unit > 1 { return "\(tenths / 10).\(tenths % 10) \(names.first ?? "")" }
         let isUp = tenths % 10 > 5 || (tenths % 10 == 5 && tenths / 10 % 2 == 1)

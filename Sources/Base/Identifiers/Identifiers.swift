@@ -1,26 +1,25 @@
-// Identifiers.swift: a separate type for each kind of number.
+// Identifiers.swift: distinct types for terms, log indexes, revisions and IDs.
 //
-// A member of the cluster works with many 64-bit numbers at once: terms, log indexes, revisions, member IDs. A
-// function with three `UInt64` parameters accepts them in any order, and such a mistake may stay unnoticed until the
-// data of two members differs. If the parameters are a `Term`, a `LogIndex` and a `MemberID`, the compiler reports the
-// mistake.
+// A cluster member juggles many kinds of 64-bit number, and they're easy to mix up. A function with three `UInt64`
+// parameters accepts them in any order, and that bug could go unnoticed until two members' data diverges. If the
+// parameters are a `Term`, a `LogIndex` and a `MemberID`, the compiler catches it.
 //
-//     number      meaning                                   increases when             special value
+//     type        meaning                                   increases when             special value
 //     Term        counts elections (Raft, section 5.1)      a member starts one        0: before any election
-//     LogIndex    position of an entry in the Raft log      an entry is appended       0: before the first entry
+//     LogIndex    an entry's position in the Raft log       an entry is appended       0: before the first entry
 //     Revision    version of the whole key space (MVCC)     a request changes keys     0: the latest, in requests
-//     MemberID    a hash, see below                         never                      0: no member
-//     ClusterID   hash of the first members' IDs            never                      0: unknown
+//     MemberID    a hash (see the type below)               never                      0: no member
+//     ClusterID   hash of the initial members' IDs          never                      0: unknown
 //     LeaseID     chosen by the server or the client        never                      0: no lease
 //
-// INDEX AND REVISION ARE NOT THE SAME. A log entry whose request changes keys creates one revision, however many keys
-// it changes. Other entries, such as a membership change or the empty entry of a new leader, create none. Neither
-// number can be computed from the other.
+// Don't confuse log indexes with revisions. A log entry that changes keys creates one revision, no matter how many keys
+// it changes. Other entries, such as a membership change or a new leader's empty entry, don't create any. So the two
+// numbers drift apart, and you can't compute one from the other.
 //
-// COST     None at run time: each type has the size and the speed of the integer inside it.
-// RULES    Identifiers-N1  Converting one kind of number to another requires writing `rawValue`.
-//          Identifiers-N2  IDs are printed as etcd prints them: hexadecimal without leading zeros. Terms, indexes and
-//              revisions are decimal.
+// COST     Nothing at run time. Each type is as small and as fast as the integer it wraps.
+// RULES    Identifiers-N1  Converting one kind of number to another takes an explicit `rawValue`.
+//          Identifiers-N2  IDs are printed as in etcd, in hexadecimal without leading zeros. Terms, indexes and
+//              revisions are printed in decimal.
 
 /// A logical clock that counts elections. There is at most one leader per term (Raft, section 5.1).
 @frozen
@@ -110,7 +109,8 @@ public struct LeaseID: RawRepresentable, Hashable, Comparable, Sendable, Bitwise
 
 // MARK: - Literals and text
 //
-// Literals are allowed, because a literal cannot be a variable of the wrong kind.
+// These types accept integer literals. That's safe, because the bug we're guarding against is passing the wrong
+// variable.
 
 extension Term: ExpressibleByIntegerLiteral, CustomStringConvertible {
     @inlinable public init(integerLiteral value: UInt64) { self.init(rawValue: value) }
@@ -139,6 +139,7 @@ extension ClusterID: ExpressibleByIntegerLiteral, CustomStringConvertible {
 
 extension LeaseID: ExpressibleByIntegerLiteral, CustomStringConvertible {
     @inlinable public init(integerLiteral value: Int64) { self.init(rawValue: value) }
-    /// Hexadecimal digits of the 64 bits, unsigned, as `etcdctl lease list` prints them (Identifiers-N2).
+    /// The 64 bits as unsigned hexadecimal, without leading zeros (Identifiers-N2). `etcdctl lease list` prints the
+    /// same number padded to 16 digits.
     public var description: String { String(UInt64(bitPattern: rawValue), radix: 16) }
 }

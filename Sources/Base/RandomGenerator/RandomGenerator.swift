@@ -1,20 +1,20 @@
-// RandomGenerator.swift: random numbers from a seed, for Raft, the simulators and the tests. START HERE.
+// RandomGenerator.swift: seeded random numbers for Raft, the simulators and the tests. START HERE.
 //
-// A simulation must be reproducible, so all randomness comes from one number, the seed: which message is lost, which
-// sector survives a crash, when a member pauses. To report a failing run, its seed is enough.
+// A simulation makes many random choices: which message gets lost, which sector survives a crash, when a member pauses.
+// We derive them all from one number, the seed, so that's all you need to report and reproduce a failing run.
 //
-//     seed --> first generator --> fork("network") --> generator of the network
-//                              \-> fork("disk")    --> generator of a member's disk    independent sequences
+//     seed --> root generator --> fork("network") --> the network's generator
+//                             \-> fork("disk")    --> the generator for one member's disk
 //
-// A FORK has its own sequence, which depends on the name of its purpose. If all parts shared one sequence, one more
-// random number for the network would change all later numbers for the disks, and a small change of a scenario would
-// lead to a completely different run.
+// Each component forks its own generator, with an independent sequence that depends on the name it's given. If they all
+// shared one sequence, an extra draw for the network would shift every later number for the disks, and a small change
+// to a scenario would produce a completely different run.
 //
-// HOW IT WORKS. The state is a counter that grows by an odd constant, so it takes all 2^64 values before it repeats.
-// Two rounds of multiplications and shifts then spread each bit of the counter over the whole result. The generator is
-// not suitable for cryptography.
+// The generator's state is just a counter. It advances by an odd constant, so it visits all 2^64 values before
+// repeating. Two rounds of multiplying and shifting then spread each of its bits across the whole result. This is not
+// cryptographically secure.
 //
-// COST     about 1 ns per number.
+// COST      About 1 ns per number.
 // SHOWN BY  RandomGeneratorTests
 
 import Bytes
@@ -24,7 +24,7 @@ package struct RandomGenerator: RandomNumberGenerator, Sendable {
     private static let step: UInt64 = 0x9E37_79B9_7F4A_7C15
     private var state: UInt64
 
-    /// With `skipping`, the sequence of the seed begins after so many of its numbers.
+    /// Creates a generator for `seed`, skipping the first `count` numbers of its sequence.
     package init(seed: UInt64, skipping count: UInt64 = 0) { state = seed &+ count &* Self.step }
 
     package mutating func next() -> UInt64 {
@@ -34,8 +34,8 @@ package struct RandomGenerator: RandomNumberGenerator, Sendable {
         return mixed ^ mixed >> 32
     }
 
-    /// Like `next`, but with the shifts and factors of the algorithm SplitMix64. Raft draws its election timeouts this
-    /// way. Either function would do, but the recorded scenarios and their pictures depend on the numbers of both.
+    /// Like `next`, but with SplitMix64's shifts and multipliers. Raft uses it to draw election timeouts. Either
+    /// function would do, but the recorded scenarios and their diagrams depend on the exact output of both.
     package mutating func nextSplitMix64() -> UInt64 {
         var mixed = advance()
         mixed = (mixed ^ mixed >> 30) &* 0xBF58_476D_1CE4_E5B9

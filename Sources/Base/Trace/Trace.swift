@@ -1,8 +1,8 @@
 // Trace.swift: how a member records what it does. START HERE.
 //
-// A trace is the list of a member's events: votes, messages, log entries, writes, requests. Each event also names the
-// earlier events that caused it. The visualizer merges the traces of all members and draws pictures from them. An event
-// takes this path:
+// To understand what happened in a cluster, you need to know what each member did and why. A trace lists one member's
+// events (votes, messages, log entries, writes, requests), and each event points to the earlier ones that caused it.
+// The visualizer merges all the members' traces and draws diagrams from them. Here's how an event gets there:
 //
 //     trace.emit(VoteDecided(candidate: ..., granted: true))          Tracer.swift
 //         |
@@ -15,13 +15,14 @@
 //         v   read by the visualizer (TraceLine.swift)
 //     TraceRecord                                                      Envelope.swift
 //
-// The fields member, epoch and seq identify the event; Envelope.swift explains them.
+// Together, the member, epoch and seq fields identify an event (see Envelope.swift).
 //
-// Each event is declared and documented in a `.proto` file in the folder Protos; start with trace.proto. From these
-// files, MessageGenerator writes the folder Generated: a struct for each event, the enum `Event`, and Events.md, a
-// reference page.
+// Events are declared and documented in the `.proto` files in the Protos directory. Start with trace.proto.
+// MessageGenerator turns them into the Generated directory, which has a struct for each event, the `Event` enum and a
+// reference page, Events.md.
 //
-// An event passes its fields to a visitor (Fields.swift), and each encoder is a visitor.
+// Events don't need separate code for each encoding. They pass their fields to a visitor (Fields.swift), and each
+// encoder is a visitor.
 //
 // READ NEXT  Envelope.swift
 // SHOWN BY  TracerTests, TraceRoundTripTests

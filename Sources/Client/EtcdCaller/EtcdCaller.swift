@@ -1,24 +1,24 @@
-// EtcdCaller.swift: a client of a cluster whose members may fail at any time. START HERE.
+// EtcdCaller.swift: an etcd client that fails over between members and retries when it's safe. START HERE.
 //
-// A client needs no particular member, because followers forward writes to the leader: almost every request can go to
-// any member, and if one fails, the next request goes to another. The difficult moment is a connection that breaks
-// after a request and before its reply:
+// Any member can fail at any time, but a client doesn't depend on a particular one. Followers forward writes to the
+// leader, so almost any request can go to any member, and if one fails we move on to another. The hard case is a
+// connection that breaks after the request is sent but before the reply arrives:
 //
 //     client ---- put color=blue ---> member
 //     client <-------- broken ------- member       Was the value written?
 //
-// The member may have failed before it wrote the value or after, and the client cannot find out which. What it may do
-// next depends on the call:
+// The member could have failed before or after writing the value, and the client can't tell which. What it can safely
+// do next depends on the call:
 //
-//     a read                   Send it again, to another member. Reading twice changes nothing.
-//     a write                  Send it again only if it was certainly not executed: no member has received it, or a
-//                              member has rejected it. Otherwise return the error, because a second execution could
-//                              overwrite a later value of another client. Only the caller can decide what to do: it can
-//                              read the key, or send a transaction that checks the key's revision.
-//     a watch                  Watch again, from the revision after the last event. No event is missed or repeated.
+//     a read     Retry on another member, since reading twice is harmless.
+//     a write    Retry only if it definitely wasn't executed, because no member received it or a member rejected it.
+//                Otherwise return the error, since executing it twice could overwrite another client's newer value.
+//                Only the caller can decide how to recover: it can read the key, or send a transaction that checks the
+//                key's revision.
+//     a watch    Resume from the revision after the last event, so no event is missed or delivered twice.
 //
-// UnaryCall.swift makes this decision for calls with one reply, and Watcher.swift for watches. The server and the tools
-// use this module directly. For other programs, EtcdClient.swift turns its callbacks into async functions.
+// UnaryCall.swift makes this decision for calls with a single reply, and Watcher.swift makes it for watches. The server
+// and our tools use this module directly. For other programs, EtcdClient.swift wraps its callbacks in async functions.
 //
 // SHOWN BY  EtcdCallerTests
 // READ NEXT  UnaryCall.swift
@@ -54,11 +54,11 @@ package final class EtcdCaller {
     private let ownsLoop: Bool
     /// Clients that were created with `only`.
     private var singles: [ByteSlice: EtcdCaller] = [:]
-    /// Proves to the members who the user is. Requested before the first call; see Login.swift.
+    /// The authentication token, which is requested before the first call (Login.swift).
     var token: String?
     /// The calls that wait for the login in progress, if logins are shared.
     var waitingForLogin: [(GRPCStatus?) -> Void] = []
-    /// Receives the path of each call that is about to be repeated, and the reason.
+    /// Called before each retry with the call's gRPC path and the error that caused the retry.
     package var repeatObserver: ((String, GRPCStatus) -> Void)?
 
     /// Without a loop, the client creates one, which runs only while the client waits for a reply.
@@ -98,8 +98,8 @@ package final class EtcdCaller {
     /// Starts an operation and runs the event loop until the operation is complete. The operation receives a function,
     /// and calls it with the result. `wait` returns this result.
     package func wait<Value>(for operation: (@escaping (Value) -> Void) -> Void) -> Value {
-        // The loop did not run since the last call. Its clock is late, and it has not noticed connections that were
-        // closed meanwhile. A write that is sent on such a connection would fail.
+        // The loop hasn't run since the last call, so its clock is stale and it hasn't noticed any connections that
+        // closed in the meantime. Run one iteration first, because a write sent on such a connection would fail.
         loop.runTurn()
         var value: Value?
         operation { [loop] in
@@ -128,7 +128,7 @@ package final class EtcdCaller {
     }
 
     /// Returns a client that uses only one endpoint, for calls about a particular member, such as its status. It does
-    /// not repeat calls, so that a call to a member that is not running fails immediately.
+    /// not retry, so a call to a member that's down fails immediately.
     package func only(_ endpoint: String) throws(ClientSettingsError) -> EtcdCaller {
         if let client = singles[endpoint.exact] { return client }
         var changed = settings

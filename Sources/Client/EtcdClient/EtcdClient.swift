@@ -1,14 +1,15 @@
-// EtcdClient.swift: the client for other Swift programs. START HERE.
+// EtcdClient.swift: the async/await client library for Swift applications. START HERE.
 //
-// EtcdCaller.swift decides when a call may be repeated, where a watch continues, and when a lease counts as lost. It
-// works with callbacks on one thread. This module only translates:
+// EtcdCaller.swift makes the hard decisions: when to retry a call, where to resume a watch and when to consider a lease
+// lost. But it uses callbacks and is confined to one thread, while applications want to await a result from any task.
+// This module bridges the two. It runs the callbacks on a dedicated thread, and tasks send it work through a mailbox:
 //
 //     any task                                    the client's thread
 //     try await client.put(...) --- mailbox --->  start a call
 //                               <-- resume -----  its callback
 //     task.cancel() --------------- mailbox --->  cancel the call
 //
-// Its public declarations use only types of this module and of the standard library, and `Data`.
+// The public API doesn't expose our other modules. It only uses this module's types, the standard library and `Data`.
 //
 // SHOWN BY  Tests/Processes/Client/test_swift_package.py
 // READ NEXT  ClientThread.swift
@@ -18,9 +19,8 @@ internal import TLS
 
 /// A client of one etcd cluster, for any number of tasks.
 ///
-/// It connects when it is first used, and continues with another member when one fails. It repeats a call only if that
-/// is safe. Canceling a task cancels its call, which throws `CancellationError`. A write that was canceled may have
-/// happened.
+/// It connects on first use and fails over to another member when one goes down. It only retries a call when that's
+/// safe. Canceling a task cancels its call, which throws `CancellationError`. A canceled write may still take effect.
 public final class EtcdClient: Sendable {
     /// The files for TLS, in PEM format.
     public struct Certificates: Sendable {
@@ -40,7 +40,7 @@ public final class EtcdClient: Sendable {
     }
 
     let thread: ClientThread
-    /// As they were at the start.
+    /// The configuration this client was created with.
     let settings: ClientSettings
     let usesTLS: Bool
 
@@ -50,8 +50,8 @@ public final class EtcdClient: Sendable {
     ///   - endpoints: The members, such as `http://10.0.0.1:2379`. Use https for TLS.
     ///   - certificates: The files for endpoints with https.
     ///   - login: A user, if the cluster requires authentication.
-    ///   - timeout: How long a call may take, including its repetitions. Watches and locks wait without a limit.
-    ///   - observer: Receives connections, repetitions and errors. Without one, the client writes to standard error
+    ///   - timeout: How long a call may take, including retries. Watches and locks wait indefinitely.
+    ///   - observer: Notified of connections, retries and errors. Without one, the client writes to standard error
     ///     when it cannot connect to a member.
     public init(
         endpoints: [String] = ["http://127.0.0.1:2379"], certificates: Certificates? = nil,

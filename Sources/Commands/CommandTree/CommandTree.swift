@@ -1,23 +1,22 @@
-// CommandTree.swift: the commands of a tool, as a tree of rows. START HERE.
+// CommandTree.swift: declaring a command-line tool as a tree of commands. START HERE.
 //
-// `etcdctl` has about sixty commands with more than a hundred flags. Each command is declared once, as a row: its name,
-// its arguments and flags, an example, and the function that runs it. Everything else is derived from the rows, so it
-// cannot contradict them: how a command line is read, the help, the completion in a shell, and the suggestion after a
-// typing mistake.
+// `etcdctl` has about sixty commands and more than a hundred flags. Each command is declared once, with its name,
+// arguments, flags, an example and the function that runs it. Parsing, help, shell completion and suggestions for typos
+// are all derived from those declarations, so they can't contradict each other.
 //
 //     etcdctl   --endpoints=a:2379   lease   grant     60         -w json
-//     tool      flag of the tool     group   command   argument   flag of the tool
+//     tool      global flag          group   command   argument   global flag
 //
-// SYNTAX, the same as in the original tools:
+// The syntax is the same as in etcd's own tools:
 //
 //     --limit=3    --limit 3    -w json    -wjson     a flag with a value, before or after the arguments
-//     --prefix     --prefix=false                     a Boolean flag; a value needs the `=`
-//     put -- key -3                                   after `--`, no word is a flag
-//     compact 7                                       a command can be abbreviated if the beginning is unique
-//     ETCDCTL_ENDPOINTS=a:2379                        a variable for each flag of the tool; the flag has priority
+//     --prefix     --prefix=false                     a Boolean flag, which needs the `=` to take a value
+//     put -- key -3                                   nothing after `--` is treated as a flag
+//     compact 7                                       a command can be shortened to any unique prefix
+//     ETCDCTL_ENDPOINTS=a:2379                        each global flag has an environment variable, which it overrides
 //
-// A MISTAKE MUST NOT CHANGE DATA, so flags, arguments and the output format are checked before the first request is
-// sent. (The original etcdctl rejects a wrong output format only after it has written.)
+// An invalid command line must never change data, so we validate the flags, arguments and output format before sending
+// the first request. (The original etcdctl only rejects a bad output format after it has done the write.)
 //
 // READ NEXT  Flag.swift
 // SHOWN BY   CommandTreeTests
@@ -39,7 +38,7 @@ package struct Command: Sendable {
     let example: String
     /// The flags of a group can be used with all its commands.
     package let flags: [Flag]
-    /// A command that only prints text accepts all of them.
+    /// The output formats this command accepts. A command that only prints plain text accepts all of them.
     let formats: [OutputFormat]
     package let subcommands: [Command]
     private(set) var action: Action?
@@ -96,11 +95,12 @@ package struct Tool: Sendable {
     let about: String
     /// What `--version` prints.
     let version: String
-    /// The beginning of the environment variables that set flags of the tool, for example `ETCDCTL_`.
+    /// The prefix of the environment variables that set global flags, such as `ETCDCTL_`.
     let variablePrefix: String
-    /// Variables with this prefix that do not set a flag. Any other one causes a warning.
+    /// Known variables that have this prefix but don't set a flag. An unknown variable with the prefix causes a
+    /// warning.
     let otherVariables: [String]
-    /// More variables that set a flag of the tool, each with the name of this flag.
+    /// Alternative environment variable names, each mapped to the global flag it sets.
     let otherNames: [String: String]
     /// These flags can be used with all commands.
     package let flags: [Flag]
@@ -128,7 +128,7 @@ package struct Tool: Sendable {
         self.replacement = replacement
     }
 
-    /// Runs the command line of this process, and ends it.
+    /// Runs this process's command line and exits.
     package func main() -> Never {
         ThisProcess.prepare()
         ThisProcess.exit(run(ThisProcess.arguments.map { Words.text($0) }, environment: ThisProcess.environment))
@@ -205,7 +205,8 @@ package struct Tool: Sendable {
         if let replacement = replacement((path.map(\.name) + [word]).joined(separator: " ")) {
             return CommandFailure(replacement, .general)
         }
-        // Without its group, `health` means `endpoint health`.
+
+        // The user may have left out the group, so for `health` we suggest `endpoint health`.
         let inGroups = leaves(choices, "").map(\.0).filter { $0.hasSuffix(" \(word)") }
         let similar = closest(to: word, of: choices.map(\.name)).map { [$0] } ?? inGroups
         let question = similar.isEmpty ? "" : "\nDid you mean this?\n" + similar.map { "\t\($0)\n" }.joined()

@@ -1,19 +1,19 @@
-// OfflineData.swift: working with a member's files while no server uses them. START HERE.
+// OfflineData.swift: inspecting and restoring a member's files while no server is using them. START HERE.
 //
-// When a cluster is lost, its files are all that is left of it. This module has the commands for that moment, and for
-// the maintenance before it. `etcdutl` has all of them; `etcdctl` has those for snapshots.
+// When you lose a cluster, its files are all you have left. This module has the commands for disaster recovery and for
+// routine offline maintenance. `etcdutl` includes all of them, and `etcdctl` includes the snapshot commands.
 //
 //     saved snapshot ------+
 //                          +--> SavedDatabase --> status             is this file complete? what does it contain?
 //     member/snap/db ------+                  --> Restore            a data directory for a new cluster
 //                                                    ^
-//     damaged directories ----> the module Salvage --+
+//     corrupt directories ----> the Salvage module --+
 //
-// The formats are those of etcd, so the files can come from etcd 3.0 to 3.7. The result keeps their version, or has
-// 3.5 if they are older.
+// We use etcd's file formats, so the input can come from any etcd release from 3.0 to 3.7. The output keeps the input's
+// version, except that anything older than 3.5 is upgraded to 3.5.
 //
-// RULES    OfflineData-F1  A command that reads changes nothing.
-//          OfflineData-F2  A command that writes locks the files first, as a server does. It checks everything that it
-//              can check before its first change.
+// RULES    OfflineData-F1  A command that inspects files never modifies them.
+//          OfflineData-F2  A command that writes locks the files first, just as a server does. It validates everything
+//              it can before making its first change.
 // READ NEXT  SavedDatabase.swift
-// SHOWN BY   OfflineDataTests, and test_backup_and_restore.py and test_etcdutl.py with etcd's own tools
+// SHOWN BY   OfflineDataTests, plus test_backup_and_restore.py and test_etcdutl.py, which use etcd's own tools

@@ -1,17 +1,17 @@
-// OptionReader.swift: reads the command lines of this project's own tools. START HERE.
+// OptionReader.swift: a small command-line parser for this project's own tools. START HERE.
 //
-// A tool asks for one option after the other, and then for its value, if that option has one. All other words are
-// arguments. Options and arguments may come in any order.
+// A tool doesn't declare its options up front. It calls `nextOption` in a loop, and asks for a value whenever an option
+// takes one. All the other words are collected as positional arguments. Options and arguments can come in any order.
 //
 //     --seed 7    --seed=7    -o FILE     an option with a value
-//     --all                               an option without one; `--all=no` is a mistake
-//     put -- --key                        after `--`, all words are arguments
+//     --all                               an option without one, so `--all=no` is an error
+//     put -- --key                        everything after `--` is an argument
 //
-// The programs that etcd has, too, follow etcd's syntax instead (CommandTree.swift, ServerSettings.swift).
+// Binaries that have a counterpart in etcd follow etcd's syntax instead (CommandTree.swift, ServerSettings.swift).
 //
 // SHOWN BY  OptionReaderTests
 
-/// Reports each mistake as the tool's own error, `Failure`.
+/// Parses a command line one option at a time. Usage errors are thrown as the tool's own error type, `Failure`.
 package struct OptionReader<Failure: Error> {
     /// The words so far that are neither options nor their values. Complete once `nextOption` has returned nil.
     package private(set) var arguments: [String] = []

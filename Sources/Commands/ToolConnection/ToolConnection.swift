@@ -1,16 +1,18 @@
-// ToolConnection.swift: connects a command line tool to a cluster. START HERE.
+// ToolConnection.swift: connects a command-line tool to a cluster. START HERE.
 //
-// `etcdctl`, and the few commands of `etcdutl` that need running servers, accept the same flags and variables, and give
-// the same advice after an error:
+// `etcdctl` needs a running cluster, and so do a few `etcdutl` commands. They all connect through this module, so they
+// accept the same flags and environment variables and give the same advice when something fails. It turns the command
+// line into a client, and a gRPC error into a message that says what to try next:
 //
 //     --endpoints=a:2379 --user=root    Invocation --> ClientSettings --> Connection --> EtcdCaller
 //     connection refused. Use ...       CommandFailure <----------------- GRPCStatus <-------'
 //
-// ENCRYPTION. An endpoint with https:// uses TLS. An endpoint without a scheme uses TLS with --cacert, --cert or --key,
-// or with --insecure-transport=false.
+// An https:// endpoint always uses TLS. An endpoint without a scheme uses TLS if you pass --cacert, --cert, --key or
+// --insecure-transport=false.
+//
+// This file is the whole module.
 //
 // SHOWN BY  Tests/Processes/Tools/test_etcdctl_advice.py
-// This is the only file of the module.
 
 package import CommandTree
 internal import EtcdAPI
@@ -47,8 +49,8 @@ package struct Connection {
         Flag("debug", "print the settings of the client"),
     ]
 
-    /// `loginFailure` is the exit code after a failed login. If it is nil, the client logs in with its first call
-    /// instead, which then fails.
+    /// `loginFailure` determines the exit code if logging in fails. Pass nil to put off the login until the first call,
+    /// so that a failed login shows up as that call's error.
     package init(
         _ invocation: Invocation, loginFailure: CommandFailure.Cause? = .connection
     ) throws(CommandFailure) {
@@ -92,10 +94,13 @@ extension ClientSettings {
         let usesTLS = tls != TLSFiles() || endpoints.contains { ["https", "unixs"].contains(Self.split($0).scheme) }
         skipsVerification = usesTLS && invocation.isOn("insecure-skip-tls-verify")
         requestTimeout = invocation.duration("command-timeout")
-        // As in the original, 0 means gRPC's own limit.
+
+        // As in etcd's etcdctl, 0 selects gRPC's default timeout.
         let dialTimeout = invocation.duration("dial-timeout")
         connectTimeout = dialTimeout > 0 ? dialTimeout : 20_000_000_000
-        // Like gRPC, wait at least 10 seconds between two checks. The server closes a connection with too many of them.
+
+        // Like gRPC, send keepalive pings at least 10 seconds apart. The server disconnects clients that ping too
+        // often.
         keepalive = ClientKeepalive(
             time: max(10_000_000_000, invocation.duration("keepalive-time")),
             timeout: invocation.duration("keepalive-timeout"))
@@ -165,13 +170,13 @@ extension TLSFiles {
 }
 
 extension GRPCStatus {
-    /// Whether a member that rejects a read in this way is healthy. The user may not read the key, but the member
-    /// checks that only after it has reached a majority of the others.
+    /// Whether this error from a read still shows that the member is healthy. "Permission denied" does, because the
+    /// member only checks permissions after it has heard from a quorum.
     package var isFromHealthyMember: Bool { apiError == .permissionDenied }
 }
 
 extension CommandFailure {
-    /// The original tool prints only the text of errors that it knows, and for others also the code.
+    /// Like etcd's etcdctl, shows just the message for a known etcd error, and adds the gRPC status code for any other.
     package init(_ status: GRPCStatus, _ cause: Cause = .general, explain: (String) -> String = { $0 }) {
         let timeout = APIError.contextDeadline.text
         if status.message.hasPrefix(timeout) {

@@ -1,20 +1,21 @@
 // GRPCProxy.swift: `etcd grpc-proxy`, which serves many clients with few requests to the cluster. START HERE.
 //
-// More members do not make a cluster faster, because each of them executes every write. But much of the load is the
-// same work for many clients, and a proxy can do that once for all of them. It stores nothing, so any number can run.
+// Adding members doesn't increase a cluster's write throughput, because every member applies every write. But much of
+// the load comes from many clients asking for the same thing, and a proxy can ask once on behalf of them all. It has no
+// persistent state, so you can run as many proxies as you need.
 //
 //     clients                           proxy                       members
 //     1,000 watches of /config   --->   SharedWatch.swift    --->   one watch
-//     keep-alives                --->   RenewalRounds.swift  --->   one for each lease, many in one call
+//     lease keepalives           --->   RenewalRounds.swift  --->   one per lease, batched into one call
 //     serializable reads         --->   ReadCache.swift      --->   one per second
 //     all other calls            --->   RelayedCall.swift    --->   the same calls
 //
-// To its clients, the proxy looks like a member that stays when others fail: watches and renewals continue at another
-// member, and reads are sent again.
+// The proxy also hides member failures from its clients. Watches and lease renewals fail over to another member, and
+// reads are retried.
 //
-// RULES    GRPCProxy-P1  The proxy has no rights of its own. Each request to a member carries the token of the client
-//              that it is made for, and only clients with the same token share a reply.
-//          GRPCProxy-P2  A watcher receives each event from its start revision on exactly once, in order.
+// RULES    GRPCProxy-P1  The proxy has no permissions of its own. Every request it makes for a client carries that
+//              client's auth token, and clients only share a response if they have the same token.
+//          GRPCProxy-P2  A watcher receives every event from its start revision onward, exactly once and in order.
 //
 // SHOWN BY  Tests/Processes/Compatibility/test_grpc_proxy.py
 // READ NEXT  RelayedCall.swift
@@ -29,8 +30,8 @@ internal import HTTP2Session
 internal import Protobuf
 
 final class GRPCProxy {
-    /// The proxy lets each call run at least this long, in nanoseconds. A member takes many calls that are canceled at
-    /// once for an attack, and closes the connection that all clients of the proxy share (HTTPLimits.swift).
+    /// How long the proxy lets a call run before canceling it, in nanoseconds. A member treats a burst of immediately
+    /// canceled calls as an attack and closes the connection, which all the proxy's clients share (HTTPLimits.swift).
     static let shortestCall: UInt64 = 250_000_000
 
     let client: EtcdCaller
@@ -62,7 +63,7 @@ final class GRPCProxy {
         return GRPCStatus(.resourceExhausted, "trying to send message larger than max (\(bytes) vs. \(limit))")
     }
 
-    /// Serves every call in the table of calls.
+    /// Registers a handler for every gRPC method in etcd's API.
     func register(with server: GRPCServer) {
         for schema in EtcdAPISchema.calls {
             switch schema.path {
@@ -76,12 +77,14 @@ final class GRPCProxy {
     }
 }
 
-/// Whom a request is made for (GRPCProxy-P1). Only a member can tell whether the token is valid.
+/// The client behind a request, identified by its auth token. The proxy has no permissions of its own, so it passes the
+/// token on (GRPCProxy-P1). Only a member can tell whether it's valid.
 struct Caller: Hashable {
     private let token: ByteSlice?
 
     init(_ call: GRPCServerCall) {
-        // No valid token is so long. A member closes a connection on which heads are too large.
+        // Truncate the token to 16 KiB, which is longer than any valid one. Oversized headers would make the member
+        // close the shared connection.
         let field = call.metadata["token"] ?? call.metadata["authorization"]
         token = field.map { ByteSlice(copying: $0.prefix(min($0.count, 16 << 10))) }
     }

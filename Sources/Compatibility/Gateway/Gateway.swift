@@ -1,17 +1,16 @@
-// Gateway.swift: one address for all members of a cluster. START HERE.
+// Gateway.swift: a TCP proxy that gives the whole cluster a single endpoint. START HERE.
 //
-// A program that knows only one endpoint loses its database when that member fails. A gateway next to the program
-// solves this without changing it. It listens at a fixed address, and forwards each connection to a member that is
-// running:
+// An application that knows only one endpoint loses access to etcd when that member fails. Running a gateway next to it
+// adds failover without changing the application. The gateway listens on a fixed address and forwards each connection
+// to a member that's up:
 //
-//     program --> 127.0.0.1:23790 --> 10.0.0.1:2379     does not accept connections: avoided for a minute
-//                             '-----> 10.0.0.2:2379     the next one in turn
+//     application --> 127.0.0.1:23790 --> 10.0.0.1:2379     can't connect: avoided for a minute (--retry-delay)
+//                                 '-----> 10.0.0.2:2379     the next member in round-robin order
 //
-// Because the gateway copies bytes without interpreting them, it also works with TLS, which the program and the member
-// use between themselves. If a member fails, its connections end. The program connects again, and reaches another
-// member.
+// The gateway copies bytes without interpreting them, so TLS works end to end between the application and the member.
+// If a member fails, its connections close, and the application reaches another member when it reconnects.
 //
-// READ NEXT  GatewayCommand.swift, which reads the command line
+// READ NEXT  GatewayCommand.swift, which parses the command line
 
 internal import Bytes
 internal import EtcdServer
@@ -50,7 +49,7 @@ final class Gateway {
         connect(client, toFirstOf: sorted(preferred) + sorted(inTurn.filter { !preferred.contains($0) }))
     }
 
-    /// By priority. Members with the same priority stay in turn.
+    /// Sorts by priority, keeping the round-robin order among members with equal priority.
     private func sorted(_ order: [Int]) -> [Int] {
         Set(order.map { targets[$0].priority }).sorted().flatMap { priority in
             order.filter { targets[$0].priority == priority }
@@ -93,11 +92,11 @@ final class Gateway {
     }
 }
 
-/// One of the two connections of a client: to the client, or to the member. Its socket retains it.
+/// One side of a forwarded connection, facing either the client or the member. Its socket retains it.
 private final class ForwardedEnd: SocketHandler {
-    /// A member that does not reply for so long is avoided, in nanoseconds. The system would try for two minutes.
+    /// How long to wait for a member to accept, in nanoseconds. The kernel would keep trying for two minutes.
     private static let connectTimeout: UInt64 = 3_000_000_000
-    /// While this many bytes wait to be sent, the other end is not read.
+    /// Backpressure: we stop reading from the other side once more than this many bytes are waiting to be sent.
     private static let waitingBytes = 256 * 1024
 
     private var socket: Socket!

@@ -1,30 +1,30 @@
-// V2API.swift: etcd's old API, version 2, as a layer over the v3 store. START HERE.
+// V2API.swift: etcd's legacy v2 API, implemented on top of the v3 store. START HERE.
 //
-// The v2 API stores a tree of files and directories, and clients reach it with plain HTTP. etcd keeps this tree in a
-// second store. Here, each node is an ordinary key below a reserved prefix, so Raft, snapshots and pictures need no
-// code for it. An index of the v2 API is a revision, and a TTL is a lease.
+// The v2 API presents a tree of nodes (files and directories) over plain HTTP. etcd keeps that tree in a separate
+// store. We store each node as an ordinary v3 key under a reserved prefix instead, so Raft, snapshots and the
+// visualizer need no special code for it. A v2 index maps to a revision, and a TTL to a lease.
 //
-//     PUT /v2/keys/app/port?prevValue=80  value=81
+// A write takes five steps. Here they are for PUT /v2/keys/app/port?prevValue=80 with the body value=81:
 //
-//     1  KeyRequest   the form, checked                    compare and swap /app/port
+//     1  KeyRequest   parse and validate the request       compare and swap /app/port
 //     2  NodeLookup   read the nodes along the path        /app is a directory, /app/port is 80 at revision 7
 //     3  NodeChange   decide what to write, or reject      the value matches
 //     4  one transaction, guarded by what was read         if /app exists and /app/port is at revision 7, then put
-//     5  NodeEvent    the JSON for the client              {"action":"compareAndSwap","node":...,"prevNode":...}
+//     5  NodeEvent    build the JSON response              {"action":"compareAndSwap","node":...,"prevNode":...}
 //
-// If another client has changed the nodes between steps 2 and 4, the guard fails, nothing is written, and the server
-// repeats the steps. This is optimistic concurrency control: no lock is held while a request travels through Raft.
+// If another client changes those nodes between steps 2 and 4, the guard fails, nothing is written and the server
+// retries. This is optimistic concurrency control: we don't lock the nodes while the write goes through Raft.
 //
-// This module only computes. V2Server.swift makes the calls.
+// This module does no I/O. V2Server.swift sends the v3 requests that it builds.
 //
 // READ NEXT  NodePath.swift
-// SHOWN BY   Tests/Processes/Compatibility/test_v2_api.py, which compares the responses with those of etcd 3.4
+// SHOWN BY   Tests/Processes/Compatibility/test_v2_api.py, which compares our responses with etcd 3.4's
 
 package import Bytes
 
 /// The keys of the v3 store that belong to the v2 API.
 package enum V2Keys {
-    /// The nodes of the tree begin with this (NodePath.swift).
+    /// The prefix of every node's key (NodePath.swift).
     static let tree: ByteSlice = "/_v2/keys"
     /// A transaction that deletes a node also writes its action here, so that watchers can tell it from an expiry.
     static let removal: ByteSlice = "/_v2/keys-removed"

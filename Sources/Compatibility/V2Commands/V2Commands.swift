@@ -1,18 +1,18 @@
-// V2Commands.swift: `etcdctl` for etcd's old API, version 2. START HERE.
+// V2Commands.swift: the `etcdctl` commands for the legacy v2 API. START HERE.
 //
-// Many guides still show these commands. They need the variable ETCDCTL_API=2, and a server with `--enable-v2`. The old
-// API has files and directories instead of a flat list of keys, and it is plain HTTP with JSON:
+// Many guides still show these commands. To use them, set the environment variable ETCDCTL_API=2 and start the server
+// with `--enable-v2`. The v2 API has files and directories instead of a flat keyspace, and it uses plain HTTP and JSON:
 //
 //     etcdctl set /color blue      PUT /v2/keys/color  value=blue      {"action":"set","node":{"key":"/color",...}}
 //     etcdctl ls /                 GET /v2/keys/                       {"action":"get","node":{"nodes":[...]}}
 //
-// `--debug` prints each request as a command for curl. The output and the exit codes are those of etcdctl 3.4:
+// `--debug` prints each request as a curl command. The output matches etcdctl 3.4, and so do the exit codes:
 //
-//     1   invalid arguments, or any error of `member`
-//     2   no connection
-//     3   an unknown command
-//     4   the server has rejected the request
-//     5   the cluster is not healthy
+//     1   invalid arguments, or any error in a `member` command
+//     2   couldn't connect
+//     3   unknown command
+//     4   the server rejected the request
+//     5   the cluster is unhealthy
 //
 // SHOWN BY  Tests/Processes/Compatibility/test_v2_commands.py, which runs the same command lines with both tools
 // READ NEXT  V2Words.swift
@@ -32,7 +32,7 @@ package enum V2Commands {
         ],
         commands: keyCommands + watchCommands + memberCommands + [.backup(withV3: false)])
 
-    /// Runs the command line of this process, and ends it.
+    /// Runs the command given on the command line, then exits.
     package static func main() -> Never {
         ThisProcess.prepare()
         do throws(UnknownCommand) {
@@ -50,7 +50,7 @@ package enum V2Commands {
     }
 }
 
-/// Why a command has failed. The original tool prints some errors after "Error: ", and others as they are.
+/// Why a command failed. etcdctl 3.4 prefixes some errors with "Error: " and prints others as they are.
 enum V2Failure: Error {
     /// A request has failed. Commands for keys treat this as `labelled` with the exit code 4, all others as `plain`.
     case request(String)
@@ -66,7 +66,7 @@ enum V2Failure: Error {
 }
 
 extension Command {
-    /// A command of the old API.
+    /// Defines a v2 command.
     static func old(
         _ name: String, taking arguments: String = "", _ about: String, flags: [Flag] = [], example: String,
         isForKeys: Bool = false, run action: @escaping @Sendable (Invocation) throws(V2Failure) -> Void

@@ -1,13 +1,15 @@
-// V2Server.swift: the old API, version 2, on a server with `--enable-v2`. START HERE.
+// V2Server.swift: serves the legacy v2 API when the server runs with `--enable-v2`. START HERE.
 //
-// The module V2API decides what a request means. This module makes the calls to the member:
+// We emulate the v2 API on top of the v3 store. The V2API module works out what a request means, but does no I/O. This
+// module connects it to the running server: it accepts HTTP requests, makes v3 calls to the local member and sends the
+// responses.
 //
-//     V2Call        one HTTP request: its body, its credentials, its response; reads and waits
-//     V2Writing     a write: look up, decide, commit, and repeat after a conflict
-//     V2Space       compacts the history when the quota comes near
-//     V2Feed        one v3 watch of the whole tree, which fills the history
-//     V2Watchers    the clients that wait for an event
-//     V2Cluster     members and statistics
+//     V2Call        handles one HTTP request (body, credentials and response), including reads and waits
+//     V2Writing     runs a write: look up, decide, commit, and retry after a conflict
+//     V2Space       compacts old revisions as the database nears its quota, since v2 clients never compact
+//     V2Feed        follows the whole tree with one v3 watch, and records a history of recent events
+//     V2Watchers    tracks the clients that are waiting for an event
+//     V2Cluster     serves the member list and statistics
 //
 // READ NEXT  V2Call.swift
 
@@ -75,7 +77,7 @@ final class V2Server: V2Service {
     func endWatches() { watchers.endAll() }
 }
 
-/// Tells clients which flag is missing.
+/// Stands in when the v2 API is off, and tells clients which flag enables it.
 private final class DisabledV2: V2Service {
     let metrics = V2Metrics(StoreCounts(), watchers: 0)
 
@@ -102,7 +104,8 @@ extension V2Metrics {
 }
 
 extension EtcdServer {
-    /// The server keeps running, because the operator needs its v3 API to follow the advice.
+    /// Warns if the data had v2 authentication enabled (FormerAuth.swift). The server keeps running, because the
+    /// operator needs the v3 API to follow the warning's advice.
     fileprivate func warnAboutFormerAuth() {
         ask(.txn, NodeLookup.readingRoot, as: .server, for: self) { [self] result in
             guard let response = try? result.get().decoded(as: TxnResponse.self) else { return }

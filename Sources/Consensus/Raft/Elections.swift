@@ -236,10 +236,10 @@ extension Raft {
         guard role == .follower, options.readMode != .leaseBased, leader != .none else { return }
         noteLeader(.none)
 
-        // A follower normally waits T to 2T ticks, in case the leader is merely slow. Now it will campaign after 0 to
-        // T. If the hint was wrong, the others are still getting heartbeats and won't grant the pre-vote, so no harm is
-        // done, and the follower can try again after its full timeout. Without pre-votes we can't take that chance,
-        // because the campaign would depose a live leader.
+        // A follower normally waits T to 2T ticks after it last heard from the leader (T is `electionTicks`), in case
+        // the leader is merely slow. Now it only waits 0 to T. If the hint was wrong, the others are still getting
+        // heartbeats, so with `checkQuorum` they ignore the pre-vote and no harm is done. Without pre-votes we can't
+        // take that chance, because the campaign would depose a live leader.
         leaderHasFailed = options.preVote
     }
 
@@ -409,8 +409,7 @@ extension Raft {
         let granted = grantsVote(to: request)
 
         // Record a real vote so that no other candidate can get it in this term. The voter also restarts its election
-        // timer to give the candidate time to win. Refusing doesn't restart it here, and a pre-vote changes nothing at
-        // all.
+        // timer to give the candidate time to win. A pre-vote changes neither the vote nor the timer.
         if granted, isReal {
             electionElapsed = 0
             vote = request.from

@@ -16,7 +16,7 @@
 //     durable     This member's disk matches the log up to here, so it may acknowledge these entries.
 //     last        The end of the log. A new leader may still replace anything after committed.
 //
-// The other members can commit an entry without this one, so the state machine may get it before the local disk does. A
+// A quorum doesn't have to include this member, so its state machine may get a committed entry before its disk does. A
 // crash at that point loses our copy of the entry, and it must lose the entry's changes too, or the state machine would
 // restart ahead of its log. The caller therefore keeps those changes in memory until the entry is durable.
 //

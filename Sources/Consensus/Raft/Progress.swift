@@ -8,9 +8,9 @@
 //     +---------+  ------------>  +-------------+                     +------------+
 //     |  probe  |                 |  replicate  |   ... any mode ---> |  snapshot  |
 //     +---------+  <------------  +-------------+                     +------------+
-//       |     ^    rejected, lost                                           |
-//       |     +-------------------------------------------------------------+
-//       |                      snapshot delivered, or failed
+//             ^    rejected, lost                                           |
+//             +-------------------------------------------------------------+
+//                              snapshot delivered, or failed
 //
 //     probe      Find where the logs agree, by sending one small append at a time and waiting for the reply.
 //     replicate  Pipeline appends without waiting for replies. `next` runs ahead of `match`, and the entries
@@ -95,8 +95,8 @@ extension Raft {
         package internal(set) var next: LogIndex
         package internal(set) var mode = Mode.probe
         package internal(set) var inflights: Inflights
-        /// Whether the leader needs a reply before it sends more entries, because it has sent a probe or a snapshot, or
-        /// has filled the in-flight window.
+        /// Whether the leader needs a reply before it sends more entries, because it has sent a probe, filled the
+        /// in-flight window or just ended a snapshot transfer.
         package internal(set) var isWaiting = false
         /// Whether the follower has replied since the leader last checked its quorum.
         package internal(set) var isActive = false
@@ -109,8 +109,8 @@ extension Raft {
         var isCatchingUp = false
 
         /// While the follower is catching up, it needs every entry after this one. If the leader compacted its log any
-        /// further, the follower would have to start over with a snapshot. Nil once it has missed 300 heartbeats, which
-        /// is 30 s by default.
+        /// further, the follower would have to start over with a snapshot. Nil if the follower isn't catching up, or
+        /// has missed 300 heartbeats in a row (30 s by default).
         package var catchUpIndex: LogIndex? {
             guard isCatchingUp, unansweredHeartbeats < 300 else { return nil }
             return mode == .replicate ? match : next.previous
@@ -131,8 +131,8 @@ extension Raft {
 
         /// Switches to probe mode and gives up on any appends in flight.
         mutating func becomeProbe() {
-            // Restart after the last acknowledged entry. If we've just sent a snapshot, start after that instead. It
-            // has probably arrived, and probing among compacted entries would trigger another one.
+            // Restart after the last acknowledged entry. If a snapshot has just been delivered, start after that
+            // instead, since probing among compacted entries would trigger another one.
             var next = match.next
             if case .snapshot(let pending) = mode { next = max(next, pending.next) }
             enter(.probe, next: next)

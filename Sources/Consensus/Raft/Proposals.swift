@@ -84,8 +84,9 @@ extension Raft {
             appendOwn(consume entries)
             broadcastAppends(into: &output)
         } else {
-            // A follower forwards the proposal on behalf of the original sender. It leaves out the term so that the
-            // message can't be dropped as stale: the recipient may append it in whichever term it leads by then.
+            // A follower forwards the proposal on behalf of the original sender. It leaves out the term, so the
+            // recipient may append the entries in whichever term it leads by then. (`RaftNode` is stricter: see
+            // ForwardedProposals.swift.)
             let sender = from ?? id
             send(.prop, to: leader, into: &output) {
                 $0.from = sender

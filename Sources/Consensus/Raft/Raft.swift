@@ -200,8 +200,8 @@ extension Raft {
         case transferLeadership(to: MemberID)
         /// Campaign now instead of waiting for the election timeout.
         case campaign
-        /// The caller believes the leader has failed. A follower becomes free to vote for someone else right away, and
-        /// campaigns sooner. Leaders and candidates ignore this.
+        /// The caller believes the leader has failed. A follower becomes free to vote for someone else right away and,
+        /// with `preVote`, campaigns sooner. Leaders, candidates and members that use lease-based reads ignore this.
         case forgetLeader
         /// Every WAL write up to and including this ticket (a write's sequence number) has been fsynced.
         case durable(Ticket)
@@ -214,7 +214,7 @@ extension Raft {
         case snapshotReported(to: MemberID, delivered: Bool)
         /// Messages to this follower were probably lost.
         case unreachable(MemberID)
-        /// The state machine has saved its state up to this index, so earlier entries can be deleted.
+        /// The state machine has saved its state through this index, so this entry and earlier ones can be deleted.
         case compact(through: LogIndex)
     }
 

@@ -1,8 +1,8 @@
 // RaftOptions.swift: a member's timeouts, limits and feature switches.
 //
-// Options are fixed at startup. The defaults match etcd 3.5, except for `preventsElectionDeadlocks`, which etcd doesn't
-// have. This module has no clock, so durations are measured in ticks. If the caller ticks every 100 ms, 10 ticks make a
-// second.
+// Options are fixed at startup. The defaults match etcd 3.5, except for `preventsElectionDeadlocks` and
+// `maxProbeBytes`, which etcd doesn't have. This module has no clock, so durations are measured in ticks. If the caller
+// ticks every 100 ms, 10 ticks make a second.
 //
 //     heartbeatTicks (1)     << electionTicks (10)
 //     |--|--|--|--|--|--|    |------------ ... ------------|
@@ -63,9 +63,10 @@ extension Raft {
         /// Whether the leader rejects a membership change while an earlier one is still unapplied. If false, the caller
         /// must make sure there's only one at a time.
         package var validatesChanges = true
-        /// Whether a member answers every request from a stale term, and includes its commit index when it refuses a
-        /// vote. etcd does neither, which can leave it unable to elect a leader after membership changes
-        /// (Elections.swift).
+        /// Turns on three safeguards that etcd lacks. Without them, membership changes can leave a cluster unable to
+        /// elect a leader (Elections.swift). A member always answers a leader or candidate from a stale term, it
+        /// reports its commit index when it refuses a vote, and a removed leader stays until a voter knows about the
+        /// removal.
         package var preventsElectionDeadlocks = true
         /// The bugs that a test has turned on deliberately (Flaws.swift). Always empty in the server.
         package var flaws: Flaws = []

@@ -122,10 +122,10 @@ extension Raft {
 
         // A leader that's the only voter has nobody to ask, so it answers right away.
         //
-        // Optional lease-based reads skip the round too (thesis 6.4.1). They rely on a quorum that has heard from the
-        // leader not electing another for an election timeout. That only holds if clocks run at the same rate, no
-        // process is paused for long, and no member restarts and forgets its leader. Pausing a virtual machine for a
-        // second can silently cause stale reads, so they're off by default.
+        // Optional lease-based reads skip the round too (thesis 6.4.1). They assume that once a quorum has heard from
+        // the leader, nobody else can be elected for an election timeout. That only holds if clocks run at the same
+        // rate, no process is paused for long, and no member restarts and forgets its leader. Pausing a virtual machine
+        // for a second can silently cause stale reads, so the option is off by default.
         if answersReadsAlone { return answerReads(requests, at: log.committed, into: &output) }
 
         // The commit index covers every write acknowledged so far, unless there's a newer leader. To rule that out,

@@ -71,8 +71,9 @@ extension Raft {
     private func nextBatch(for position: Int) -> LatestBatch {
         let next = tracker.progress[position].next
         if tracker.progress[position].mode == .probe {
-            // A probe may be rejected, and it's repeated with every heartbeat until the reply arrives. We keep it
-            // small, or a slow link would spend its bandwidth on copies of the same megabyte.
+            // A probe may be rejected, and it's repeated every heartbeat interval while the follower answers heartbeats
+            // but not the probe. We keep it small, or a slow link would spend its bandwidth on copies of the same
+            // megabyte. If even the first entry is too large, the probe goes out empty.
             let batch = entries(from: next, limit: min(options.maxProbeBytes, options.maxMessageBytes))
             return batch.bytes <= options.maxProbeBytes ? batch : LatestBatch()
         }
@@ -119,8 +120,9 @@ extension Raft {
     /// Appends the leader's entries and acknowledges them, or rejects the append if the follower lacks the entry that
     /// precedes them. The caller has already checked that the message comes from the current term's leader.
     mutating func receiveAppend(_ message: Message, into output: inout Output) {
-        // An append that starts before the follower's commit index is typically delayed or duplicated. Committed
-        // entries always match the leader's, so the follower just acknowledges those and lets it continue from there.
+        // `end` is the index the follower will acknowledge. If the append starts among its committed entries, typically
+        // because it was delayed or duplicated, the follower ignores the contents and acknowledges its commit index.
+        // Committed entries always match the leader's, so the leader can continue from there.
         var end = log.committed
         if message.index >= end {
             // This is the consistency check (paper, 5.3). If the follower has the preceding entry, the logs match up to
@@ -238,9 +240,9 @@ extension Raft {
 
     /// Handles a rejected append by moving the follower's `next` back and probing from there.
     private mutating func backOff(_ position: Int, _ reply: Message, into output: inout Output) {
-        // The hint is the follower's last entry that could match. The leader's entries with a higher term can't match
-        // anything up to that point, so it skips those too (`Log.agreement` has an example). etcd versions before 3.5
-        // send only their last index and no term, so for them it goes by the index alone.
+        // The hint is the follower's last entry that could match. None of its earlier entries has a higher term than
+        // the hint's, so the leader skips any of its own that do (`Log.agreement` has an example). Followers running
+        // etcd before 3.5 send their last index but no term, so for them the leader goes by the index alone.
         let last = min(reply.rejectHint, log.last.index)
         let hint = reply.logTerm > .zero ? log.agreement(notAfter: last, termAtMost: reply.logTerm).index : last
 
@@ -285,8 +287,8 @@ extension Raft {
     }
 
     /// Tracks whether a follower that has just made progress is catching up, so that log compaction can spare the
-    /// entries it needs (`catchUpIndex`). Catching up starts when it's missing more than one message or the in-flight
-    /// window can hold, and ends when it has every committed entry.
+    /// entries it needs (`catchUpIndex`). Catching up starts when the leader has to hold entries back, or has more than
+    /// `maxMessageBytes` in flight. It ends when the follower has every committed entry.
     private mutating func noteBacklog(of position: Int) {
         let hasUnsentEntries = tracker.progress[position].next <= log.last.index
         if tracker.progress[position].match >= log.committed {

@@ -130,8 +130,8 @@ extension Raft {
     var answersReadsAlone: Bool {
         if has(.readsWithoutQuorum) { return flawedAnswersReadsAlone }
 
-        // Normally it can't, because a new leader may have committed writes it hasn't heard about. But a sole voter
-        // can't be replaced, and lease-based reads trust the clocks to rule that out.
+        // Normally it can't, because it may have been replaced by a leader that has since committed more writes. But a
+        // sole voter can't be replaced, and lease-based reads assume there hasn't been time to elect anyone else.
         return configuration.isOnlyVoter(id) || options.readMode == .leaseBased
     }
 

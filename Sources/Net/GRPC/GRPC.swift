@@ -1,13 +1,14 @@
-// GRPC.swift: calls, their messages and their status, on top of HTTP/2. START HERE.
+// GRPC.swift: a gRPC server and client, built on HTTP/2. START HERE.
 //
-// etcd's clients call the server with gRPC. A gRPC call is an HTTP/2 request with a special content type. Its path is
-// the name of a method, its body contains messages in Protobuf encoding, and its status is sent after the body:
+// etcd's clients talk to the server over gRPC. A gRPC call is an HTTP/2 request with a special content type: the path
+// names the method, and the request and response bodies carry Protobuf messages. A call can still fail after its
+// response has started, so the status comes last, in trailers (headers that follow the body):
 //
 //     client                                                 server
-//       |  POST /etcdserverpb.KV/Put                            |      head: the method, a deadline, metadata
+//       |  POST /etcdserverpb.KV/Put                            |      headers: the method, a deadline, metadata
 //       |  message: PutRequest                                  |
 //       | ----------------------------------------------------> |
-//       |                                :status: 200           |      head: always 200 for a gRPC response
+//       |                                :status: 200           |      headers: always 200, even if the call fails
 //       |                                message: PutResponse   |
 //       |                                grpc-status: 0         |      trailers: the result of the call
 //       | <---------------------------------------------------- |
@@ -18,7 +19,7 @@
 //     the server sends one  unary (Put, Range)         client streaming
 //     the server sends many server streaming           bidirectional streaming (Watch, LeaseKeepAlive)
 //
-// This module has a server (GRPCServer, GRPCServerCall) and a client (GRPCChannel, GRPCClientCall). HTTP/2 itself is in
-// the modules HTTP and HTTP2Session, and Protobuf in the module of that name.
+// This module implements both the server (GRPCServer, GRPCServerCall) and the client (GRPCChannel, GRPCClientCall). It
+// relies on the HTTP and HTTP2Session modules for HTTP/2, and on the Protobuf module to encode messages.
 //
 // READ NEXT  GRPCServer.swift

@@ -1,8 +1,8 @@
 // HTTP.swift: HTTP/1.1 and HTTP/2, for servers and clients. START HERE.
 //
-// This module serves HTTP/1.1 and HTTP/2 on the same port, with or without TLS, and has a client for each of them.
-// etcd's clients use gRPC, which runs on HTTP/2. The members of a cluster talk to each other over HTTP/1.1, which curl,
-// browsers and monitoring systems use as well.
+// etcd needs two versions of HTTP. Its clients use gRPC, which runs on HTTP/2, while members talk to each other over
+// HTTP/1.1, as do curl, browsers and monitoring systems. This module serves both on the same port, with or without TLS,
+// and has a client for each. The server is layered so that a service can handle both versions with the same code:
 //
 //                          HTTPService                      the application: gRPC, /version, /health, ...
 //                               |
@@ -10,16 +10,16 @@
 //                          /          \
 //        HTTP1ServerConnection     HTTP2ServerConnection    the two protocols
 //                          \          /
-//                       ServerConnection                    decides by the first bytes which protocol it is
+//                       ServerConnection                    detects the protocol from the first bytes
 //                               |
 //                           Transport                       encrypts and decrypts, if the port uses TLS
 //                               |
-//                            Socket                         module EventLoop
+//                            Socket                         from the EventLoop module
 //
-// Everything runs on an event loop: callbacks must not block. An iteration of the loop is called a TURN. Output is
-// collected during the turn and written at its end.
+// Everything runs on an event loop, so callbacks must not block. Output is buffered during each turn (one iteration of
+// the loop) and written when the turn ends.
 //
-// A slow or malicious client must not harm the others, so everything that a client can make the server store or do has
-// a limit. HTTPLimits.swift lists them, and ClientMemory.swift shares the memory among all clients.
+// A slow or malicious client must not hurt the others, so there's a limit on everything a client can make the server
+// store or do. HTTPLimits.swift lists the limits, and ClientMemory.swift shares one memory budget among all clients.
 //
 // READ NEXT  HTTPService.swift

@@ -1,28 +1,28 @@
-// OpenTelemetry.swift: reports where the time of a request went, in the format that tracing tools read. START HERE.
+// OpenTelemetry.swift: distributed tracing, which shows where a request spent its time. START HERE.
 //
-// A request can pass through several programs, such as kubectl, kube-apiserver and etcd. OpenTelemetry is a format in
-// which each of them reports its part, so that one tool can show them together. Such a part is a SPAN. It has a name, a
-// beginning, an end and a parent: the span that caused it. These are the spans of a put on the leader:
+// A request can pass through several programs, such as kubectl, kube-apiserver and etcd, and any of them could be the
+// slow one. OpenTelemetry lets each report its work in a common format, so a tracing tool can draw a single timeline.
+// Each piece of work is a span, with a name, start and end times, and a parent (the span that caused it). Here are the
+// spans for a put on the leader:
 //
 //     the client's span          |===================================================|
 //     etcdserverpb.KV/Put           |============================================|      the whole request
-//       raft.commit                  |===============================|                  until a majority has the entry
-//         wal.sync                    |==========|                                      this member's log
+//       raft.commit                  |===============================|                  until a quorum has the entry
+//         wal.sync                    |==========|                                      this member's WAL fsync
 //         raft.replicate (m2)         |============================|                    until m2 has the entry
 //         raft.replicate (m3)         |=============================================|   m3 is slow
 //       apply                                                        |===========|      the entry changes the data
 //
-// The client sends the ID of the trace and that of its own span in the field `traceparent` (TraceContext.swift). The
-// times come from the events that the member records anyway (the module Trace), and this module is only a sink for
-// them:
+// The client sends the trace ID and its own span ID in the `traceparent` header (TraceContext.swift). The timings come
+// from events that the member already emits (see the Trace module), so this module only has to listen:
 //
 //     client --- traceparent ---> begin ----+
 //                                           v
 //     Member ------ events ------------> requests --- finished spans ---> waiting ---> collector (gRPC, port 4317)
 //
-// RULES    OpenTelemetry-T1  at most one export is in progress, and at most `waitingLimit` spans wait.
-// COST     without a traced request, a comparison for each event. While there is one, each event is decoded, which can
-//          double the work for a put. On a busy server, trace only a part of the requests.
+// RULES    OpenTelemetry-T1  At most one export is in flight, and at most `waitingLimit` spans are queued.
+// COST     One comparison per event while no request is being traced. Otherwise every event is decoded, which can
+//          double the cost of a put, so sample only a fraction of the requests on a busy server.
 // READ NEXT  TracedRequests.swift
 // SHOWN BY  test_opentelemetry_spans.py, whose collector uses the official definition of the format
 
@@ -37,12 +37,12 @@ package import Trace
 
 /// Traces requests and sends their spans to a collector. Use it only on the thread of its event loop.
 ///
-/// Only the member that received a request reports it. The ID of the trace is neither in the log nor in messages
-/// between members, because an entry must be the same whether its request is traced or not. The spans of the other
-/// members come from the messages that this one sent, and from their acknowledgements.
+/// Only the member that received a request reports it. The trace ID isn't in the Raft log or in peer messages, because
+/// an entry must be the same whether or not its request is traced. We derive the other members' spans from the messages
+/// we sent them and their acknowledgments.
 ///
-/// No request ever waits for the collector. If it is slow or missing, spans wait up to a limit. Further ones are lost,
-/// and the log says how many.
+/// Requests never wait for the collector. If it's slow or down, spans queue up to a limit. Any more are dropped, and
+/// the server logs how many.
 package final class SpanExporter {
     package struct Options: Sendable {
         /// The address of the collector.
@@ -96,10 +96,10 @@ package final class SpanExporter {
 
     /// Call this before a request is passed to the member. `number` is the number that the member gets for the call.
     ///
-    /// A client that has a span decides whether its request is traced. Of the other requests, a random part is traced,
-    /// by default none.
+    /// A client that sends a `traceparent` header decides whether its request is traced. Other requests are sampled at
+    /// random, at a rate that defaults to zero.
     package func begin(_ call: GRPCServerCall, as number: UInt64) {
-        // The field belongs to the whole stream, and not to a single message in it.
+        // Skip calls that stream requests, because `traceparent` describes the whole stream rather than one message.
         guard call.method.takesOneMessage else { return }
         let parent = call.metadata["traceparent"].flatMap(TraceContext.init(traceparent:))
         guard parent?.isSampled ?? (options.perMillion > .random(in: 0..<1_000_000)) else { return }

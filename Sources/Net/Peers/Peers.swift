@@ -1,18 +1,18 @@
 // Peers.swift: how the members of a cluster exchange messages. START HERE.
 //
-// Raft decides what to send. This module delivers it to the other members, its PEERS, in etcd's own protocol, so that
-// this server and etcd can form one cluster.
+// Raft decides what to send, and this module delivers it to the other members, known as peers. It speaks etcd's peer
+// protocol, so this server and etcd can be members of the same cluster.
 //
-// Each member opens the connections on which it RECEIVES. It sends a GET request to the other member, and the response
-// is a stream of messages that never ends. Two members have four such connections, a stream for entries and one for all
-// other messages in each direction:
+// In that protocol it's the receiver that opens a connection. It sends its peer a GET request, and the response is an
+// endless stream of messages. Each direction has one stream for log entries and one for everything else, which makes
+// four connections between any two members. POST requests carry snapshots, and single messages when no stream is open:
 //
 //     member A                                                              member B
 //
 //     StreamReader  --- GET /raft/stream/message/A ------------------------>  StreamWriter
-//                   <-- messages from B to A, without end ------------------
+//                   <-- stream of messages from B to A ---------------------
 //     StreamReader  --- GET /raft/stream/msgapp/A ------------------------->  StreamWriter
-//                   <-- entries from B to A, without end -------------------
+//                   <-- stream of entries from B to A ----------------------
 //
 //     StreamWriter  <-- GET /raft/stream/... /B ----------------------------  StreamReader    (two of them)
 //                   --- messages and entries from A to B ------------------>
@@ -23,10 +23,10 @@
 // Messages can be lost when a connection breaks, and Raft recovers from that. A slow peer only causes backpressure
 // (Peer.swift). Each peer has its own bounded buffers, so it can't delay the others.
 //
-// RULES    Peers-D1  While the owner calls a method of `Peers`, the delegate is not called. Reports wait for the end of
-//              the turn.
-//          Peers-D2  Every snapshot that the owner sends is reported exactly once, as delivered or not.
-//          Peers-D3  After `remove`, no message of that peer is received.
+// RULES    Peers-D1  `Peers` never calls its delegate from inside a method that its owner called. Reports are queued
+//              until the end of the turn (the current event loop iteration).
+//          Peers-D2  Every snapshot that the owner sends is reported exactly once, as either delivered or failed.
+//          Peers-D3  After `remove`, no more messages from that peer are delivered.
 //
 // SHOWN BY  PeersTests, SnapshotTests, RealMemberTests
 // READ NEXT  Frames.swift
@@ -42,12 +42,12 @@ package import TLS
 package import Trace
 internal import Work
 
-/// Receives what the peers send, and decides about everything that this module does not know.
+/// Handles what arrives from peers, and makes the decisions that need more knowledge than the transport has.
 package protocol PeersDelegate: AnyObject {
     /// A message for this member. `name` identifies it in traces. It is nil if an etcd member has sent the message
     /// with a POST request.
     func peers(_ peers: Peers, received message: Message, as name: MessageName?)
-    /// Something happened that Raft, the log or the metrics may need. Called at the end of a turn.
+    /// Reports something that matters to Raft, the server's logs or the metrics. Called at the end of a turn.
     func peers(_ peers: Peers, reports report: PeerReport)
     /// A peer begins to send the database that belongs to `message`, whose type is `snap`. Return where to store it, or
     /// nil to reject it. After the database is stored, `message` is received like any other.
@@ -69,8 +69,7 @@ package enum PeerReport: Hashable, Sendable {
     case snapshotSent(to: MemberID, isDelivered: Bool)
     /// Another member says that this member was removed from the cluster. It can never return.
     case wasRemoved
-    /// This member runs another cluster. One of the two has rejected a request of the other. Reported once for each
-    /// cluster.
+    /// The peer belongs to a different cluster, so one side rejected the other's request. Reported once per cluster.
     case inOtherCluster(MemberID, ClusterID)
     /// Why a peer cannot be reached, for the log. Each reason is reported at most once until the peer is connected
     /// again.
@@ -102,7 +101,8 @@ package final class Peers {
         package var snapshotTimeout: UInt64 = 60_000_000_000
         /// A channel is congested while it has this many unsent bytes.
         package var congestedBytes = threshold(Socket.flushBytes, atLeast: 1)
-        /// A stream drops messages while it has this many unsent bytes. It's a last resort for those that never wait.
+        /// A stream drops messages while it has this many unsent bytes. This is a last resort for the message types
+        /// that bypass backpressure.
         package var queuedBytes = threshold(32 << 20, atLeast: 1000)
         /// How many messages wait for a POST request.
         package var queuedPosts = threshold(64, atLeast: 2)
@@ -117,7 +117,8 @@ package final class Peers {
         package init() {}
     }
 
-    /// A request with the ID of the cluster is enough to become a remote, so their number is limited.
+    /// Anyone who knows the cluster ID can become a remote (see `addRemote`) by sending a request, so we cap the
+    /// number.
     private static let peerLimit = 100
 
     /// What this member says about itself. Change the URLs here when the cluster does.
@@ -126,7 +127,7 @@ package final class Peers {
     package let loop: EventLoop
     let tls: TLSContext?
     package weak var delegate: (any PeersDelegate)?
-    /// The faults that clients have requested. Nil unless the operator allows that.
+    /// The network faults that clients have injected. Nil unless the operator has enabled fault injection.
     package var faults: Faults?
     /// Receives the time until a member responded, in nanoseconds, and its reply, every few seconds.
     package var reportRoundTrip: ((MemberID, UInt64, ByteSlice) -> Void)?
@@ -254,7 +255,7 @@ package final class Peers {
         delegate?.peers(self, received: message, as: name)
     }
 
-    /// Whether a fault concerns a message. If it is only delayed, `deliver` is called later.
+    /// Whether an injected fault drops or delays a message. If it's only delayed, `deliver` is called later.
     private func isHeld(
         _ direction: Fault.Direction, _ peer: MemberID, then deliver: @escaping (Peers) -> Void
     ) -> Bool {
@@ -295,7 +296,7 @@ package final class Peers {
         report(.inOtherCluster(member, id))
     }
 
-    /// Reports something at the end of the turn (Peers-D1).
+    /// Queues a report until the end of the turn, so the delegate is never called reentrantly (Peers-D1).
     func report(_ report: PeerReport) {
         if case .unreachable = report, reports.contains(report) { return }
         reports.append(report)

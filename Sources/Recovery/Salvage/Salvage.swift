@@ -1,25 +1,27 @@
-// Salvage.swift: getting the keys out of files from which no member can start. START HERE.
+// Salvage.swift: recovering keys from files that are too corrupt for a member to start from. START HERE.
 //
-// A member stores almost everything twice. The log has each command with a checksum, but only since its oldest file.
-// The database has the results since the beginning, but no checksums. What one has lost, the other often still has:
+// A member stores almost everything twice. The write-ahead log (WAL) holds every command with a checksum, but only goes
+// back as far as its oldest segment. The database holds the results of all commands since the beginning, but has no
+// checksums. So data that's lost from one can often be recovered from the other, or from a backup:
 //
 //     entry      1 ........ 400 ........ 700  hole  720 ........ 900 .. 903
-//     log                    |===============|      |=====================|
+//     WAL                    |===============|      |=====================|
 //     backup     ================| 450
 //     database   =========  ======================================| 900         (one page is zeros)
 //
-// Each database is an IMAGE of the store at one entry, and the log moves an image forward. The plan has three steps:
+// We treat each database as an image of the store as of one log entry. Replaying the entries that follow rolls the
+// image forward. Recovery takes three steps:
 //
-//     1  Begin with what has checksums, an empty store or a backup, and apply the log as far as it is certain.
-//     2  If a database is further, continue with it, after mending it from the other sources.
-//     3  Apply the rest of the log, across holes if there is no other way.
+//     1  Start from an empty store or a checksummed backup, and replay the WAL as far as it can be trusted.
+//     2  If a database is further ahead, repair it from the other sources and continue from there.
+//     3  Replay the rest of the WAL, skipping over holes if there's no other way.
 //
-// RULES    Salvage-S1  every key and value comes from a source, and the sources are only read.
-//          Salvage-S2  if a key may differ from the truth, the findings name it, or the revisions that are lost.
-//          Salvage-S3  an intact record of the log wins over a page of a database.
-// COST     Reads each source a few times. Keeps about 200 bytes for each revision in memory, and no values.
+// RULES    Salvage-S1  Every recovered key and value comes from a source, and the sources are never modified.
+//          Salvage-S2  If a key may differ from what the cluster had, the findings list it or the lost revisions.
+//          Salvage-S3  An intact WAL record takes precedence over a database page.
+// COST     Reads each source a few times. Keeps about 200 bytes per revision in memory, but no values.
 // READ NEXT  StoreImage.swift
-// SHOWN BY   SalvageTests, and test_salvage.py with directories that etcd has written
+// SHOWN BY   SalvageTests, and test_salvage.py, which uses data directories written by etcd
 
 package import Backend
 package import Bytes
@@ -32,11 +34,12 @@ internal import WriteAheadLog
 /// The files of one member, or a backup. Their bytes must stay valid and unchanged as long as the result is used.
 package struct SalvageSource {
     package let name: String
-    /// By their names: those of the log end in ".wal", and Raft's snapshots have a position. All others are databases.
+    /// Files are classified by name. WAL segments end in ".wal" or ".wal.broken", and Raft snapshots are named after
+    /// their term and index. Everything else is treated as a database.
     package var files: [(name: String, bytes: ByteView)] = []
     /// Whether this is a saved snapshot whose checksum is right.
     package var isVerified = false
-    /// Whether to take keys that only free pages have, although they were probably deleted.
+    /// Whether to recover keys that are found only on free pages, even though they were probably deleted.
     package var trustsFreePages = false
 
     package init(_ name: String) { self.name = name }
@@ -60,11 +63,11 @@ package enum SalvageError: Error {
 }
 
 package final class Salvage {
-    /// What a pure module cannot do itself.
+    /// Operations that the caller provides, because this module is pure and does no I/O.
     package struct Tools {
         /// Creates a temporary database, to which the log is applied.
         let makeDatabase: () throws -> any DatabaseOutput
-        /// The log of etcd 3.4 contains passwords as plain text.
+        /// Needed because etcd 3.4 writes passwords to its WAL in plain text.
         package var hashPassword: (ByteSlice) -> ByteSlice = { _ in ByteSlice() }
         /// Whether a value breaks the rules of its own format.
         package var isMalformed: (_ value: ByteView, _ key: ByteView) -> Bool = { _, _ in false }
@@ -76,12 +79,12 @@ package final class Salvage {
     let tools: Tools
     let log: SalvagedLog
     let databases: [DatabasePieces]
-    /// The member of the first source with a log. The result takes its place.
+    /// The member that wrote the first WAL among the sources. The recovered member replaces it.
     let firstOwner: Metadata?
     lazy var digest = LogDigest(log)
     /// The last entry that any database contains.
     lazy var lastInDatabase = databases.compactMap { $0.images.first?.position.index }.max() ?? .zero
-    /// The owners of bytes that are in no source, and to which rows refer.
+    /// Keeps alive any memory outside the source files that recovered rows (stored changes to keys) point into.
     var owners: [Any] = []
     /// The highest revision that any source shows. A client may have seen it.
     private(set) var highestRevision: Int64 = 1
@@ -103,7 +106,7 @@ package final class Salvage {
         self.databases = databases
     }
 
-    /// The store as it was last, or with the keys that it had at the revision `limit`.
+    /// Recovers the latest state of the store or, if `limit` is given, the keys it had at that revision.
     package func run(until limit: Revision? = nil) throws -> Salvaged {
         let unmatched = try checkSourcesBelongTogether()
         var newest = try replay(try bestImage(until: nil) ?? withoutDatabase(), crossingHoles: true)
@@ -138,7 +141,7 @@ package final class Salvage {
         return best
     }
 
-    /// The start for a log that does not begin with an empty store.
+    /// The image to start from when there's no usable database and the WAL doesn't go back to an empty store.
     private func withoutDatabase() throws(SalvageError) -> StoreImage {
         guard !log.slots.isEmpty else { throw .nothingFound }
         var image = StoreImage.empty

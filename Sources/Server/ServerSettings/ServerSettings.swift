@@ -1,8 +1,10 @@
-// ServerSettings.swift: all configuration of the server, with etcd's default values. START HERE.
+// ServerSettings.swift: the server's configuration, with etcd's defaults. START HERE.
 //
-// One value holds the whole configuration. It is filled from the command line, and from environment variables for flags
-// that the command line does not set; or from a configuration file (ConfigFile.swift). The rest of the server reads
-// only this value, never a flag. Flags.swift lists the flag for each property and describes it.
+// An operator can configure the server with flags, environment variables or a file. This module parses them into a
+// single `Settings` value, so the rest of the server never has to read a flag.
+//
+// Environment variables fill in the flags that the command line doesn't set. A configuration file replaces both
+// (ConfigFile.swift). To find the flag behind a property and what it does, see Flags.swift.
 //
 // READ NEXT  Flags.swift
 
@@ -38,7 +40,7 @@ package struct Settings: Sendable {
     package var shortensFirstElection = true
     /// How many snapshot files are kept; 0 keeps all.
     package var maxSnapshots: UInt64 = 5
-    /// How many files of the write-ahead log are kept; 0 keeps all.
+    /// How many WAL segments are kept; 0 keeps all.
     package var maxLogs: UInt64 = 5
     /// Whether a candidate first asks whether it could win, before it increases the term.
     package var preVote = true
@@ -52,9 +54,9 @@ package struct Settings: Sendable {
     package var listenMetrics: [MemberURL] = []
     /// Whether other processes may listen on the same ports.
     package var sharesPorts = false
-    /// The addresses that other members connect to. In a new cluster, the member ID is a hash that includes them.
+    /// The peer URLs that other members connect to. In a new cluster, the member ID is a hash that includes them.
     package var advertisePeers = Settings.local(2380)
-    /// The addresses that clients learn from the member list.
+    /// The client URLs published in the member list.
     package var advertiseClients = Settings.local(2379)
 
     // MARK: The cluster
@@ -82,7 +84,7 @@ package struct Settings: Sendable {
     package var dataCheckInterval: Int64 = 0
     /// Nanoseconds between two comparisons of the hashes that members have computed during compactions.
     package var compactionCheckInterval: Int64 = 60_000_000_000
-    /// The feature gates that were set. `isOn` also knows the others.
+    /// The feature gates that were set explicitly. `isOn` falls back to the defaults for the rest.
     var gates: [FeatureGate: Bool] = [:]
 
     // MARK: Users
@@ -96,7 +98,7 @@ package struct Settings: Sendable {
     // MARK: Limits
     /// The maximum size of the database; 0 means 2 GiB, a negative value no limit.
     package var quotaBytes = 0
-    /// Whether free pages of the file do not count.
+    /// Whether the database's free pages are excluded from the quota.
     package var quotaCountsPagesInUse = false
     /// `periodic` or `revision`.
     package var compactionMode = "periodic"
@@ -104,13 +106,13 @@ package struct Settings: Sendable {
     package var compactionRetention = "0"
     /// After a compaction, the database file is made smaller if this many megabytes are free; 0 means never.
     package var backgroundDefragMegabytes: UInt64 = 0
-    /// The same after a start.
+    /// The same threshold, for defragmenting at startup.
     package var bootstrapDefragMegabytes: UInt64 = 0
     package var maxTxnOperations: UInt64 = 128
     /// The maximum size of a request.
     package var maxRequestBytes: UInt64 = 1_572_864
     package var maxClientMemoryBytes: UInt64 = 1 << 30
-    /// The same, but enough for a few of the largest requests and their responses.
+    /// `maxClientMemoryBytes`, raised if necessary to fit a few of the largest requests and their responses.
     package var clientMemoryBytes: Int {
         Int(max(min(maxClientMemoryBytes, 1 << 50), 8 * min(maxRequestBytes, 1 << 40), 4 << 20))
     }
@@ -130,11 +132,11 @@ package struct Settings: Sendable {
     package var watchProgressInterval: Int64 = 600_000_000_000
     /// Nanoseconds without bytes from another member after which its connection is closed.
     package var peerReadTimeout: Int64 = 5_000_000_000
-    /// Nanoseconds in which another member reads nothing after which its connection is closed.
+    /// How long a write to a peer may stall before its connection is closed, in nanoseconds.
     package var peerWriteTimeout: Int64 = 5_000_000_000
     /// Whether the process keeps all its memory in RAM.
     package var locksMemory = false
-    /// Whether writes are never synced.
+    /// Whether to skip every fsync (`--unsafe-no-fsync`).
     package var skipsSyncs = false
 
     // MARK: TLS for client connections
@@ -164,9 +166,9 @@ package struct Settings: Sendable {
     package var allowedHosts: [String] = ["*"]
     /// Whether gRPC calls are available as JSON over HTTP.
     package var hasGateway = true
-    /// Whether the old API, version 2, is served.
+    /// Whether the v2 API is served.
     package var hasV2 = false
-    /// The stage of the move away from the old API.
+    /// The v2 API's deprecation stage.
     package var v2Deprecation = "not-yet"
     package var forbidsV2Data: Bool { v2Deprecation != "not-yet" && v2Deprecation != "write-only-skip-check" }
 
@@ -188,7 +190,7 @@ package struct Settings: Sendable {
     package var logRotation = LogRotation.defaultText
     /// The duration of a request in nanoseconds that causes a warning.
     package var slowRequest: Int64 = 300_000_000
-    /// The duration in nanoseconds for which applying requests may delay all others without a warning.
+    /// How long applying requests may block other work before we log a warning, in nanoseconds.
     package var slowApply: Int64 = 100_000_000
     /// `extensive` adds durations of calls to the metrics.
     package var metrics = "basic"
@@ -207,7 +209,7 @@ package struct Settings: Sendable {
     package var spans = SpanSettings()
 
     // MARK: Experiments
-    /// The size of each file of the write-ahead log. Small files let many clusters share one disk.
+    /// The size of each WAL segment. Small segments let many clusters share one disk.
     package var logFileBytes: UInt64 = 64_000_000
     /// Whether clients may cause faults of the network and the disk (Pages/FaultPage.swift).
     package var injectsFaults = false
@@ -228,7 +230,7 @@ package struct Settings: Sendable {
     /// The election timeout in heartbeat intervals.
     package var electionTicks: Int { Int(electionMilliseconds / max(heartbeatMilliseconds, 1)) }
 
-    /// The time limit for a request, as in etcd: five seconds plus two election timeouts.
+    /// The request timeout, as in etcd: five seconds plus two election timeouts.
     package var requestMilliseconds: UInt64 { 5_000 + 2 * UInt64(electionTicks) * heartbeatMilliseconds }
 
     /// The list of first members: `initialCluster`, or this member alone. As in etcd, a list that is explicitly empty
@@ -298,7 +300,7 @@ package struct PeerTLS: Sendable {
     package init() {}
 }
 
-/// An invalid setting. Where etcd has a message for the same mistake, we use it.
+/// A configuration error. Where etcd has a message for the same error, we use it.
 package struct SettingsError: Error, Hashable, Sendable, CustomStringConvertible {
     package let description: String
 

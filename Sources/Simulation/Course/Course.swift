@@ -1,19 +1,22 @@
-// Course.swift: examining a Raft that a student has written, in any language. START HERE.
+// Course.swift: tests a student's Raft implementation, written in any language. START HERE.
 //
-// The student's program answers each line of input with one line of effects (Tutorials/raft/build-your-own/protocol.md).
-// This module is everything around it:
+// The student's program answers each line of input with one line of effects, such as messages to send or state to
+// persist (Tutorials/raft/build-your-own/protocol.md). This module simulates the network, disks and crashes around it,
+// and checks that it follows Raft's rules:
 //
 //     steps ----------------> StudentCluster --input--> the student's program
 //                                   |        <-effects--'
-//                                   '--> RaftChecker, ClientChecker --> a finding --> fewer steps --> StudentTrace
+//                                   '--> RaftChecker, ClientChecker --> a violation --> shrinking --> StudentTrace
 //
-// The steps come from the stage's goal, from stories, from trying all orders of a few steps, and from the Troublemaker.
+// A test run is a list of steps, such as delivering a message or firing a timer. The steps come from four sources: the
+// stage's goal (its basic scenario), stories (scripts that force a rare order of events), an exhaustive search over
+// every ordering of a few steps, and the Troublemaker, which picks them at random.
 //
-// A run is a list of steps, and any list is a run, because an impossible step does nothing. Shrinking therefore only
-// deletes steps, and keeps each deletion after which the same rule is still broken. The result is small, but not
-// proven to be the smallest.
+// A long failing run is hard to debug, so we shrink it. An impossible step does nothing, which makes any list of steps
+// a valid run. We can therefore delete or simplify steps freely, keeping each change if the run still breaks the same
+// rule. The result is small, though not necessarily minimal.
 //
-// The module is pure. It reaches the processes through `Programs`, which the program `examiner` provides.
+// This module does no I/O. It talks to the student's processes through `Programs`, which `examiner` provides.
 //
 // SHOWN BY   test_correct_students.py, test_student_mistakes.py
 // READ NEXT  Stage.swift
@@ -26,7 +29,7 @@ import Simulation
 package struct Programs {
     /// Sends a line to a process. Returns its answer, and what it wrote to standard error meanwhile.
     let ask: (_ process: Int, _ line: String) throws(BrokenRule) -> (answer: String, notes: String)
-    /// Ends all processes. The next question starts a new one.
+    /// Stops all processes. The next call to `ask` starts a new one.
     let end: () -> Void
 
     package init(ask: @escaping (Int, String) throws(BrokenRule) -> (String, String), end: @escaping () -> Void) {
@@ -39,10 +42,10 @@ package struct Programs {
 package final class Exam {
     let stage: Stage
     let programs: Programs
-    /// For how many steps all orders are tried.
+    /// How many steps deep the exhaustive search goes.
     private let depth: Int
     private let stories: [Story]
-    /// The beginnings of the stories, by the number of voters.
+    /// Every prefix of every story, keyed by the number of voters. Random runs can start from one of these.
     private lazy var searches: [Int: Search<Step>] = stories.reduce(into: [:]) { searches, story in
         let steps = tell(story, seed: 0).steps
         for end in steps.indices { searches[story.voters, default: Search()].keep(Array(steps[...end])) }
@@ -56,7 +59,8 @@ package final class Exam {
     }
 
     package var storyCount: Int { stories.count }
-    /// Seed 0 is the stage's goal. The stories follow, then the searches of all orders, and from here on random runs.
+    /// The first seed that gives a random run. Seed 0 is the stage's goal, followed by the stories and then the
+    /// exhaustive searches.
     package var firstRandomSeed: Int { 1 + stories.count + stage.crossroads.count }
 
     private func tell(_ story: Story, seed: UInt64) -> StudentCluster {
@@ -109,7 +113,9 @@ package final class Exam {
     package func run(seed: UInt64) -> StudentCluster {
         let cluster = play(seed: seed)
         cluster.perform(.calm)
-        // A failure counts only if new processes repeat it. The first runs that pass are repeated, too.
+
+        // Check that the program is deterministic. A failure only counts if fresh processes reproduce it, and the first
+        // three seeds are replayed even if they pass.
         if cluster.finding?.isRepeatable ?? (seed < 3) {
             if cluster.finding != nil { programs.end() }
             cluster.compare(
@@ -118,7 +124,7 @@ package final class Exam {
         return cluster
     }
 
-    /// Repeats a run, and records its events. A run that has passed is repeated without the calm at its end.
+    /// Replays a run and records its events. For a passing run, leaves out the final fault-free period (Calm.swift).
     package func traced(_ run: StudentCluster) -> StudentCluster {
         replay(
             run.finding == nil ? run.steps.dropLast() : run.steps, seed: run.seed,
@@ -162,7 +168,8 @@ package final class Exam {
 }
 
 extension StudentCluster {
-    /// Each message that is on its way or is the last to have arrived, and each timer, crash and put.
+    /// The steps that could come next: delivering an in-flight message, duplicating the newest delivered one, firing a
+    /// timer, crashing a member or sending a put.
     fileprivate var possibleSteps: [Step] {
         let positions = (settled..<sent.count).filter { !arrived.contains($0) || $0 == arrived.max() }
         let own = checker.firstVoters.flatMap { id -> [Step] in

@@ -1,39 +1,41 @@
-// Disasters.swift: what goes wrong without one rule, in as few steps as possible. START HERE.
+// Disasters.swift: finds a short example of what goes wrong without a safety rule. START HERE.
 //
-// A random run of the simulator proves that a mistake matters, but it has thousands of events, and no reader learns
-// from it why. This module looks for a run that fits on one page:
+// A random simulator run can show that a bug matters, but with thousands of events it won't teach you why. This module
+// searches for a counterexample that fits on one page, which we call a disaster:
 //
-//     SafetyRule     switches one rule off, with a flaw of Raft or of the member
-//     Adversary      invents short runs, until a client gets a reply that turns out to be false
-//     Shrinking      deletes steps while that still happens
-//     Storytelling   puts the rest into words, next to the same steps with the rule
+//     SafetyRule     turns one rule off by enabling a flaw (a deliberate bug) in Raft or the member
+//     Adversary      generates short runs until a client gets a reply that turns out to be false
+//     Shrinking      deletes steps as long as the failure still reproduces
+//     Storytelling   narrates the remaining steps, side by side with the same steps when the rule is on
 //
-// A run is a list of steps (RunStep.swift), and nothing happens between them (SteppedCluster.swift). The members are
-// those of the server. Only the client judges a run, by the replies that it gets (TrustingClient.swift).
+// A run is a list of steps (RunStep.swift), and the cluster stands still between them (SteppedCluster.swift). Its
+// members run the same code as the real server. Bad internal state isn't enough for a disaster: the client has to be
+// able to tell from its replies that something went wrong (TrustingClient.swift).
 //
-// The result is small, but not proven to be the smallest: no single step and no pair of steps can be deleted from it.
-// The search counts runs instead of seconds, so a seed leads to the same disaster on every machine.
+// The result is a local minimum. You can't delete any one or two of its steps, but a shorter disaster may still exist.
+// The search is limited by a number of runs instead of a timeout, so a seed finds the same disaster on every machine.
 //
 // SHOWN BY   test_disasters.py
 // READ NEXT  SafetyRule.swift
 
 package import Simulation
 
-/// Steps that deceive a client without a rule, and do not with it.
+/// A sequence of steps that breaks a guarantee to the client when a rule is off, but is harmless when it's on.
 package struct Disaster {
     package let rule: SafetyRule
     /// The number of members.
     package let size: Int
     /// The last one is `RunStep.end`.
     let steps: [RunStep]
-    /// The first step that has another result with the rule.
+    /// The index of the first step whose outcome depends on whether the rule is on.
     package let fork: Int
     let harm: Harm
 
     package var stepCount: Int { steps.count }
 
-    /// Nil unless these steps are a disaster that a picture can explain. The last step stands for many messages,
-    /// so the promise, the difference that the rule makes, and every election have to come before it.
+    /// Returns nil unless these steps are a disaster that a diagram can explain. The last step stands in for many
+    /// messages, so the key moments must come before it: the reply that later proves false, the point where the runs
+    /// with and without the rule diverge, and every election.
     init?(_ rule: SafetyRule, size: Int, steps: [RunStep]) {
         let flawed = SteppedCluster(rule, isKept: false, size: size, after: steps)
         guard let harm = flawed.client.harm, harm.promisedAt < steps.count - 1, !flawed.hasJustElected
@@ -55,7 +57,9 @@ package struct Disaster {
         for (size, maxRuns) in [(1, 40), (2, 150), (3, 20_000)] {
             var adversary = Adversary(rule, size: size, seed: seed)
             guard var best = adversary.findDisaster(within: maxRuns)?.shortened() else { continue }
-            // Shrinking ends in a local minimum. The longer that is, the more other disasters are worth a try.
+
+            // Shrinking only finds a local minimum, so try other disasters too. The more steps our best one has, the
+            // more attempts we make.
             var attempts = 0
             while attempts < best.stepCount - 4 {
                 attempts += 1

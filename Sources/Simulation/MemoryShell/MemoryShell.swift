@@ -1,14 +1,15 @@
-// MemoryShell.swift: the smallest shell around a member. START HERE.
+// MemoryShell.swift: a minimal shell that runs a member entirely in memory. START HERE.
 //
-// A member only asks for writes. This shell collects them, and its owner decides when each one is finished, or lets the
-// member crash before:
+// A member does no I/O itself. It returns effects, such as "write these entries", and the code around it, the shell,
+// carries them out. This shell queues disk writes in a backlog. The caller decides when each write completes, or can
+// crash the member while the write is still pending:
 //
-//     member ---> output ---execute---> backlog ---finish---> MemoryDisks, and a report to the member
-//                                 +---> all other effects go to the owner
+//     member ---> output ---execute---> backlog ---finish---> MemoryDisks, and the member is notified
+//                                 +---> all other effects go to the caller
 //
-// The tests of `Member` use it, and so does the search for disasters, which starts thousands of clusters per second.
-// The simulator is slower and closer to the server: it writes etcd's files to a disk with faults
-// (SimulatedMember.swift).
+// It's used by the `Member` tests and by the disaster search (Disasters.swift), which starts thousands of clusters per
+// second. The simulator's shell is slower but closer to the real server, because it writes etcd's file formats to a
+// simulated disk that can fail (SimulatedMember.swift).
 //
 // READ NEXT  MemoryDisks.swift
 
@@ -40,11 +41,11 @@ package final class MemoryShell {
     package var output = Member.Output()
     /// The work that the disks have not finished, in order.
     package var backlog: [DiskWork] = []
-    /// The job that has not run yet.
+    /// The pending job, if any. A job is an expensive write that the real server runs on a background thread.
     package private(set) var job: Job?
     private let limits: Backend.Limits
 
-    /// Restores a member from the disks. Call its `start` next. `prepare` may change the members that it finds.
+    /// Restores a member from the disks. Call its `start` next. `prepare` can modify the restored membership.
     package init(
         _ disks: MemoryDisks, id: MemberID, options: Member.Options, limits: Backend.Limits, requestSeed: UInt64,
         trace: Tracer, prepare: (inout Membership) throws -> Void = { _ in }
@@ -62,7 +63,7 @@ package final class MemoryShell {
             membership: membership, requestSeed: requestSeed, trace: trace)
     }
 
-    /// Takes the work for the disks from the output, shows every effect to `observe`, and empties the output.
+    /// Queues the output's disk work in `backlog`, passes every effect to `observe`, and clears the output.
     package func execute(_ observe: (Member.Output.Effect) -> Void) {
         for effect in output.effects {
             switch effect {
@@ -78,7 +79,7 @@ package final class MemoryShell {
         output.removeAll()
     }
 
-    /// Finishes work from the backlog, and reports it to the member. One sync covers all of its writes to the log.
+    /// Completes work taken from the backlog and notifies the member. Its WAL writes share one simulated fsync.
     package func finish(_ works: [DiskWork]) throws {
         var synced: Raft.Ticket?
         for work in works {
@@ -102,7 +103,7 @@ package final class MemoryShell {
         if let synced { member.logDurable(synced, into: &output) }
     }
 
-    /// Runs the job, and gives the serving half back.
+    /// Runs the pending job, then hands the serving half (the state machine that the job borrowed) back to the member.
     package func finishJob() {
         guard let job = job.take() else { return }
         job.run()

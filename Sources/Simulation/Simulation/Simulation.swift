@@ -1,17 +1,19 @@
-// Simulation.swift: a whole cluster in one thread, reproducible from one seed. START HERE.
+// Simulation.swift: a deterministic simulation of a whole cluster on one thread. START HERE.
 //
-// Everything that happens to a simulated cluster is an event in a queue: a clock ticks, a message arrives, a disk
-// finishes a sync, a client sends a request. The simulator takes one event after the other and passes it to a member.
-// The member handles it in one turn and returns effects, such as messages and disk writes. The effects become new
-// events:
+// Bugs in distributed systems often depend on unlucky timing, which makes them hard to reproduce. The simulator runs
+// the real server's member code (Member.swift) but simulates the clocks, network and disks. Every random decision comes
+// from one seed, so you can replay a failing run exactly.
 //
-//     queue --> tick, message, request, sync, step of a database commit --> one turn of one member --> effects
-//                                                                                                         |
-//     queue <-- messages with a delay, syncs, steps, the next turn if there is work <---------------------+
+// Everything that happens is an event in a queue: a clock ticks, a message arrives, an fsync completes, a client sends
+// a request. A member handles each event in one turn (an event loop iteration) and returns effects, such as messages to
+// send and data to write. Those become new events:
 //
-// The members are the same values that the server runs (Member.swift). Because every random decision comes from the
-// seed, a failing run can be repeated exactly. CHECKS run after every turn (ClusterChecks.swift), and every response
-// that a client receives is compared with what really happened (Truth.swift). The first violation ends the run.
+//     queue --> tick, message, request, fsync, backend commit step --> one turn of one member --> effects
+//                                                                                                    |
+//     queue <-- delayed messages, fsyncs, commit steps, another turn if there's work left <----------+
+//
+// We check invariants after every turn (ClusterChecks.swift) and compare every client response with what really
+// happened (Truth.swift). The first violation ends the run.
 //
 //     the cluster    EventQueue, RandomGenerator, Network, SimulatedMember, Processes, Machines
 //     checks         SyncedState, ClusterChecks, DurabilityRules, RuleViolation
@@ -20,7 +22,7 @@
 //     scripted runs  Scenario, ScenarioCommands, ScenarioReading, Transcript, KnownScenarios, ClusterTrace, WhatIf
 //     other clients  Visitors
 //
-// COST     about 20 us per turn, including its work on the simulated disk.
+// COST       About 20 us per turn, including simulated disk I/O.
 // READ NEXT  EventQueue.swift
 
 import BoltFile
@@ -53,7 +55,7 @@ package final class Cluster {
         package var conditions = NetworkConditions.reliable
         /// Milliseconds between two ticks of a clock that does not drift.
         package var tickTime = 100
-        /// The range for the duration of a sync, in milliseconds.
+        /// The range of fsync latencies, in milliseconds.
         package var syncTime = 1...3
         /// The names of some members. All others have the default name, the letter n followed by the ID.
         package var names: [MemberID: String] = [:]
@@ -74,7 +76,8 @@ package final class Cluster {
             member.snapshotCount = 40
             member.keptEntries = 10
             member.appliesJointChanges = true
-            // Random changes also try what an operator should not do.
+
+            // Let random runs try unsafe membership changes too.
             member.checksReconfiguration = false
         }
     }
@@ -111,7 +114,7 @@ package final class Cluster {
     /// The network between the members.
     package var network: Network
     var random: RandomGenerator
-    /// Gives the random choices of one run of a scenario to a second run.
+    /// Replays the random choices from one run of a scenario in a second run.
     let whatIf: WhatIf?
     /// How often each kind of event happened.
     package internal(set) var counts = Counts<ClusterEvent>()
@@ -132,7 +135,7 @@ package final class Cluster {
     var eventQueue = EventQueue<QueuedEvent>()
     /// An empty output. It is reused in each turn, which saves allocations.
     private var spare = Member.Output()
-    /// What has arrived of the long responses.
+    /// The bytes received so far for each large response that's sent in pieces.
     private var pieces: [RequestID: [UInt8]] = [:]
 
     // State of the checks (ClusterChecks.swift).
@@ -167,7 +170,7 @@ package final class Cluster {
     /// The users that operators have created, and those whose requests each member has served (Guests.swift).
     var guests: [Guest] = []
     var trusted: [MemberID: Set<Int>] = [:]
-    /// The clients whose responses only the caller judges (Visitors.swift).
+    /// Clients whose responses go straight to the caller, unchecked by the simulator (Visitors.swift).
     var visitors = Visitors()
     private var nextRequest: UInt64 = 1
     private var nextStream: UInt64 = 1
@@ -219,7 +222,7 @@ package final class Cluster {
         eventQueue.plan(QueuedEvent(handle: call), after: delay)
     }
 
-    /// Plans work of a member's process. If this process has ended by then, the work is skipped.
+    /// Schedules work for a member's process. The work is skipped if that process has stopped or restarted by then.
     private func plan(after delay: Int, of member: SimulatedMember, _ work: @escaping (SimulatedMember) -> Void) {
         let generation = member.generation
         let event = QueuedEvent(member: member.id) { [unowned member] in
@@ -329,7 +332,8 @@ package final class Cluster {
             member.pageWork.append(.restore(snapshot))
         case .forwardLease(let id, _, let body): forwardLease(id, body, by: member)
         case .forwardPromotion(let id, _):
-            // The request has waited for a job, and its member no longer leads. The forwarded request is lost.
+            // The member lost leadership while this request waited for a background job. Treat the forwarded request as
+            // lost.
             plan(after: 1, of: member) { [unowned self] member in
                 turn(member) { $0.promotionForwarded(id, status: 0, body: ByteView(), into: &$1) }
             }
@@ -354,7 +358,8 @@ package final class Cluster {
         plan(after: 1, of: member) { [unowned self] in turn($0) { member, _ in member.continueStream(id) } }
     }
 
-    /// Runs a job after a random delay. Most jobs are short. Some outlast an election, or the arrival of a snapshot.
+    /// Runs a job (an expensive background write) after a random delay. Most delays are short, but some are long enough
+    /// for an election to finish or a snapshot to arrive in the meantime.
     private func plan(_ job: Job, of member: SimulatedMember) {
         let duration = random.roll(40) == 0 ? random.roll(20 * settings.tickTime) : random.roll(3)
         plan(after: duration, of: member) { [unowned self] member in
@@ -372,7 +377,8 @@ package final class Cluster {
                 useDisk(of: member, member.syncLog)
             }
         }
-        // Every second member has its database on another disk, which continues to work.
+
+        // Members with odd IDs keep their backend on a separate disk, which still works when the WAL's disk hangs.
         let databaseHangs = diskHangs && member.id.rawValue % 2 == 0
         if !member.pageWork.isEmpty, !member.isWritingPages, !databaseHangs {
             member.isWritingPages = true
@@ -449,7 +455,8 @@ package final class Cluster {
         return database.slice()
     }
 
-    /// Requests the hashes of the other members, as the server does over HTTP. A member in a job does not reply.
+    /// Requests the other members' hashes, as the server does over HTTP. A member that's busy with a background job
+    /// doesn't reply.
     private func compare(_ own: KeyspaceHash, by member: SimulatedMember) {
         plan(after: random.roll(1...50), of: member) { [unowned self] member in
             var hashes: [MemberID: KeyspaceHash] = [:]
@@ -539,7 +546,7 @@ package final class Cluster {
         }
     }
 
-    /// Starts or continues the watch of a client at a random voter that runs, after the last revision that it received.
+    /// Starts or resumes a client's watch on a random running voter, after the last revision the client received.
     func resume(_ watcher: WatchingClient) {
         guard watcher.stream == nil else { return }
         let running = configuration.voters.all.filter { members[$0]?.isRunning == true }

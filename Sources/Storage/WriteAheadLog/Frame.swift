@@ -33,7 +33,7 @@ package enum Frame {
     package static let wordBytes = 8
     /// The size of a sector, the unit that a disk writes atomically: either completely or not at all.
     package static let sectorBytes = 512
-    /// Records are rarely this long, so an invalid record that claims to be probably has a corrupt length.
+    /// Records are rarely this long. If an invalid record claims this size or more, its length is probably corrupt.
     package static let unusualBytes = 10 << 20
 
     /// Returns how many zeros must follow a record to keep the next frame 8-byte aligned (WriteAheadLog-F1). For

@@ -164,7 +164,8 @@ package enum LogReader {
             names.removeFirst(first)
         }
 
-        // From there on, the sequence numbers must be consecutive. A gap among the segments we skipped doesn't matter.
+        // From there on, the sequence numbers must be consecutive. `survey` skips no segments, so even a gap among
+        // obsolete ones keeps the member from starting.
         for (name, next) in zip(names, names.dropFirst()) where next.sequence != name.sequence &+ 1 {
             throw .inconsistent(.fileMissing(sequence: name.sequence &+ 1), file: next.description, offset: 0)
         }
@@ -243,8 +244,8 @@ private struct Replayer {
             //     etcd's:     start 180@5, entries 181@3 ... 200@3
             //
             // etcd doesn't apply the rule during replay. If a member crashes right after receiving such a snapshot, it
-            // restarts with a log whose terms decrease, and judges candidates' logs by the term of an entry that was
-            // never committed. For any other log, we get the same result as etcd.
+            // restarts with a log whose terms decrease, and compares candidates' logs against an entry it had already
+            // discarded.
             if start.index > .zero, termAtStart != start.term { entries.removeAll() }
 
             // From here on, the log agrees with the snapshot. Remember that, because the same snapshot may be recorded

@@ -41,8 +41,9 @@ package enum Purge {
             removed.append(name)
         }
 
-        // We don't fsync the directory, so a crash may bring deleted files back. They're older than any entry the
-        // member needs, and the next purge will delete them again.
+        // Like etcd, we don't fsync the directory, so a crash may bring deleted files back for the next purge to delete
+        // again. That's harmless as long as the file system persists deletions in order, which we assume although POSIX
+        // doesn't guarantee it (NameChanges.swift). Otherwise a crash could leave a gap.
         return removed
     }
 

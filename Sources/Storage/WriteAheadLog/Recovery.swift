@@ -22,10 +22,10 @@
 //     repair   back up the segment, remove the torn write and start
 //     reject   change nothing and refuse to start
 //
-// There's one blind spot. A hole that reaches the last write leaves no later record to prove it had been fsynced, so it
-// looks exactly like a torn write. Several small writes can share that last sector, and truncating or deleting the
-// newest segment destroys the proof too. The member then starts without entries it may have acknowledged, unless
-// they're already in its backend.
+// There's one blind spot: corruption that reaches the last write leaves no later record to prove it had been fsynced.
+// It passes for a torn write if a sector is lost, or if a bit flips in a record whose data already has an all-zero
+// sector. Several small writes can share the last sector, and truncating or deleting the newest segment destroys the
+// proof too. The member then starts without entries it may have acknowledged, unless they're already in its backend.
 //
 // RULES    WriteAheadLog-T1  every combination of finding and segment position matches exactly one row.
 //          WriteAheadLog-T2  only the newest segment is ever modified, and only after its last valid record.

@@ -11,7 +11,7 @@
 //     +---------------------------------------+       08, 12, ...: protobuf field tags in hexadecimal (snap.proto)
 //                                 0a JSON   12 {0a configuration  10 index  18 term}
 //
-// Entries must outlive a crash until their replacement is on disk, so each step is durable before the next starts:
+// We can't delete entries until the snapshot that replaces them is durable, so steps 1 to 3 each end with an fsync:
 //
 //     1 commit the backend                     it now contains every write up to the snapshot's index
 //     2 write and fsync the snapshot file      and fsync its directory
@@ -92,9 +92,8 @@ package enum SnapshotFiles {
         let position = LogPosition(snapshot.metadata)
         precondition(position.index > .zero, "WriteAheadLog-S0: a snapshot before the first entry")
 
-        // Write a temporary file and rename it, so that a crash can't corrupt an existing copy. There is one when a
-        // follower saves a snapshot that it has just received from the leader a second time, and that follower has no
-        // earlier entries to fall back on.
+        // Write a temporary file and rename it, so that a crash can't corrupt an existing copy. A follower may save the
+        // same snapshot again right after receiving it from the leader, when it has no earlier entries to fall back on.
         let bytes = encode(snapshot)
         try disk.replace(joinPath(directory, name(of: position)), with: bytes.view, permissions: .shared)
     }

@@ -31,8 +31,8 @@ internal import RaftMessages
 
 /// A WAL that's open for writing. Its segments stay locked until they're released or this value is destroyed.
 package struct WriteAheadLog<Store: Disk>: ~Copyable {
-    /// The size at which we start a new segment, the same as in etcd. It can be overridden, but only so that tests can
-    /// fill a segment with a few kilobytes.
+    /// The default size at which we start a new segment, the same as in etcd. `--wal-file-bytes` overrides it, and
+    /// tests use segments of a few kilobytes.
     package static var segmentBytes: Int { 64_000_000 }
     /// Every write starts and ends on a multiple of this size.
     static var pageBytes: Int { 4096 }
@@ -409,7 +409,7 @@ extension WriteAheadLog {
     /// reuses the name that the previous one had before it was renamed.
     private var sparePath: String { joinPath(directory, "\((held[held.count - 1].name.sequence + 1) & 1).tmp") }
 
-    /// Creates a locked, zero-filled file. Writes within its first `bytes` bytes can't run out of disk space.
+    /// Creates a locked file of `bytes` zeros, and reserves its disk space if the file system supports that.
     private static func reserve(_ path: String, bytes: Int, on disk: Store) throws(DiskError) -> Spare {
         precondition(bytes.isMultiple(of: pageBytes), "a log file must consist of whole pages")
 

@@ -1,4 +1,4 @@
-// shim.h: imports the ciphers of OpenSSL for their Swift wrapper.
+// shim.h: imports OpenSSL's ciphers for the Ciphers module.
 
 #ifndef CCIPHERS_SHIM_H
 #define CCIPHERS_SHIM_H

@@ -1,4 +1,4 @@
-// shim.h: nghttp2 as HTTP2Session sees it.
+// shim.h: imports the nghttp2 library for the HTTP2Session module.
 #ifndef CNGHTTP2_SHIM_H
 #define CNGHTTP2_SHIM_H
 #include <sys/types.h>

@@ -1,7 +1,7 @@
-// shim.h: the parts of OpenSSL 3 that module TLS uses.
+// shim.h: imports the parts of OpenSSL 3 that the TLS module uses.
 //
-// Much of OpenSSL's interface consists of macros, which Swift cannot call. Each macro that we need has a function here,
-// whose name begins with tls_.
+// Much of OpenSSL's API consists of macros, which Swift can't call. We wrap the ones we need in inline functions with
+// the prefix tls_.
 
 #ifndef COPENSSL_SHIM_H
 #define COPENSSL_SHIM_H

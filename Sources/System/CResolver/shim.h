@@ -1,7 +1,7 @@
-// shim.h: looks up SRV records with the resolver of the C library, for module EventLoop.
+// shim.h: DNS SRV lookups for the EventLoop module, using the C library's resolver.
 //
-// The resolver returns the DNS response as bytes. The functions that parse it are partly macros, which Swift cannot
-// call.
+// The resolver returns a raw DNS response. We parse it here in C because part of the parsing API consists of macros,
+// which Swift can't call.
 
 #ifndef CRESOLVER_SHIM_H
 #define CRESOLVER_SHIM_H

@@ -1,4 +1,4 @@
-// shim.h: imports the C library <uv.h>, and Linux's event descriptors, for module EventLoop.
+// shim.h: imports libuv and Linux's eventfd for the EventLoop module.
 #ifndef CUV_SHIM_H
 #define CUV_SHIM_H
 #include <sys/eventfd.h>

@@ -1,16 +1,19 @@
-// Ciphers.swift: decrypting with AES, for values that Kubernetes has encrypted. START HERE.
+// Ciphers.swift: AES decryption for values that Kubernetes encrypted at rest. START HERE.
 //
-//     CBC    | random start, 16 bytes | encrypted value and padding    |
-//     GCM    | nonce, 12 bytes        | encrypted value | tag, 16 bytes |
+// Kubernetes can encrypt values such as Secrets before storing them in etcd. This module wraps OpenSSL so that etcdutl
+// can decrypt them, given the key (EncryptionKeys.swift). It supports two AES modes:
 //
-// GCM's tag proves that the key is right and that nothing was changed. CBC has no such proof: with a wrong key, the padding
-// still looks right once in 256 times, so the caller must check the result.
+//     CBC    | random initialization vector (IV), 16 bytes | ciphertext, including padding |
+//     GCM    | nonce, 12 bytes                             | ciphertext   | tag, 16 bytes  |
+//
+// GCM is authenticated: its tag verifies that the key is right and the data hasn't been modified. CBC isn't. With the
+// wrong key, the padding still looks valid about one time in 256, so the caller must validate the plaintext.
 
 package import Bytes
 internal import CCiphers
 
 package enum AES {
-    /// Nil if the key or the padding is wrong.
+    /// Returns nil if a length or the padding is invalid. That usually catches a wrong key, but not always.
     package static func decryptCBC(_ data: ByteSlice, key: ByteSlice) -> ByteSlice? {
         guard data.count >= 32 else { return nil }
         return decrypt(data.dropFirst(16).array, mode: "CBC", key: key.array, start: data.prefix(16).array)

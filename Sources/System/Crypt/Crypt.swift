@@ -1,20 +1,20 @@
 // Crypt.swift: hashing passwords with bcrypt.
 //
-// etcd stores hashes of its users' passwords instead of the passwords themselves. An attacker who steals them can still
-// try common passwords one by one, so the hash function has to be slow. bcrypt has an adjustable cost: cost c means 2^c
-// rounds. At etcd's default of 10, a hash takes about 50 ms, so an attacker can try only about 20 passwords per second
-// on each core, instead of many millions.
+// etcd stores password hashes instead of the passwords themselves. An attacker who steals the hashes can still try
+// common passwords one by one, so the hash function is deliberately slow. bcrypt's cost is adjustable: cost c means 2^c
+// rounds. At etcd's default of 10 a hash takes about 50 ms, which limits an attacker to about 20 guesses per second per
+// core instead of many millions. This module wraps libxcrypt's implementation. A stored hash looks like this:
 //
 //     $2a$10$N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy
 //      |   | +--------------------++-----------------------------+
 //      |   cost   salt, 16 bytes            hash, 23 bytes
 //      version: 2a as written by Go; 2b and 2y are the same function
 //
-// Because it is slow, this function must not run on an event loop, where all clients would have to wait. Use
-// `EventLoop.offload`.
+// Never hash a password on an event loop, where it would stall every client. Use `EventLoop.offload` to run it on
+// another thread.
 //
-// RULES    Crypt-Y1  The caller provides the salt. This module generates no random numbers.
-//          Crypt-Y2  The time of a comparison does not depend on where the two hashes differ.
+// RULES    Crypt-Y1  The caller provides the salt. This module doesn't generate random numbers.
+//          Crypt-Y2  Hashes are compared in constant time, so timing doesn't reveal where they differ.
 
 package import Bytes
 internal import CCrypt
@@ -61,7 +61,7 @@ package enum Bcrypt {
     }
 
     private static func crypt(_ password: ByteView, setting: String) -> String? {
-        // bcrypt ignores the following bytes, but the library rejects passwords of 512 bytes or more.
+        // bcrypt only uses the first 72 bytes. Truncate here, because libxcrypt rejects passwords of 512 bytes or more.
         let password = password.prefix(min(password.count, 72))
         // A C string ends at its first zero byte, so passwords that differ only after a zero would have the same hash.
         guard password.firstIndex(of: 0) == nil else { return nil }

@@ -1,31 +1,31 @@
-// EventLoop.swift: one thread serves many connections.
+// EventLoop.swift: serving many connections from one thread.
 //
-// A server with ten thousand clients cannot have a thread for each of them. Instead, a few threads run an event loop:
-// they wait for all their connections at once, and handle those that have received data. Each iteration of the loop,
-// called a TURN, has these steps:
+// A server with ten thousand clients can't afford a thread for each. Instead, a few threads each run an event loop,
+// which waits on all of its connections at once and handles the ones that have data. Ours is built on libuv. We call
+// one iteration of the loop a turn:
 //
 //     +----------------------------------------------------------------------+
-//     |  timers       run those that are due                                 |
-//     |  finish       as below, for the work that the timers created         |
+//     |  timers       run the timers that are due                            |
+//     |  finish       as below, for any work the timers created              |
 //     |  wait         for a socket, a signal, another thread or a timer      |
-//     |  read         all sockets that have data; call their handlers        |
-//     |  finish       1. process the work that was collected (`atEndOfTurn`) |
-//     |               2. write the output of each connection                 |
-//     +-----------------------------------<--------------------------------- +
+//     |  read         every socket that has data, and call its handler       |
+//     |  finish       1. process the batched work (`atEndOfTurn`)            |
+//     |               2. flush each connection's output                      |
+//     +-----------------------------------<----------------------------------+
 //
-// Output waits for the end of the turn, because a system call costs more than processing a request. Sixteen requests
-// that arrive together on a connection get their responses with a single write, in 1.3 us each instead of 8.9. In the
-// same way, all writes of a turn are appended to the log at its end and share one sync.
+// Output is buffered until the end of the turn, because a system call costs more than processing a request. If sixteen
+// requests arrive together on a connection, we answer them with a single write, and each takes 1.3 us instead of 8.9.
+// The write-ahead log (WAL) is batched the same way: a turn's writes are appended together and share one fsync.
 //
-// RULES    EventLoop-L1  Everything that belongs to a loop is used only on the loop's thread. Other threads send
-//              messages through a Mailbox. Slow work is moved to other threads with `offload`.
-//          EventLoop-L2  A callback never blocks and never writes to a socket. It marks the socket, and the end of the
-//              turn writes the output.
-//          EventLoop-L3  The end of a turn repeats its steps until nothing is left, or the turn has spent its budgets
-//              for work and output (LongTurns.swift). The next turn then continues without a wait.
-//          EventLoop-L6  `now` was read after the input that is being handled had arrived.
+// RULES    EventLoop-L1  Everything that belongs to a loop is used only on that loop's thread. Other threads send it
+//              messages through a Mailbox, and `offload` moves slow work to other threads.
+//          EventLoop-L2  A callback never blocks or writes to a socket. It marks the socket dirty, and the output is
+//              flushed at the end of the turn.
+//          EventLoop-L3  The two finish steps repeat until nothing is left or the turn has spent its budgets, which
+//              limit its work and output (LongTurns.swift). The next turn then picks up the rest without waiting.
+//          EventLoop-L6  `now` is never older than the input being handled: the clock is read after the input arrives.
 //
-// COST     A turn without work: one epoll_wait. A single request: read, write and epoll_wait, about 8 us.
+// COST     An idle turn is one epoll_wait. A single request takes a read, a write and an epoll_wait, about 8 us.
 // SHOWN BY  EventLoopTests
 // READ NEXT  Socket.swift
 
@@ -70,7 +70,7 @@ package final class EventLoop {
     var budgets = TurnBudgets()
     var leftOut = LeftOut()
     var stopwatch = TurnStopwatch()
-    /// Work that may not use all threads of the pool (Offload.swift).
+    /// Offloaded work that's restricted to part of the thread pool (Offload.swift).
     var waits = LimitedWork(threads: 2)
     var conversions = LimitedWork(threads: 1)
     /// Whether the idle handle is active, so that the loop does not wait.
@@ -194,8 +194,9 @@ package final class EventLoop {
         unsafe uv_now(uv) * 1_000_000
     }
 
-    /// Call this after reading a socket (EventLoop-L6). The process may have been stopped for a minute since the turn
-    /// began. By the old time, a leader would still trust its followers, and a lease or a token would still be valid.
+    /// Call this after reading a socket, so `now` is never older than the input (EventLoop-L6). The process may have
+    /// been paused for a minute since the turn began. With a stale clock, a leader would think it had just heard from
+    /// its followers, and an expired lease or token would still look valid.
     func updateTime() {
         // SAFETY: as in `run`.
         unsafe uv_update_time(uv)
@@ -225,14 +226,14 @@ package final class EventLoop {
 
     // MARK: The end of a turn
 
-    /// Calls `participant.finishTurn()` at the end of this turn, or of the next one if this one is ending and has done
-    /// enough work. Do not call this again before that; participants use a flag.
+    /// Calls `participant.finishTurn()` at the end of this turn, or the next if this one is already ending and has
+    /// spent its work budget. Don't register a participant again until it has been called (track that with a flag).
     package func atEndOfTurn(_ participant: any TurnParticipant) { participants.append(participant) }
 
     /// Adds a socket that has output. `Socket.wantsFlush` makes sure that each socket is added only once.
     func markDirty(_ socket: Socket) { dirtySockets.append(socket) }
 
-    /// Runs after the timers. Also serves what the last turn has left out.
+    /// Runs after the timers. Also picks up whatever the previous turn postponed when its budget ran out.
     private func finishTimers() {
         if !leftOut.isEmpty { serveLeftOut() }
         finishTurn()
@@ -250,7 +251,9 @@ package final class EventLoop {
     private func finishTurn() {
         var later: [Socket] = []
         processCollectedWork()
-        // A write can cause work, and that work the next write. Only the limits end such a chain.
+
+        // Flushing a socket can trigger more work, which can produce more output. The budgets keep that from going on
+        // forever.
         while !dirtySockets.isEmpty || !participants.isEmpty && !budgets.work.isSpent {
             var sockets = dirtySockets
             dirtySockets.removeAll()

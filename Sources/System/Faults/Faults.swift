@@ -1,19 +1,19 @@
-// Faults.swift: faults on request, to see how a cluster reacts to them.
+// Faults.swift: fault injection, so you can see how a real cluster handles failures.
 //
-// To experiment with failures, you normally need root, or a machine that really fails. A server with the flag
-// `--enable-fault-injection` can instead pretend that its network or its disk is broken. `Faults` is the table of the
-// active faults. The code that sends messages and syncs files checks it each time:
+// Experimenting with failures normally takes root access or a machine that really fails. A server started with
+// `--enable-fault-injection` can pretend that its network or disk is broken instead. `Faults` is the table of active
+// faults, which the server consults for every peer message and fsync:
 //
 //     /debug/faults ------- begin, end ------->  +--------+
-//     Peers ----- before each message -------->  | Faults |  deliver, lose or delay it
-//     StorageThreads ----- before each sync -->  |        |  sync, wait or fail
+//     Peers ----- before each message -------->  | Faults |  deliver, drop or delay it
+//     StorageThreads ---- before each fsync -->  |        |  fsync, wait or fail
 //     EtcdServer ----- after each turn ------->  +--------+  execute the effects, or pause
 //
-// A TURN is one round of the event loop. At its end, the server executes the member's effects.
+// A turn is one event loop iteration. At the end of it the server executes the member's effects (the I/O that the
+// member asked for), unless a fault has paused it.
 //
-// WITHOUT THE FLAG there is no table, and each of these places costs one branch.
-//
-// FAULTS ADD UP: two delays of 100 ms are one of 200 ms.
+// Faults are cumulative, so two 100 ms delays make a 200 ms delay. Without the flag there's no table, and each check
+// costs a single branch.
 //
 // SHOWN BY  Tests/Processes/Cluster/test_fault_injection.py
 
@@ -31,11 +31,11 @@ package struct Fault: Hashable, Sendable {
         case drop
         /// Messages take `amount` milliseconds longer.
         case delay
-        /// Each sync takes `amount` milliseconds longer.
+        /// Each fsync takes `amount` milliseconds longer.
         case slowDisk = "slow-disk"
-        /// No sync ends.
+        /// Every fsync blocks until the fault is removed.
         case hangDisk = "hang-disk"
-        /// The next sync fails, and the member stops.
+        /// The next fsync fails, and the member stops.
         case failDisk = "fail-disk"
         /// The member receives input, but does nothing.
         case pause
@@ -67,7 +67,7 @@ package struct Fault: Hashable, Sendable {
 
 /// The active faults. Several threads use them.
 package final class Faults: Sendable {
-    /// A sync that failed because of a fault.
+    /// An injected fsync failure.
     package struct SyncFailure: Error, CustomStringConvertible {
         package var description: String { "the sync failed, because a client has requested the fault fail-disk" }
     }
@@ -78,7 +78,7 @@ package final class Faults: Sendable {
     }
 
     private let table = Mutex(Table())
-    /// How often a waiting sync checks whether its fault has ended.
+    /// How often a blocked fsync checks whether its fault has ended, in nanoseconds.
     private static let checkInterval: UInt64 = 10_000_000
 
     package init() {}
@@ -102,7 +102,7 @@ package final class Faults: Sendable {
 
     // MARK: Checks
 
-    /// Whether the member does nothing.
+    /// Whether a `pause` fault is active.
     package var isPaused: Bool { active.values.contains { $0.kind == .pause } }
 
     /// The members that receive nothing from this one.
@@ -125,7 +125,7 @@ package final class Faults: Sendable {
         return delay
     }
 
-    /// Blocks until the next sync may begin. Throws if the sync has to fail.
+    /// Blocks until the next fsync may start. Throws if it should fail instead.
     package func waitBeforeSync() throws(SyncFailure) {
         let begin = SystemClock.monotonicNanoseconds
         let alarm = BinarySemaphore()

@@ -1,9 +1,11 @@
-// HTTP2Session.swift: the state of one HTTP/2 connection, without its socket.
+// HTTP2Session.swift: the protocol state of one HTTP/2 connection, independent of its socket.
 //
-// HTTP/2 carries many requests on one connection at the same time. Each request with its response is a STREAM. The
-// bytes of a stream are split into frames. Header fields are compressed (HPACK) with a table that both sides maintain.
-// Flow control limits how much a sender may send before the receiver has processed it, per stream and for the whole
-// connection. The library nghttp2 implements all of this and does no I/O, so this class only moves bytes in and out:
+// etcd's gRPC API runs on HTTP/2, which multiplexes many concurrent requests over one connection. A request and its
+// response form a stream, whose bytes are split into frames. Headers are compressed using a table that both sides
+// maintain (HPACK). Flow control limits how far a sender can get ahead of the receiver, both per stream and for the
+// whole connection.
+//
+// The nghttp2 library implements all of this without doing any I/O, so this class just moves bytes in and out of it:
 //
 //        bytes in                                  bytes out
 //           |                                         ^
@@ -17,15 +19,15 @@
 //           v                                         |
 //                    stream handlers (HTTP2Stream)
 //
-// The HEAD of a request or response is the list of header fields that it starts with. TRAILERS are header fields after
-// the body; gRPC sends the status of a call in them.
+// A request or response starts with a list of header fields, called its head. Trailers are header fields that follow
+// the body, and gRPC uses them to send a call's status.
 //
-// RULES    HTTP2Session-H1  All calls into a session happen on one thread. From within a callback, only calls that
-//              nghttp2 allows there are made: sending heads and trailers, resetting a stream, resuming a body, and
-//              opening a flow-control window.
-//          `adopt`, `abort` and `closeAllStreams` state the other three rules.
+// RULES    HTTP2Session-H1  A session is only called from one thread. Inside a callback, we only make the calls that
+//              nghttp2 allows there: sending heads and trailers, resetting a stream, resuming a body and opening a
+//              flow-control window.
+//          The other three rules are documented on `adopt`, `abort` and `closeAllStreams`.
 //
-// COST     A GET with a fixed response: about 1.0 us inside nghttp2, most of it for header compression.
+// COST     A GET with a fixed response spends about 1.0 us in nghttp2, mostly on header compression.
 // SHOWN BY  HTTP2SessionTests
 // READ NEXT  HTTP2Stream.swift
 
@@ -111,7 +113,7 @@ package final class HTTP2Session {
         package init() {}
     }
 
-    /// The owner. The reference is not counted, because it is used several times per frame.
+    /// The session's owner. It's used several times per frame, so it's unowned to avoid reference counting.
     // SAFETY: the owner holds the only reference to the session, so it exists while a method of the session runs. The
     // delegate is called only from such methods, and never from `deinit`.
     unowned(unsafe) let delegate: any HTTP2SessionDelegate
@@ -128,10 +130,10 @@ package final class HTTP2Session {
     /// The last error message of nghttp2 about the peer, for the log.
     package internal(set) var lastErrorMessage: String?
 
-    /// Bytes of bodies that wait in all streams, because of flow control or a slow connection.
+    /// The body bytes queued across all streams, held up by flow control or a slow connection.
     package internal(set) var outgoingBytes = 0
-    /// Total bytes of bodies that were written to the connection. If it stops growing while bytes wait, the peer does
-    /// not read.
+    /// The total body bytes written to the connection. If this stops growing while bytes are queued, the peer isn't
+    /// reading.
     package internal(set) var sentBodyBytes: UInt64 = 0
     /// How many DATA frames the last `produce` has written.
     package internal(set) var producedFrames = 0
@@ -499,7 +501,8 @@ package final class HTTP2Session {
 
     // MARK: The connection as a whole
 
-    /// Sends a PING, whose reply the delegate receives with the same payload, or the reply to one.
+    /// Sends a PING, or acknowledges the peer's if `isReply`. The reply to ours reaches the delegate with the same
+    /// payload.
     package func ping(_ payload: UInt64, isReply: Bool = false) {
         let flags = isReply ? NGHTTP2_FLAG_ACK : NGHTTP2_FLAG_NONE
         // SAFETY: nghttp2 copies the eight bytes.

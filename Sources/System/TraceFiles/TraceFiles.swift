@@ -1,25 +1,25 @@
-// TraceFiles.swift: writes trace events to files, on a thread of its own. START HERE.
+// TraceFiles.swift: writes trace events to files on a background thread. START HERE.
 //
-// A member can report every step as an event: a vote, an appended entry, a sync. The visualizer draws diagrams from
-// these events. Writing them must not slow the member down, so another thread does it:
+// A member can report each step it takes, such as a vote, an appended entry or an fsync, as a trace event. The
+// visualizer draws its diagrams from these events. Writing them out mustn't slow the member down, so the member only
+// puts them in a ring buffer, which another thread drains:
 //
 //     member's thread                    trace thread                               disk
 //     Tracer.emit writes a record        every 20 ms, or when the ring is half full:
 //       to a ring buffer  ------------>  all records -> JSON lines  ------------->  DIR/<member>-<epoch>-<n>.ndjson
 //
-// EVENTS MAY BE LOST, because serving clients is more important than a complete trace. If the thread cannot keep up and
-// the ring is full, new events are dropped. If the disk is full, the lines of that batch are lost. In both cases the
-// member continues, and a `gap` event later says which events are missing.
+// Events can be lost, because serving clients matters more than a complete trace. If the trace thread falls behind and
+// the ring fills up, new events are dropped. If the disk is full, the batch being written is lost. Either way the
+// member keeps running, and a later `gap` event records which events are missing.
 //
-// ROTATION. When a file reaches its size limit, the next one is started. When all trace files of this member together
-// exceed the total limit, the oldest are deleted, including those of earlier runs. Traces never fill a disk.
+// Files are rotated so that traces can't grow until they fill the disk. When a file reaches its size limit, we start a
+// new one. When this member's files exceed the total limit, we delete the oldest, including those from earlier runs.
 //
-// DURABILITY. The files are not synced while the member runs. If the machine crashes, the last lines may be lost. If
-// the process crashes, the events that are still in the ring are lost: normally those of the last 20 ms.
+// We don't fsync the files while the member is running, so a machine crash may lose the last lines. A process crash
+// loses the events still in the ring, normally the last 20 ms' worth.
 //
-// RULES    TraceFiles-F1  every accepted event is either written to a file or covered by a `gap` event.
-//          TraceFiles-F2  a file contains only complete lines, except possibly the last one after a crash of the
-//                         machine.
+// RULES    TraceFiles-F1  Every accepted event is either written to a file or covered by a `gap` event.
+//          TraceFiles-F2  Every line in a file is complete, except possibly the last one after a machine crash.
 // READ NEXT EpochFile.swift.
 // SHOWN BY  TraceFilesTests. The file format is described in Tutorials/reference/trace-format.md.
 
@@ -68,7 +68,8 @@ package final class TraceFiles: TraceSink {
         init(ring: TraceRing) { self.ring = ring }
     }
 
-    /// Increments and syncs the member's boot epoch, opens the first file and starts the thread.
+    /// Increments and fsyncs the member's boot epoch (a count of its starts), opens the first file and starts the
+    /// thread.
     package init(_ settings: TraceSettings, member: MemberID) throws(DiskError) {
         let names = TraceNames(member: member, directory: settings.directory)
         let origin = TraceOrigin(member: member, epoch: try names.countStart(on: FileSystem()))

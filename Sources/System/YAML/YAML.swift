@@ -1,21 +1,22 @@
-// YAML.swift: reading a configuration file into a tree.
+// YAML.swift: parses a YAML configuration file into a tree.
 //
-// etcd's `--config-file` is written in YAML. libyaml turns the text into a sequence of events, and this file builds a
-// tree from them. ServerSettings/ConfigFile.swift turns the tree into settings.
+// etcd's `--config-file` is written in YAML. libyaml parses the text into a stream of events, such as "a list starts
+// here", and this file builds a tree from them. ServerSettings/ConfigFile.swift then turns the tree into the server's
+// configuration.
 //
 //     listen-client-urls: http://a:1,http://b:2          map(
 //     client-transport-security:                            "listen-client-urls": text,
 //       cert-file: /etc/cert.pem                            "client-transport-security": map(...)
 //     cipher-suites: [A, B]                                 "cipher-suites": list(...))
 //
-// NUMBERS. YAML distinguishes `10` from `"10"`, but programs disagree about what counts as a number. A node simply
-// contains the original text and whether it was quoted, and the code that needs a number converts it.
+// YAML distinguishes `10` from `"10"`, but parsers disagree about what counts as a number, so we don't guess. A node
+// keeps the original text and whether it was quoted, and code that needs a number does its own conversion.
 //
-// RULES    YAML-F1  Every node has the number of its line, for error messages.
-//          YAML-F2  A key that occurs twice in a map is an error, because one of the two values would be ignored.
-//          YAML-F3  A tree has at most 100,000 nodes. An alias (`*name`) counts with all nodes that it repeats, because
-//              a short text with nested aliases can stand for billions of them.
-//          YAML-F4  At most 64 levels of nesting and 1 MiB of text, which is plenty for a configuration.
+// RULES    YAML-F1  Every node records its line number, for error messages.
+//          YAML-F2  A duplicate key in a map is an error, because one of the values would be silently ignored.
+//          YAML-F3  A tree has at most 100,000 nodes. An alias (`*name`) counts as all the nodes it expands to, because
+//              a short file with nested aliases can expand to billions (the "billion laughs" attack).
+//          YAML-F4  Input is limited to 64 levels of nesting and 1 MiB, which is plenty for a configuration file.
 
 package import Bytes
 internal import CYAML
@@ -101,7 +102,7 @@ private struct YAMLReader: ~Copyable {
     /// The nodes that have been read.
     struct Known {
         var named: [String: (node: YAMLNode, size: Int)] = [:]
-        /// How many they are, including those that aliases repeat.
+        /// The number of nodes so far, with aliases expanded.
         var count = 0
     }
 
@@ -224,7 +225,8 @@ private struct YAMLReader: ~Copyable {
         return entries + merged.filter { seen.insert($0.key).inserted }
     }
 
-    /// The key `<<` adds the entries of another map, or of several, to this one. The own entries come first.
+    /// Returns the entries that the merge key `<<` brings in from one or more other maps. The enclosing map's own
+    /// entries take precedence over them.
     private static func entries(toMerge value: YAMLNode) throws(YAMLError) -> [YAMLNode.Entry] {
         switch value.content {
         case .map(let entries): return entries

@@ -1,17 +1,17 @@
 // Zlib.swift: gzip compression with a limit on the decompressed size.
 //
-// gRPC clients may compress their messages (`grpc-encoding: gzip`). gzip can compress zeroes to a thousandth of their
-// size, so a malicious client could use up the server's memory with a small message. Decompression therefore has a
-// limit, and throws an error when it is exceeded.
+// gRPC clients can compress their messages (`grpc-encoding: gzip`), which we support by wrapping zlib. gzip shrinks a
+// run of zeros to a thousandth of its size, so a malicious client could exhaust the server's memory with a small
+// message, known as a decompression bomb. To prevent that, decompression throws as soon as its output exceeds a limit.
 //
-// COST     Compression processes 30 to 60 MB per second at level 6, decompression 300 MB. This is worthwhile only on
-//          slow networks, so the server compresses only its responses to clients that compress their requests.
+// COST     Compression runs at 30 to 60 MB/s at level 6, and decompression at 300 MB/s. That only pays off on a slow
+//          network, so the server only compresses responses for clients that compress their requests.
 
 package import Bytes
 internal import CZlib
 
 package enum GzipError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// Damaged data, or not gzip.
+    /// The data is corrupt or isn't gzip.
     case malformed
     /// The data ends too early.
     case truncated

@@ -1,17 +1,18 @@
-// etcd.swift: the program `etcd`. START HERE.
+// etcd.swift: the entry point of the `etcd` server binary. START HERE.
 //
-// It reads the command line, starts a server and runs it until the process receives a signal to stop. The server itself
-// is in Sources/Server/EtcdServer.
+// This file parses the command line, starts a server and runs it until a signal tells the process to stop. The server
+// itself is in Sources/Server/EtcdServer. The exit status tells a script or service manager why it stopped:
 //
-//     exit code 0     --version, --help; the member was removed from its cluster
-//               1     an invalid setting; a directory that cannot be opened; a disk that failed
-//               2     an unknown flag, a value with the wrong syntax, or an unknown log level
-//     signal    15    SIGTERM, after all data was written to disk (a shell reports 143); SIGINT likewise
+//     exit code 0     --version or --help, or the member was removed from its cluster
+//               1     invalid configuration, a directory that can't be opened, or a disk failure
+//               2     an unknown flag, a malformed value, or an unknown log level
+//     signal    15    SIGTERM, once all data is on disk (a Unix shell reports 143). SIGINT is handled the same way
 //
-// A process with the ID 1, as in a container, cannot be ended by its own signal and exits with code 0 instead.
+// After a graceful shutdown, the process kills itself with the signal it received. That doesn't work for PID 1, as in a
+// container, so there it exits with code 0 instead.
 //
-// `etcd gateway` does something else: it forwards connections to the members of a cluster (Gateway.swift).
-// `etcd grpc-proxy` also understands their calls, and combines them (GRPCProxy.swift).
+// Two subcommands run a proxy instead of a member. `etcd gateway` simply forwards connections to a cluster's members
+// (Gateway.swift). `etcd grpc-proxy` also understands the gRPC calls, so it can coalesce them (GRPCProxy.swift).
 //
 // READ NEXT  EtcdServer.swift
 
@@ -94,13 +95,15 @@ struct Etcd {
             log.write(.fatal, "discovery failed") { $0.error(error) }
             ThisProcess.exit(1)
         }
-        // Locked pages cannot be dropped.
+
+        // The kernel can't reclaim pages that are locked into RAM, so don't try to return them.
         let timer = settings.locksMemory ? nil : returnFreeMemory(on: server.loop)
         let signal = withExtendedLifetime(timer) { server.run() }
         ThisProcess.terminate(bySignal: signal.rawValue)
     }
 
-    /// The heap belongs to the process and not to a server, which is why this happens here.
+    /// Starts a timer that returns free heap memory to the operating system. This is here rather than in the server
+    /// because the heap belongs to the whole process.
     private static func returnFreeMemory(on loop: EventLoop) -> Timer {
         var isBusy = false
         let timer = Timer(on: loop) {

@@ -1,22 +1,24 @@
-// etcdctl.swift: the command line client of a cluster. START HERE.
+// etcdctl.swift: etcd's command-line client. START HERE.
+//
+// Use `etcdctl` to read, write and watch keys, and to administer a running cluster:
 //
 //     etcdctl put color blue                                      etcdctl watch color
 //     etcdctl --endpoints=10.0.0.1:2379,10.0.0.2:2379 get color   etcdctl endpoint status --cluster -w table
 //
-// It accepts the commands of the original etcdctl 3.5 to 3.7, so scripts and guides work unchanged. Where these print
-// different lines or columns, the version of the server decides. A command that etcd has removed works, with a warning.
+// It accepts the same commands as the original etcdctl 3.5 to 3.7, so existing scripts and guides work unchanged. Where
+// those versions print different lines or columns, we match the server's version. Commands that etcd has removed still
+// work, but print a warning. Setting ETCDCTL_API=2 switches to the v2 API's commands (V2Commands.swift).
 //
-// Each group of commands is a file with a table of its commands (see Command in the module CommandTree):
+// Each group of commands is declared as a table in its own file (see `Command` in the CommandTree module). The parsed
+// command line selects a function, which calls the cluster and prints the response:
 //
 //     command line --> Invocation --> a function such as `lock` --> Connection --> EtcdCaller --> cluster
 //                                                  '--> Replies.swift --> output
 //
-// Where the original does not help, ours does: it explains errors, suggests the command that was meant, and has
-// commands of its own, which show the history of a key or restore deleted keys.
+// Our version adds a few things to the original. It explains errors, suggests the command you probably meant, and has
+// extra commands for showing a key's history and restoring deleted keys.
 //
-// With ETCDCTL_API=2, it has the commands of the old API instead (V2Commands.swift).
-//
-// SHOWN BY  Tests/Processes/Tools/test_etcdctl_output.py, which runs hundreds of command lines with both tools
+// SHOWN BY  Tests/Processes/Tools/test_etcdctl_output.py, which compares the two tools on hundreds of command lines
 // READ NEXT  Replies.swift
 
 internal import Bytes
@@ -79,7 +81,7 @@ enum Etcdctl {
         }
     }
 
-    /// The commands and flags of etcd's old API, version 2. Some guides still show them.
+    /// Maps the v2 API's commands and flags, which some guides still show, to their v3 replacements.
     private static let former: [String: String] = [
         "set": "etcdctl put KEY VALUE", "mk": "etcdctl put KEY VALUE", "update": "etcdctl put KEY VALUE",
         "ls": "etcdctl get PREFIX --prefix --keys-only",

@@ -1,16 +1,18 @@
-// etcdutl.swift: the program `etcdutl`, for a member's files. START HERE.
+// etcdutl.swift: the offline tool for data directories and snapshots. START HERE.
 //
-// `etcdctl` talks to servers. `etcdutl` works on files, so it also helps when no server can start:
+// `etcdctl` needs a running server. `etcdutl` works directly on files, so you can use it even when no server will
+// start:
 //
-//     snapshot status|restore|diff     backups
-//     snapshot object                  one object of Kubernetes from a backup
-//     recover, backup                  what to do after members were lost
-//     salvage                          data back from damaged files, or from an earlier revision
-//     defrag, migrate, hashkv          maintenance
-//     check v2store                    whether later versions can read a directory
-//     wal dump, db                     what is in the files
+//     snapshot status|restore|diff     check, restore and compare backups
+//     snapshot object                  extract one Kubernetes object from a backup
+//     recover, backup                  after losing members, find the newest data directory and copy it
+//     salvage                          recover data from corrupt files, or from an earlier revision
+//     defrag, migrate, hashkv          do offline maintenance
+//     check v2store                    check whether later etcd versions can read a data directory
+//     wal dump, db                     inspect the write-ahead log (WAL) and the database
 //
-// Most of these commands are in the module OfflineData. This file lists them.
+// This file only lists the commands. Most are implemented in the OfflineData module, and the few that do need a running
+// server are in OnlineCommands.swift.
 //
 // READ NEXT  ObjectCommand.swift
 

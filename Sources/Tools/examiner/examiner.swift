@@ -1,7 +1,11 @@
-// examiner.swift: the program that tests a student's Raft, stage by stage. START HERE.
+// examiner.swift: tests a student's Raft implementation, stage by stage. START HERE.
 //
-// The runs and the rules are in the module Course. This file starts the processes, prints what was found, and lets the
-// visualizer draw it.
+// Students can write their Raft in any language, because the examiner runs it in child processes and talks to it one
+// line at a time over standard input and output.
+//
+// The test scenarios and the rules they check are in the Course module, which does no I/O. This file supplies the rest:
+// it starts the student's processes, reports the first rule that's broken, and runs the visualizer to draw the failing
+// run.
 //
 // READ NEXT  Course.swift
 
@@ -108,7 +112,7 @@ struct Examiner {
                 + (isThorough ? " --thorough" : ""))
     }
 
-    /// Writes the folder last-run, and prints the run as text.
+    /// Saves the run's transcript and diagrams in the last-run directory, and prints its timeline.
     private func draw(_ run: StudentCluster, _ stage: Stage, title: String) {
         let (disk, output) = (FileSystem(syncs: false), joinPath(folder, "last-run"))
         func write(_ name: String, _ text: String) throws(DiskError) {
@@ -126,7 +130,8 @@ struct Examiner {
             try write("trace.ndjson", lines.view.lossyText)
             let visualizer = joinPath(parentPath(of: ThisProcess.executable), "visualizer")
             let source = ["--from", joinPath(output, "trace.ndjson"), "--title", title]
-            // A standstill repeats itself for hundreds of lines, so only its first events are printed.
+
+            // A cluster that's stuck repeats the same events for hundreds of lines, so print only the first ones.
             let window = ["--window", "0-\(50 + max(6 * run.stepCount, run.trace?.eventsBeforeWait ?? 0))"]
             Self.say("")
             for command in [
@@ -144,7 +149,8 @@ struct Examiner {
         } catch { Self.say("The run cannot be drawn: \(error)") }
     }
 
-    /// A replay takes its first step from its address (Address.js), so one more line gives it an address.
+    /// Makes the replay page open at `event`. The page reads its starting position from the URL fragment (Address.js),
+    /// so we append a script that sets a default fragment.
     private func open(_ replay: String, at event: Int, on disk: FileSystem) throws(DiskError) {
         var page = ByteBuffer()
         _ = try disk.open(replay, .reading).read(1 << 26, at: 0, into: &page)

@@ -1,23 +1,22 @@
-// playground.swift: a real cluster on this machine, to try out and to break. START HERE.
+// playground.swift: a real local cluster that you can experiment with and break. START HERE.
 //
-//     playground                          starts three members and shows a prompt; removes everything at the end
-//     playground --tag class              keeps the data, and continues with it next time
-//     playground start --tag class        starts them in the background, and returns when they serve clients
-//     playground kill leader --tag class  one command, from any terminal
+//     playground                          starts three members and opens a prompt; deletes everything on exit
+//     playground --tag class              keeps the data, so you can pick up where you left off
+//     playground start --tag class        starts the members in the background and waits until they serve clients
+//     playground kill leader --tag class  runs a single command, from any terminal
 //     playground --page                   also shows the cluster in a browser
-//     playground --kubernetes             also starts the control plane of Kubernetes on them
+//     playground --kubernetes             also runs a Kubernetes control plane on top of the cluster
 //
-// The members are ordinary servers, each a process with its own ports and its own data. `playground` starts them with
-// the right flags, sends them signals, and is their client. Everything that it does, you can also do by hand;
-// `commands` shows how to start the members. Each member also records its events in files, its TRACE, from which `draw`
-// makes pictures.
+// Each member is an ordinary server process with its own ports and data directory. `playground` starts the members with
+// the right flags, sends them signals and acts as their client. You could do all of this by hand, and `commands` shows
+// you how to start them. Each member also records its events in trace files, which `draw` turns into diagrams:
 //
-//     playground --signals, faults--> etcd n1, etcd n2, etcd n3 --traces--> pictures
+//     playground --signals, faults--> etcd n1, etcd n2, etcd n3 --traces--> diagrams
 //                --EtcdCaller------->
 //
-// A prompt that finds no member running starts all of them, and they end when it ends, even if it is killed. Members
-// that were started from the shell with `start` run until `stop`. A prompt that finds any member running leaves all of
-// them running when it ends.
+// If no member is running when you open a prompt, it starts them all, and they stop when the prompt exits or is killed.
+// If any member was already running, the prompt leaves them all running when it exits. Members that you start with
+// `playground start` keep running until you `stop` them.
 //
 // READ NEXT  Arguments.swift
 
@@ -117,8 +116,8 @@ enum Playground {
         session.isPrompt = true
         session.ownsMembers = cluster.members.allSatisfy { $0.process == nil }
         defer {
-            // If a signal has ended the prompt, it must be forgotten now. Otherwise the cleanup would not wait for the
-            // members to end, and this process would end one second after the signal.
+            // If a signal stopped the prompt, mark it as handled. Otherwise the cleanup wouldn't wait for the members
+            // to stop, and this process would exit one second after the signal.
             Keyboard.forgetInterrupt()
             if session.ownsMembers, temporary == nil { cluster.stop() }
         }

@@ -1,7 +1,8 @@
 // Kubernetes.swift: reading the values that Kubernetes stores in etcd. START HERE.
 //
-// To etcd, a value is just bytes, and the server never looks into one. This module is for the tools that show values to
-// people. The API server writes three formats, which their first bytes tell apart:
+// To the etcd server, a value is just opaque bytes. But someone debugging a Kubernetes cluster wants to see Pods and
+// Deployments, so our tools use this module to decode values for display. The Kubernetes API server writes three
+// formats, which we can tell apart by their first bytes:
 //
 //     k8s\0 ...                         a built-in kind, in protobuf  --ObjectDecoder-->  +------------------+
 //     {"apiVersion": ...                a custom resource, in JSON    ----------------->  | KubernetesObject |
@@ -10,12 +11,13 @@
 //                                                                                      FieldChange    KubectlYAML
 //                                                                            spec.replicas 3 → 5      kind: Pod
 //
-// Both formats become the same tree, the JSON that the API server would send to kubectl. Only `resourceVersion` is
-// missing. Kubernetes does not store it, because it is the revision at which etcd last changed the key.
+// Protobuf and JSON both decode to the same tree: the JSON that the API server would send to kubectl. Only
+// `resourceVersion` is missing. Kubernetes doesn't store it, since it's just the revision at which etcd last modified
+// the key.
 //
-// RULES    Kubernetes-V1  Any bytes are a `StoredValue`. What cannot be decoded completely is `other`.
-//          Kubernetes-V2  Text for people (summaries, changes and YAML) has no control characters but line feeds.
-//          Kubernetes-V3  Showing a value takes time and memory in proportion to its bytes (TreeSize.swift).
+// RULES    Kubernetes-V1  Any byte sequence yields a `StoredValue`. If it can't be fully decoded, it's `other`.
+//          Kubernetes-V2  Displayed text (summaries, changes and YAML) has no control characters except line feeds.
+//          Kubernetes-V3  Displaying a value takes time and memory proportional to its stored size (TreeSize.swift).
 // READ NEXT  KubernetesObject.swift
 // SHOWN BY   test_kubernetes_objects.py with a real API server, and test_kubernetes_values.py without one
 
@@ -26,7 +28,7 @@ internal import JSON
 package enum StoredValue: Sendable {
     case object(KubernetesObject)
     case encrypted(EncryptedValue)
-    /// Written by another program, damaged, or too large as a tree.
+    /// Written by another program, corrupt, or too large once decoded.
     case other
 
     package init(_ bytes: ByteSlice) {
@@ -41,8 +43,8 @@ package enum StoredValue: Sendable {
         }
     }
 
-    /// Whether the bytes begin like an object, but break the rules of their format. Other programs write JSON, too, so that
-    /// counts only below the API server's usual prefix, and with a first field that the API server writes.
+    /// Whether the value starts like a Kubernetes object but isn't valid protobuf or JSON. Other programs store JSON
+    /// too, so invalid JSON only counts if its key is under "/registry/" and its first field is "apiVersion" or "kind".
     package static func isMalformed(_ bytes: ByteView, at key: ByteView) -> Bool {
         do {
             if bytes.starts(with: "k8s\0") {
@@ -98,7 +100,7 @@ package struct EncryptedValue: Sendable {
 }
 
 extension ByteSlice {
-    /// The bytes themselves if they are text for one line of a terminal. Otherwise in quotes, with escapes.
+    /// The bytes as plain text if they're safe to print on one terminal line. Otherwise they're quoted and escaped.
     package var printable: String {
         guard let text = utf8Text, text.unicodeScalars.allSatisfy(\.isPrintable) else { return GoText.quoted(view) }
         return text

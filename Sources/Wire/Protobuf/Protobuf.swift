@@ -1,8 +1,11 @@
 // Protobuf.swift: how Protocol Buffers encode a message. START HERE.
 //
-// etcd encodes nearly everything with Protocol Buffers: requests and responses, messages between members, and the
-// entries of the log. The format is simple. A message is a sequence of fields, and each field consists of a tag and a
-// value. The tag is a varint with the number of the field and a WIRE TYPE, which determines how the value is encoded:
+// etcd uses Protocol Buffers (protobuf) for nearly everything: requests and responses, messages between members, and
+// Raft log entries. This module implements the encoding.
+//
+// A message is a sequence of fields, each a tag followed by a value. The tag combines the field's number with a wire
+// type, which says how the value is encoded. Tags and lengths are varints: integers stored seven bits per byte, lowest
+// bits first, with the top bit set on every byte but the last. For example:
 //
 //     PutRequest { key: "k", value: "v", lease: 300 }
 //
@@ -13,13 +16,14 @@
 //
 //     wire type   value                               used by etcd for
 //     0           varint                              all numbers, booleans and enums
-//     1           eight bytes                         nothing; skipped. OpenTelemetry uses it for times
+//     1           eight bytes                         nothing; skipped. OpenTelemetry uses it for timestamps
 //     2           a length and that many bytes        bytes, text, nested messages, packed numbers
 //     3, 4        start and end of a group            nothing; skipped (obsolete)
 //     5           four bytes                          nothing; skipped
 //
-// The names and types of the fields are not in the message. They are described in `.proto` files, from which the
-// program MessageGenerator creates a Swift struct for each message. These structs conform to `WireMessage` or
-// `WireView`, find their fields with `WireReader`, and write them with `WireSize` and `WireWriter`.
+// The encoded message doesn't include field names or declared types. Those are in the `.proto` files, from which
+// MessageGenerator generates a Swift struct for each message. The structs conform to `WireMessage`, or to `WireView` if
+// they only borrow the encoded bytes. They decode their fields with `WireReader`, and encode them with `WireSize` and
+// `WireWriter`.
 //
 // READ NEXT  WireReader.swift

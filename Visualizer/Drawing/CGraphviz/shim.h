@@ -1,4 +1,4 @@
-// shim.h: what the module Graphviz uses of Graphviz's library, libgvc.
+// shim.h: imports the parts of Graphviz's C library, libgvc, that our Graphviz module uses.
 
 #ifndef CGRAPHVIZ_SHIM_H
 #define CGRAPHVIZ_SHIM_H

@@ -1,23 +1,23 @@
-// Graphviz.swift: renders a graph, given as DOT text, as SVG, PNG or PDF.
+// Graphviz.swift: renders a graph written in the DOT language as SVG, PNG or PDF.
 //
-// This uses libgvc, the library that the Graphviz programs use, so no process is started for a picture.
+// Rather than start a process for every diagram, we call libgvc, the C library behind Graphviz's command-line tools:
 //
 //     text --agmemread--> graph --gvLayout--> graph with positions --gvRenderData--> bytes of SVG, PNG, PDF
 //
-// WARNINGS ARE ERRORS. If a label contains a markup mistake, Graphviz draws the node's name instead, returns
-// success, and prints a warning to standard error. Since such a picture looks plausible but is wrong, this module
-// throws every message from Graphviz as an error, warnings included.
+// We treat warnings as errors. If a label contains invalid markup, Graphviz draws the node's name instead, prints a
+// warning to standard error and reports success. The diagram would look plausible but be wrong, so any message from
+// Graphviz makes this module throw.
 //
-// ONE RENDERING AT A TIME. libgvc keeps state in global variables and is not thread-safe. This module has one context,
-// created at first use, and a lock that is held during each rendering. The only other lock is that of `problems`. It
-// is held just to read or append a message, and no lock is taken inside it, so a deadlock is impossible.
+// Only one graph is rendered at a time, because libgvc keeps global state and isn't thread-safe. We create a single
+// context on first use, and hold its lock while rendering. The only other lock protects `problems`. It's held just long
+// enough to read or append a message, and no other lock is acquired meanwhile, so the two can't deadlock.
 //
-// INSTALLATION. libgvc finds its output formats through a list of plugins. Debian creates that list when it installs
-// the package libgvc6. Without it, every rendering fails with an error that says so.
+// libgvc finds its output formats through a plugin list, which Debian creates when it installs the libgvc6 package. If
+// the list is missing, rendering always fails with an error that says so.
 //
-// RULES    Graphviz-G1  every graph is closed and every layout is freed, also after an error.
-//          Graphviz-G2  bytes returned by Graphviz are copied and freed before the lock is released.
-// COST     about 20 ms for a diagram with 200 messages, half a second for 5,000. `bench` in LayoutTests measures it.
+// RULES    Graphviz-G1  Every graph is closed and every layout is freed, even after an error.
+//          Graphviz-G2  Bytes returned by Graphviz are copied and freed before the lock is released.
+// COST     About 20 ms for a diagram with 200 messages, and half a second for one with 5,000.
 
 package import Bytes
 internal import CGraphviz

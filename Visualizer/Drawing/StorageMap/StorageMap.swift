@@ -1,18 +1,23 @@
-// StorageMap.swift: what is where in the files of a member. START HERE.
+// StorageMap.swift: mapping the layout of a member's files. START HERE.
 //
-//     member/wal/*.wal --LogReader---> LogMap ---+--> StoragePicture.swift    `visualizer storage`
-//     member/snap/db ---RawPages---> TreeMap --+--> DiskFilm.swift          the open disk in the browser
-//                                                        '--> NamedBytes.swift  the bytes of one record or page
+// A member keeps its data in a write-ahead log (WAL) and a B+tree database, both in binary formats. This module works
+// out where the WAL records and database pages are and what they contain, so that the visualizer can draw them:
 //
-// The readers are those of the server and of `etcdutl`, and so are the words for damage. They accept any bytes, so a
-// damaged file has a map, too. It ends where a server would stop reading.
+//     member/wal/*.wal --LogReader--> LogMap ---+--> StoragePicture.swift    `visualizer storage`
+//     member/snap/db ----RawPages---> TreeMap --+--> DiskFilm.swift          the disk viewer in the browser
+//                                               '--> NamedBytes.swift        the bytes of one record or page
+//
+// We use the same readers as the server and `etcdutl`, and report corruption with the same messages. The readers accept
+// arbitrary bytes, so even a corrupt file can be mapped. The WAL's map ends where a server would stop reading, and the
+// database's map skips the pages it can't read.
 //
 // SHOWN BY   test_storage_pictures.py, test_disk_in_browser.py
 // READ NEXT  LogMap.swift
 
 package import Bytes
 
-/// The maps of a data directory, or of a snapshot, which has no log. Valid as long as the bytes of the database.
+/// The layout of a data directory, or of a snapshot, which has no WAL. It borrows the database's bytes and must not
+/// outlive them.
 package struct StorageMap {
     let name: String
     let log: LogMap?

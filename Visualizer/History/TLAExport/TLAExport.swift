@@ -1,14 +1,15 @@
-// TLAExport.swift: checking a history against the public specification of etcd's Raft.
+// TLAExport.swift: exporting a history so it can be checked against the TLA+ specification of etcd's Raft.
 //
-// The specification is written in TLA+ and is part of the repository of etcd's Raft library. Its checker can follow a
-// trace: it reads one file with the transitions of all members, causes before effects, and tests whether the
-// specification allows each next line. This file turns a history into such a trace:
+// etcd's Raft repository includes a public specification of the algorithm in TLA+, a language for describing which
+// state transitions a system may make. That gives us an independent test of our implementation. The specification's
+// checker reads one trace file with every member's transitions, causes before effects, and verifies that each line is
+// an allowed step. Our events don't map one-to-one onto those steps, so we track each member's state and translate:
 //
 //     CausalHistory.order  -->  event  -->  Replica (the member's state)  -->  zero or more lines
 //
 //     our event                        lines in the trace
-//     raft-started   first boot        InitState, BecomeFollower; a member that founds the cluster also gets an
-//                                      ApplyConfChange for each membership change that its log begins with
+//     raft-started   first boot        InitState, BecomeFollower; an initial member of the cluster also gets an
+//                                      ApplyConfChange for each membership change that its Raft log starts with
 //                    later boot        InitState
 //     role-changed                     BecomeFollower, or BecomeLeader, or BecomeCandidate and
 //                                      SendRequestVoteResponse to itself
@@ -17,13 +18,15 @@
 //     vote-counted for itself          ReceiveRequestVoteResponse from itself
 //     commit-advanced at a leader      Commit
 //     configuration-changed            ApplyConfChange
-//     snapshot-restored                ApplyConfChange, if the snapshot has other members
+//     snapshot-restored                ApplyConfChange, if the snapshot has a membership change that's new to the
+//     member
 //     raft-message-sent, -received     Send..., Receive...
 //
-// Where our members differ from the specification, the function that writes the lines explains why that is allowed. The
-// most important difference is at `ready`. `remarks` lists what the specification cannot express.
+// Wherever our members behave differently from the specification, the function that writes the lines explains why the
+// translation is valid. See `ready` for the most important case. Anything the specification can't express is reported
+// in `remarks`.
 //
-// SHOWN BY   TLAExportTests, which contain a small checker of their own.
+// SHOWN BY   TLAExportTests, which include a small checker of their own.
 // READ NEXT  TLAMessages.swift
 
 package import Bytes
@@ -36,8 +39,8 @@ package import TraceModel
 /// nothing, such as one that runs etcd, or that was killed and lost its last events, the lines follow from the messages
 /// of the others (TLAReconstruction.swift).
 package struct TLAExport: ~Copyable {
-    /// What happened although the specification does not model it, in order of occurrence and without repetitions. Its
-    /// checker stops there. The cases are:
+    /// Things that happened but that the specification doesn't model, in order and without duplicates. Its checker
+    /// stops when it reaches one. The cases are:
     ///
     ///   - what a member did without recording it, if the messages of the others do not explain it
     ///   - joint configurations
@@ -50,10 +53,10 @@ package struct TLAExport: ~Copyable {
     let history: CausalHistory
     private var json = JSONWriter()
     var nodes: [MemberID: Node] = [:]
-    /// Messages that no line receives yet, by receiver and by the event that sends them. For a message whose sending
-    /// was not recorded, it is the event that receives it.
+    /// In-flight messages, which have no Receive line yet, keyed by receiver and then by send event. If the send wasn't
+    /// recorded, the receive event is the key instead.
     var underway: [MemberID: [Int: Sending]] = [:]
-    /// Receipts of messages whose sending was not recorded, by sender, the next one last.
+    /// Receive events with no recorded send, by sender. Each list is in reverse order, so the next event is last.
     var unrecorded: [MemberID: [Int]] = [:]
     /// The terms of all committed entries.
     var committed: [LogIndex: Term] = [:]
@@ -62,7 +65,7 @@ package struct TLAExport: ~Copyable {
     /// All members that a line mentions.
     private var mentioned: Set<MemberID> = []
 
-    /// A message in the words of the specification, which sometimes differ from ours.
+    /// A message as the specification would send it, which sometimes differs from what our member sent.
     struct Sending {
         let message: TraceMessage
         /// The number of the line that sends it, counted from 1.
@@ -71,7 +74,7 @@ package struct TLAExport: ~Copyable {
         let entries: [TraceEntry]
     }
 
-    /// Rejections that have no line.
+    /// The send events of rejections that we omit from the trace. Their receive events are skipped too.
     var leftOut: Set<Int> = []
     /// The events whose messages left their senders.
     private(set) var transmitted: Set<Int> = []
@@ -96,7 +99,7 @@ package struct TLAExport: ~Copyable {
         /// The leader's acknowledgements to itself that have not arrived yet. Each element is the index it
         /// acknowledges.
         var ownAcknowledgements: [LogIndex] = []
-        /// The last of them that has arrived.
+        /// The index in the latest of those acknowledgements to arrive.
         var ownMatch = LogIndex.zero
         /// The members that voted for this candidate.
         var votes: Set<MemberID> = []
@@ -226,9 +229,9 @@ package struct TLAExport: ~Copyable {
     /// trace shows which state did come back, so the export compares the two. The specification allows a member to
     /// restart with the state of its last Ready. If the member kept everything it had, the export inserts one more
     /// Ready before InitState, and that is allowed too. The specification does not allow a member to send something and
-    /// then lose it together with its unsynced writes. Our members may do that: only promises such as votes and
-    /// acknowledgements wait for the disk, and the entries that a leader sends are not promises. Such a case is
-    /// reported in `remarks`.
+    /// then lose it because it hadn't been fsynced. Our members can do that: only deferred messages, such as votes and
+    /// acknowledgements, wait for fsync, and a leader sends its entries without waiting. Such a case is reported in
+    /// `remarks`.
     mutating func ready(_ node: inout Node) {
         writeLine(.ready, node)
         node.readyAt = lineCount

@@ -1,7 +1,8 @@
-// TraceModel.swift: from the traces of single members to one history of the cluster. START HERE.
+// TraceModel.swift: merging the members' traces into one history of the cluster. START HERE.
 //
-// Every member writes its own trace, with one line per event. The events are numbered from 1 in each boot, that is, in
-// each run of the member's process. This module reads the traces of all members and answers four questions:
+// Each member writes its own trace, with one line per event, numbered from 1 in each boot (one run of the member's
+// process). An election or a write involves several members, so no single trace tells the whole story. This module
+// merges the traces and answers four questions:
 //
 //     trace files           HistoryLoader         CausalHistory
 //     n1.ndjson  ----.                          .-->  Which event came before which?          CausalOrder.swift
@@ -9,12 +10,14 @@
 //     n3.ndjson  ----'      order events        |-->  What happened to one request?           RequestPaths.swift
 //                                               '-->  Why did an event happen?                Causes.swift
 //
-// The order never depends on clocks, because the clocks of different machines disagree. It follows from the messages: a
-// message is sent before it is received.
+// We can't just sort by timestamp, because clocks on different machines disagree. The causal order never depends on
+// them. It comes from the messages instead, since a message is always sent before it's received.
 //
-// Chronicle.swift tells the history one event at a time, and Episodes.swift joins the answers into elections, writes, reads,
-// repairs and the lives of keys. Run.swift summarizes the whole run and numbers its episodes.
-// `Diagrams` and `Replay` draw these, and search no events themselves.
-// `TLAExport` writes the history as a trace that the public TLA+ specification of etcd's Raft can check.
+// The rest of the module builds on those answers. Chronicle.swift walks through the history one event at a time.
+// Episodes.swift groups events into episodes: elections, writes, reads, Raft log repairs and key lifetimes. Run.swift
+// summarizes the whole run and numbers its episodes.
+//
+// `Diagrams` and `Replay` draw these results rather than searching the events themselves. `TLAExport` converts the
+// history to a trace that can be checked against the public TLA+ specification of etcd's Raft.
 //
 // READ NEXT  CausalHistory.swift

@@ -1,19 +1,25 @@
 // Catalogue.swift: what etcd's errors and warnings mean. START HERE.
 //
-// The knowledge is data, in Messages.txt. `explain` looks up each line in it, and a page is generated from it. An entry:
+// An error message rarely tells an operator what caused it or what to check next. We keep that knowledge as data, in
+// Messages.txt. The `explain` command looks up each log line there, and a reference page is generated from the same
+// entries. An entry looks like this:
 //
-//     cause port-in-use: {member} cannot start      its rank, its name, and a title with places for who is meant
-//     > has already been bootstrapped               a phrase that only etcd writes
-//     ~ address already in use                      a phrase that any program can write
-//     = Another program listens on the port.        what it means
-//     - Another etcd is running, if ...             a usual cause, and how to tell
-//     $ ss -ltnp                                    a command that finds out, and changes nothing
-//     + other-entry                                 if that entry is found too, both are one fault, and it says more
+//     cause port-in-use: {member} cannot start      its rank, its name, and a title with placeholders
+//     > has already been bootstrapped               a phrase that only etcd logs
+//     ~ address already in use                      a phrase that any program might log
+//     = Another program listens on the port.        what the message means
+//     - Another etcd is running, if ...             a common cause, and how to recognize it
+//     $ ss -ltnp                                    a read-only command to investigate with
+//     + other-entry                                 a more specific entry; if both are found, they're one fault
 //     ! replace                                     the member may need a new identity; `rejoin` if it was removed
 //
-// A phrase matches anywhere in a line, in upper or lower case. ` ... ` skips text, and a last part `not: TEXT` excludes
-// lines. A number after the name is the entry's `graceSeconds`. An entry without phrases is used by a rule. Words in
-// capitals in a command are filled in from the evidence. No entry gives advice that can lose data: that is left to Gate.swift.
+// A phrase matches anywhere in a line, ignoring case. Within a phrase, ` ... ` matches any text, and a final `not:
+// TEXT` excludes lines that contain TEXT. An entry with no phrases is there for the code to look up by name.
+//
+// A number after the name says how long the message can keep appearing in a healthy cluster (`patienceSeconds`).
+// Uppercase words in a command are placeholders, filled in from the logs and other evidence.
+//
+// No entry may give advice that can lose data. Only Gate.swift does that, after checking that the evidence supports it.
 //
 // READ NEXT  Phrases.swift
 
@@ -21,11 +27,11 @@ package import Bytes
 import EmbeddedFiles
 
 package final class KnownMessage: Sendable {
-    /// How much one such line says. If a line matches several entries, the first rank wins.
+    /// How much a matching line tells us about the fault. If a line matches several entries, the earliest rank wins.
     package enum Rank: String, CaseIterable, Sendable {
         /// It states what is wrong.
         case cause
-        /// It leaves a few causes, of which one is the most frequent.
+        /// It narrows the fault down to a few causes, one of which is the most common.
         case hint
         /// It shows only that something is wrong.
         case symptom
@@ -35,7 +41,7 @@ package final class KnownMessage: Sendable {
 
     package let rank: Rank
     package let name: String
-    /// For how long a healthy cluster may write this message: a password is mistyped, or DNS is late.
+    /// How long this message can keep appearing in a healthy cluster, say after a mistyped password or a DNS delay.
     package let graceSeconds: Double
     package let meaning: String
     package let causes: [String]
@@ -76,7 +82,7 @@ package final class KnownMessage: Sendable {
         template.split(omittingEmptySubsequences: false) { $0 == "{" || $0 == "}" }.map(String.init)
     }
 
-    /// The place in the title, such as `member` or `peer`, that names who has the fault.
+    /// The title's placeholder for whoever is at fault, such as `member` or `peer`.
     package var culprit: String? { parts.count > 1 ? parts[1] : nil }
 
     package func title(_ values: [String: String] = [:]) -> String {
@@ -101,7 +107,7 @@ package enum Catalogue {
         return entries
     }()
 
-    /// The entries that say the most come first.
+    /// The entries sorted by rank, most informative first.
     package static let ranked = KnownMessage.Rank.allCases.flatMap { rank in entries.filter { $0.rank == rank } }
 
     private static let phrases = Phrases(ranked)

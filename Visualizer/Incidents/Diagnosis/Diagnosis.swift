@@ -1,22 +1,23 @@
-// Diagnosis.swift: from evidence to causes. START HERE.
+// Diagnosis.swift: finding an incident's root cause in the evidence. START HERE.
 //
-// One cause leaves many traces. A slow disk delays heartbeats, the followers elect another leader, and requests time
-// out. Reporting all of them would be as confusing as the log. The checks therefore run from causes to symptoms, and
-// each one skips what an earlier one has explained:
+// One fault produces many symptoms. A slow disk delays heartbeats, so the followers elect a new leader and requests
+// time out. A report that listed all of that would be as confusing as the server's logs. Instead, we run our checks in
+// order from causes to symptoms, and each one skips what an earlier check has already explained:
 //
-//     one member has data that the others have lost                  it must not be outvoted
-//     a line or a file states the cause                              the catalogue says what it means
-//     members disagree about IDs, certificates, data or time         the rules find the odd one
-//     a process was killed, a majority is gone
-//     a disk, a request or a processor is slow                       etcd guesses, and is often wrong
-//     a member was cut off, the leader changed
-//     only symptoms are left                                         the catalogue lists their usual causes
+//     one member has data that the others have lost              they must not be allowed to outvote it
+//     a log line or a file states the cause                      `Catalogue` says what it means
+//     members disagree about IDs, certificates, data or time     the checks find the odd one out
+//     a process was killed, or quorum was lost
+//     a disk, a request or a CPU is slow                         etcd's warnings often blame the wrong one
+//     a member was partitioned, or the leader changed
+//     only symptoms are left                                     `Catalogue` lists their common causes
 //
-// The outcome is a cause, "healthy" or "cannot tell". Finding nothing is not enough for "healthy": every member must be
-// seen with a leader.
+// The outcome is a cause, "healthy" or "cannot tell". Finding nothing wrong isn't enough for "healthy", because the
+// evidence may be incomplete. It also has to show that every member has a leader.
 //
-// RULES    A member that was not seen is neither cleared nor blamed with certainty. What operators do on purpose is no
-//          finding: restarts, upgrades, transfers of leadership. A comment justifies each threshold.
+// RULES    If we have no evidence from a member, we can neither clear it nor blame it with certainty.
+//          Planned operations, such as restarts, upgrades and leadership transfers, aren't reported as findings.
+//          Every threshold has a comment that justifies it.
 // READ NEXT  Finding.swift
 
 import Catalogue
@@ -111,12 +112,12 @@ package final class Diagnosis {
     private lazy var unreachable = Dictionary(
         uniqueKeysWithValues: evidence[.peerFailed].grouped { self.peer(of: $0) }.map { ($0, $1) })
 
-    /// The newest page of metrics of each member.
+    /// Each member's latest /metrics scrape.
     var newestMetrics: [MetricsPage] {
         evidence.members.compactMap { member in evidence.metrics.last { $0.member == member } }
     }
 
-    /// What the counters of a member gained between its first and its last page, or since its start.
+    /// How much a member's counters grew between its first and last scrapes, or since it started.
     func recentMetrics(of member: String) -> MetricsPage? {
         let pages = evidence.metrics.filter { $0.member == member }
         return pages.last?.since(pages[0])
@@ -129,7 +130,7 @@ package final class Diagnosis {
 
     /// The client URLs of all members, or nil if one is not known.
     var allEndpoints: String? {
-        // The output of `endpoint status` may be all that tells of the members.
+        // The output of `endpoint status` may be our only source for the member list.
         if roster.members.isEmpty, evidence.clientURLs.count > 1 {
             return evidence.clientURLs.values.sorted().joined(separator: ",")
         }

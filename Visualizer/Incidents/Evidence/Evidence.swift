@@ -1,17 +1,18 @@
-// Evidence.swift: everything that a cluster left behind, as one value. START HERE.
+// Evidence.swift: an incident's logs, metrics and data, collected into one value. START HERE.
 //
-// After an incident there are logs in several formats, a few pages of metrics, perhaps a data directory. This module
-// reads them and judges nothing. Each reader produces values that record their file and line:
+// After an incident, you typically have server logs in several formats, a few metrics scrapes and perhaps a data
+// directory. This module parses them into a common form and leaves the conclusions to `Diagnosis`. The values record
+// the file and line they came from, so a diagnosis can cite its sources:
 //
-//     logs, terminals, traces, a live cluster --> Fact          one line that matters, grouped into runs
-//     pages of /metrics                       --> MetricsPage
-//     `endpoint status`, a live cluster       --> MemberStatus
-//     data directories, snapshots             --> StoredData
+//     logs, terminal output, traces, a live cluster --> Fact          one relevant line
+//     /metrics scrapes                              --> MetricsPage
+//     `endpoint status`, a live cluster             --> MemberStatus
+//     data directories, snapshots                   --> StoredData
 //
-// A RUN is one process of one member, from its start to its last line. Members are known by name. Logs mention other
-// members by ID or address, so `name(of:)` translates both.
+// Facts are grouped into runs. A `Run` covers one process of one member, from startup to its last log line. We identify
+// members by name, but logs refer to peers by ID or host, so `name(of:)` translates both.
 //
-// COST     The text of the logs stays in memory, because facts point into it.
+// COST     The logs' text stays in memory, because facts point into it.
 // READ NEXT  Fact.swift
 
 import Catalogue
@@ -41,7 +42,8 @@ package final class Run {
     }
 
     /// The error that ended the process. If the log continues after such a line, another program wrote it.
-    /// A running member that is removed ends with the same words as one that is started afterwards, but has not failed.
+    /// A removed member exits with the same message whether it was running at the time or started afterward. Only the
+    /// second case counts as a failure.
     package var failure: Fact? {
         facts.first { $0.kind == .fatal && $0.time >= end - 2 }
             ?? (self[.ready].isEmpty && !self[.launched].isEmpty ? self[.wasRemoved].first : nil)
@@ -56,9 +58,9 @@ package struct Evidence {
     package internal(set) var stores: [StoredData] = []
     /// The last reply of each kind from each member.
     package internal(set) var statuses: [MemberStatus] = []
-    /// All replies, in their order. A round has one kind, and ends before a member replies again.
+    /// All status replies in order, grouped into rounds. A round's replies are of one kind, at most one per member.
     package internal(set) var rounds: [[MemberStatus]] = []
-    /// As they were given.
+    /// The source paths, as the user gave them.
     package internal(set) var paths: [String] = []
     /// The sources that could not be used, and why.
     package internal(set) var unread: [String] = []
@@ -96,12 +98,13 @@ package struct Evidence {
             run.member = run.setting("name") ?? names[run.id] ?? run.member
             for fact in run.facts + run.complaints { fact.member = run.member }
         }
-        // A log without its beginning tells its ID, but no name.
+
+        // A log that's missing its startup lines gives us the member's ID but not its name.
         for run in runs where !run.id.isEmpty && names[run.id] == nil { names[run.id] = run.member }
         for index in stores.indices { stores[index].member = name(of: stores[index].member) }
         nameStatuses()
         for (index, page) in metrics.enumerated() {
-            // A log of warnings tells neither ID nor name. Then only the names of the files connect it to a page.
+            // A log with only warnings has no member ID or name, so we match it to a scrape by file name.
             let file = page.file.split(separator: "/").last ?? ""
             let namesake = runs.first { $0.id.isEmpty && file.hasPrefix($0.member + "-") }
             metrics[index].member = names[page.member] ?? namesake?.member ?? page.member
@@ -112,7 +115,8 @@ package struct Evidence {
         complaints = (complaints + runs.flatMap(\.complaints) + measuredComplaints).sortedByTime
     }
 
-    /// An endpoint names a member only if no other one has it, too: each member may have been asked as `localhost`.
+    /// Assigns each status reply a member name and a round. An endpoint only identifies a member if no other member
+    /// shares it, since each one may have been queried as `localhost`.
     private mutating func nameStatuses() {
         for status in statuses {
             let isOwn =
@@ -131,7 +135,7 @@ package struct Evidence {
         }
     }
 
-    /// What a server would say about these data directories and these metrics.
+    /// The errors and warnings that a server would log, given these data directories and metrics.
     private var measuredComplaints: [Fact] {
         let refusals = stores.flatMap { store in
             [store.databaseProblem, store.startProblem].compactMap { problem in
@@ -143,8 +147,8 @@ package struct Evidence {
         return refusals + full.map { $0.cite("process_open_fds")[0][0].known(as: Catalogue["open-files"]) }
     }
 
-    /// Joins names, IDs and addresses. The list of the first members comes first, because a member that runs with a
-    /// copy of another one's directory claims the wrong ID.
+    /// Matches member names to IDs and URLs. The initial cluster list takes priority, because a member that runs on a
+    /// copy of another's data directory reports the wrong ID.
     private mutating func learnNames() {
         for list in Set(self[.configured].compactMap { $0["initial-cluster"] }).sorted() {
             for pair in list.split(separator: ",").map({ $0.split(separator: "=") }) where pair.count == 2 {
@@ -170,8 +174,8 @@ package struct Evidence {
         }
     }
 
-    /// Moves the logs that have no time zone. All members learn of a new leader within moments, so a difference of
-    /// whole quarters of an hour between two reports of the same election is a difference of zones.
+    /// Corrects the timestamps in logs that have no time zone. All members learn of a new leader within moments, so if
+    /// two reports of the same election are a multiple of 15 minutes apart, we treat that as a time zone offset.
     private func alignTimeZones() {
         var elections: [String: Double] = [:]
         var shifts: [String: Double] = [:]

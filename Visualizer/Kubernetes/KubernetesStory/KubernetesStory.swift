@@ -1,15 +1,18 @@
 // KubernetesStory.swift: what Kubernetes did in etcd, with one sentence for each revision. START HERE.
 //
-// `kubectl create deployment` writes one key. All that follows is done by programs that watch etcd through the API
-// server, and answer a write with a write. etcd keeps these writes until the next compaction, so the story can be read
-// from any snapshot, or from a running member:
+// `kubectl create deployment` writes just one key. The rest is done by the controllers, the scheduler and the kubelets,
+// which watch etcd through the API server and react to each other's writes with writes of their own. etcd keeps that
+// history until it's compacted, so we can reconstruct the chain from any snapshot or from a running member.
+//
+// For each write, we work out who made it, why, and what it changed. The resulting story can be shown as text, a
+// diagram or a web page. Failed transactions leave no revision, so they come from our members' traces instead:
 //
 //     KeyHistory --> Write --> Writers.swift: who?     --> Story --+--> StoryText.swift
 //                              Triggers.swift: why?          ^     +--> StoryPicture.swift --> StoryPage.swift
 //                              Sentences.swift: what?        |
 //     traces of our members --> Conflicts.swift -------------'
 //
-// RULES    What was written is recorded. Who wrote is recorded, inferred or unknown, and each form of the story says
-//          which. Why is always inferred.
+// RULES    Keep facts and guesses apart. What was written is always recorded. The writer may be recorded, inferred or
+//          unknown, and every output format says which. The reason for a write is always inferred.
 // READ NEXT  KeyHistory.swift
 // SHOWN BY   Tests/Processes/Visualizer/test_kubernetes_story.py, Tutorials/lessons/inside-kubernetes.md

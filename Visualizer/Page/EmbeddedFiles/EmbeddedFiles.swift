@@ -1,7 +1,9 @@
-// EmbeddedFiles.swift: the HTML, CSS, JavaScript and text that a program contains. START HERE.
+// EmbeddedFiles.swift: the HTML, CSS, JavaScript and text files compiled into our binaries. START HERE.
 //
-// A program stays a single file. The package manager can embed resources, too, but as arrays in Swift, which took more
-// than a minute to compile. To add a file, list it in CEmbeddedFiles/files.c.
+// Embedding these files lets each tool ship as a single binary. Swift Package Manager can embed resources too, but it
+// turns them into Swift arrays, which took more than a minute to compile. We use C's #embed directive instead.
+//
+// To add a file, list it in CEmbeddedFiles/files.c.
 
 import CEmbeddedFiles
 

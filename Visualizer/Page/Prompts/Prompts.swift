@@ -1,9 +1,11 @@
-// Prompts.swift: what the prompt of `playground` shares with the one in a browser tab. START HERE.
+// Prompts.swift: the command prompt code shared by `playground` and the browser sandbox. START HERE.
 //
-// One controls real processes and the other a simulated cluster, but both have the same grammar and help, send the same
-// requests, draw the same diagrams, and print their results in the same words.
+// `playground` controls real processes and the sandbox controls a simulated cluster, but what you learn at one prompt
+// should carry over to the other. This module gives them the same grammar and help, and has them send the same
+// requests, draw the same diagrams and word their results the same way.
 //
-// This file parses `draw`. Its arguments can come in any order after the diagram's name:
+// This file parses the `draw` command, which shows either a run's timeline or one episode from it, such as an election
+// or a write. After the diagram's name, the arguments can come in any order:
 //
 //     draw                         the timeline               draw 10-20               seconds 10 to 20 of it
 //     draw 3 --lecture             episode 3                  draw replication n1      the latest episode of a member
@@ -57,7 +59,7 @@ package struct DrawCommand {
         }
     }
 
-    /// Applies the choice to a run. If it's a number, this also decides `kind`.
+    /// Builds the request to draw this diagram from `history`. Choosing an episode by number also sets `kind`.
     package mutating func request(in history: CausalHistory) throws(PictureError) -> PictureRequest {
         var request = PictureRequest(history)
         (request.level, request.isAtPrompt, request.isFigureOnly) = (level, true, isFigureOnly)

@@ -1,21 +1,23 @@
-// Replay.swift: a history as one HTML file, in which a reader steps forward and back. START HERE.
+// Replay.swift: turning a cluster's history into an HTML page you can step through. START HERE.
+//
+// A replay lets you move forward and backward through a run and see the cluster's state after each event:
 //
 //     CausalHistory --Recording--> tables of facts --JSON--.
-//                                                          +--> one file that needs no network
+//                                                          +--> a single file that works offline
 //     ReplayPage: HTML, CSS, JavaScript -------------------'
 //
-// The page decides nothing about the cluster. A STEP is one event, in the order of the event list, and a FACT is
-// something that holds from one step until another: "n2 is a candidate in term 3", "entry 7 is in the log of n1". This
-// module computes all facts with the code that the pictures use. To show a moment, the page only looks up those that
-// hold then.
+// The page itself draws no conclusions about the cluster. This module computes everything in advance, using the same
+// code as the diagrams, and stores it as steps and facts. A step is one event, in event list order. A fact is something
+// that's true for a range of steps, such as "n2 is a candidate in term 3" or "entry 7 is in n1's Raft log". To show a
+// step, the page just looks up the facts whose range includes it.
 //
-// A long history is cut into CHAPTERS. Each has all facts that hold during any of its steps, so the page reads only one
-// chapter at a time.
+// A long history is split into chapters. Each chapter contains every fact that holds during any of its steps, so the
+// page only has to read one chapter at a time.
 //
-// The sandbox and the live page use the same data. They ask for a new, short replay whenever their cluster moves on.
+// The sandbox and the live page use the same format. They request a new, short replay whenever their cluster advances.
 //
-// RULES    Replay-T1  Keys, values and names stay text. The JSON contains no `<`, and the page never parses them as
-//              HTML.
+// RULES    Replay-T1  Keys, values and names are always treated as text, so they can't inject markup. The JSON contains
+//              no `<`, and the page never parses them as HTML.
 // SHOWN BY   test_replays.py
 // READ NEXT  Facts.swift
 
@@ -34,10 +36,10 @@ package struct Replay: Sendable {
     /// One history, or two that begin in the same way.
     private let futures: [Recording]
 
-    /// With `predicts`, the page hides votes and commits until the viewer has predicted them. `otherFuture` is shown
-    /// next to the history, under its own title. The page has controls, so of the filters only those for keys are used.
-    /// If the history is an excerpt, the timeline comes from `outline`. `isRingOnly` skips what only the detailed views need,
-    /// which is most of the work.
+    /// With `predicts`, the page hides votes and commits until the viewer has predicted them. `otherFuture` is an
+    /// alternative run, shown alongside under its own title. Only the request's key filters apply, because the page has
+    /// its own controls. If the history is an excerpt, the timeline comes from `outline`. `isRingOnly` skips the data
+    /// that only the detailed views need, which is most of the work.
     package init(
         _ request: PictureRequest, predicts: Bool = false, otherFuture: PictureRequest? = nil,
         outline: CausalHistory? = nil, isRingOnly: Bool = false

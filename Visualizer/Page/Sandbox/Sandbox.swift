@@ -1,14 +1,18 @@
-// Sandbox.swift: a simulated cluster that a person controls, one line at a time. START HERE.
+// Sandbox.swift: a simulated cluster that you control one command at a time. START HERE.
+//
+// The sandbox lets you break a cluster in your browser and watch how it reacts. Each command is either an operator's
+// action or a client request. The resulting trace and command output make up the "film", the data that the page shows:
 //
 //     "kill n1" -------> Operating.swift --> Cluster --> trace --.
 //     "put x 1" -------> Client.swift ---------^                 +--> Film.swift --> the page in the browser
 //                           '--> what etcdctl would print -------'
 //
-// Stories, the sandbox and challenges of Visualizer/Page/Browser all use this class. It has no clock of its own, so a setup
-// and a list of lines with their times always lead to the same run. That list is the address of the page.
+// The stories, sandbox and challenges in Visualizer/Page/Browser all use this class. It never reads a real clock, so
+// it's deterministic: the same setup and the same timestamped commands always produce the same run. The page keeps
+// those commands in its URL, so a link is enough to reproduce a run.
 //
-// Messages and disks are about fifty times slower than in a data centre, as if the members were on different
-// continents. Otherwise a picture could not show a message and an election timeout at the same speed.
+// Network and disk latencies are about fifty times higher than in a data center, as if the members were on different
+// continents. Otherwise, no single playback speed could show both a message in flight and an election timeout.
 //
 // SHOWN BY   SandboxTests, test_cluster_in_browser.py
 // READ NEXT  Setup.swift
@@ -32,7 +36,7 @@ package final class Sandbox {
 
         let text: String
         let time: Int
-        /// If the line is a request: the member that it was sent to, and a few letters for its entry in the log.
+        /// If the line is a request, the member it was sent to and a short label for its Raft log entry.
         var member: MemberID?
         var label = ""
         /// Whether `load`, `data` or `endpoint` has made this request. The prompt does not show it.
@@ -42,12 +46,13 @@ package final class Sandbox {
         var outputs: [Output] = []
     }
 
-    /// The time that a message needs, also between the client and a member.
+    /// One-way network latency in milliseconds, both between members and between the client and a member.
     static let latency = 80
     static let syncTime = 60
     /// The default of etcdctl's `--command-timeout`.
     static let commandTimeout = 5000
-    /// What operators type, or the server recommends, and what to use instead.
+    /// Commands that an operator might type or the server might recommend but that the sandbox lacks, with
+    /// alternatives.
     private static let missingCommands = [
         "etcd": "use `start n1`, or `start n1 --force-new-cluster`",
         "recover": "use `member remove` and `member add`, or `snapshot restore`",
@@ -69,7 +74,7 @@ package final class Sandbox {
     var surveyor = Surveyor()
     var backups: [String: Backup] = [:]
     var lastLease = LeaseID.none
-    /// The messages to lose: those that arrive at this time, or without a time the next one.
+    /// The messages to drop on each link: those that arrive at `time`, or just the next one if `time` is nil.
     var drops: [(link: Link, time: Int?)] = []
 
     package init(_ setup: Setup) {
@@ -99,7 +104,9 @@ package final class Sandbox {
         lines.append(Line(text: text, time: cluster.now))
         do throws(Mistake) {
             guard text.utf8.count <= 200 else { throw Mistake("a line has at most 200 bytes here") }
-            // `start` does by itself what the server's advice asks for with this flag.
+
+            // The server's advice mentions this flag, so accept and ignore it. `start` does the equivalent
+            // automatically.
             let words = try TypedLine(text).completeWords().drop { $0 == "etcdctl" || $0 == "etcdutl" }
                 .filter { $0 != "--initial-cluster-state=existing" }
             if let name = words.first, let advice = Self.missingCommands[name] {
@@ -114,7 +121,8 @@ package final class Sandbox {
         cluster.reportConnections()
         cluster.run(for: 0)
         survey()
-        // A restore or a replacement gives the machine of the open disk another member.
+
+        // A restore or replacement changes the member's ID, so look up the disk being displayed by member name.
         if let open = diskFilm.member { diskFilm.member = members(in: [cluster.name(of: open)]).first ?? open }
         diskFilm.inspect(cluster)
     }

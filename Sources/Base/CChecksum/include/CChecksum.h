@@ -1,6 +1,6 @@
-// CChecksum.h: all that the pure layers need from C: an instruction for CRC-32C, and five functions of the C library.
+// CChecksum.h: everything the pure layers need from C: hardware CRC-32C and five C library functions.
 //
-// Checksum.swift in module Bytes explains the algorithm, and contains a version without the instruction.
+// Checksum.swift in the Bytes module explains the algorithm and has a fallback for CPUs without a CRC-32C instruction.
 
 #ifndef CCHECKSUM_H
 #define CCHECKSUM_H

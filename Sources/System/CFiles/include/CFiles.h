@@ -1,7 +1,7 @@
-// CFiles.h: functions of Linux that Swift cannot call directly.
+// CFiles.h: wrappers for Linux functions that Swift can't call directly.
 //
-// Swift imports only the parts of the C library that POSIX defines. These functions need extensions of Linux. They
-// return 0, or -1 with the reason in errno, unless stated otherwise.
+// Swift imports the POSIX parts of the C library, but the Files module also needs some Linux extensions. Unless noted
+// otherwise, these functions return 0 on success, or -1 with errno set.
 
 #ifndef CFILES_H
 #define CFILES_H

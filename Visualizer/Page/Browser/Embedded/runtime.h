@@ -1,4 +1,4 @@
-// runtime.h: all that the code in the browser needs from JavaScript.
+// runtime.h: the two functions that our WebAssembly code imports from JavaScript in the browser.
 
 // From Simulator.js: the next byte of the request, or -1 at its end.
 __attribute__((import_module("page"), import_name("read"))) int page_read(void);
