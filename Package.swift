@@ -735,7 +735,7 @@ let byModule = [
     "-whole-module-optimization", "-num-threads", "2", "-disable-batch-mode", "-no-emit-module-separately-wmo",
     "-index-ignore-system-modules",
 ]
-/// These read megabytes of text, so the quick build optimizes them, too. A picture would otherwise take five seconds.
+/// These read megabytes of text, so the quick build optimizes them, too. A diagram would otherwise take five seconds.
 let alwaysOptimized = ["Bytes", "Containers", "JSON", "Trace", "ArchitectureTests"]
 /// Tests that compute much themselves. All others mostly call the code that they test, and need no optimizer.
 let busyTests = ["ArchitectureTests", "DiagramsTests", "LogBenchmarks", "StoreBenchmarks"]

@@ -23,7 +23,7 @@ extension Command {
         }
     }
 
-    /// `source` reads a script when the shell starts. The shell can also find it as a file, in a folder for
+    /// `source` reads a script when the shell starts. The shell can also find it as a file, in a directory for
     /// completions. zsh then runs the file as the function `_TOOL` at the first Tab, so the script has to complete that
     /// word, too.
     private static let scripts = [

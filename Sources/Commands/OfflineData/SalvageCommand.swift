@@ -189,11 +189,11 @@ final class SalvageFiles {
         guard status.isDirectory else { return try addFile(path, checksHash: checksHash) }
         var source = SalvageSource(path)
         for part in ["", "member/wal/", "member/snap/", "wal/", "snap/"] {
-            let folder = joinPath(path, part)
-            guard try disk.status(of: folder)?.isDirectory == true else { continue }
-            for name in try disk.list(folder) where Self.isOfMember(name) {
+            let directoryPath = joinPath(path, part)
+            guard try disk.status(of: directoryPath)?.isDirectory == true else { continue }
+            for name in try disk.list(directoryPath) where Self.isOfMember(name) {
                 try checkIsOutside(path, withFile: part + name)
-                source.files.append((name, try bytes(of: joinPath(folder, name))))
+                source.files.append((name, try bytes(of: joinPath(directoryPath, name))))
             }
         }
         guard !source.files.isEmpty else { throw CommandFailure("\(path) contains no log and no database") }

@@ -279,8 +279,8 @@ struct SalvageReport {
         guard let index = findings.wrongValues.firstIndex(where: { $0.name == key.name }) else { return nil }
         var text = "wrong at revision \(findings.wrongValues[index].revision)"
         if key.exists { text += "; now as at revision \(key.revision)" }
-        if let folder = restored?.settings.wrongValuesDirectory {
-            text += "; the wrong bytes are in \(joinPath(folder, "\(index + 1)"))"
+        if let directoryPath = restored?.settings.wrongValuesDirectory {
+            text += "; the wrong bytes are in \(joinPath(directoryPath, "\(index + 1)"))"
         }
         return "  (\(text))"
     }

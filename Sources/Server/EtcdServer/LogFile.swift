@@ -76,10 +76,10 @@ final class LogFile: Sendable {
     private func tidy(_ rotation: LogRotation, at now: Int64) {
         tidying.withLock { _ in
             let disk = FileSystem()
-            let folder = parentPath(of: path)
+            let directory = parentPath(of: path)
             // Other logs can have similar names, such as `etcd-1.log`. The names sort by time.
             func shape(_ name: String) -> String { String(name.map { $0.isNumber ? "0" : $0 }) }
-            let (newest, files) = (older(rotation, now), Set((try? disk.list(folder)) ?? []))
+            let (newest, files) = (older(rotation, now), Set((try? disk.list(directory)) ?? []))
             let start = newest.prefix(newest.utf8.count - Self.stamp(now).utf8.count)
             // If the server has stopped while it compressed a file, both forms exist.
             let names = Set(files.map { $0.hasSuffix(".gz") ? String($0.dropLast(3)) : $0 })
@@ -87,7 +87,7 @@ final class LogFile: Sendable {
             let surplus = rotation.maxFiles == 0 ? 0 : max(0, names.count - rotation.maxFiles)
             let oldest = older(rotation, now - Int64(rotation.maxDays) * 86_400_000_000_000)
             for (position, name) in names.enumerated() {
-                let file = joinPath(folder, name)
+                let file = joinPath(directory, name)
                 if position < surplus || rotation.maxDays > 0 && name < oldest {
                     for end in ["", ".gz"] { try? disk.remove(file + end) }
                 } else if rotation.compresses, files.contains(name) {

@@ -53,14 +53,14 @@ extension Settings {
 }
 
 extension SelfSigned {
-    /// The paths of the certificate and the key in `folder`. Creates them if they do not exist.
+    /// The paths of the certificate and the key in `directoryPath`. Creates them if they do not exist.
     package static func files(
-        in folder: String, hosts: [String], years: Int, _ log: ServerLog
+        in directoryPath: String, hosts: [String], years: Int, _ log: ServerLog
     ) throws -> (certificate: String, key: String) {
-        let files = (certificate: joinPath(folder, "cert.pem"), key: joinPath(folder, "key.pem"))
+        let files = (certificate: joinPath(directoryPath, "cert.pem"), key: joinPath(directoryPath, "key.pem"))
         let disk = FileSystem()
         if try disk.status(of: files.certificate) != nil, try disk.status(of: files.key) != nil { return files }
-        try disk.createDirectories(folder)
+        try disk.createDirectories(directoryPath)
         // The certificate gets its name last, and an old one is removed first, because a crash must not leave half a
         // file, or files that do not belong together.
         if try disk.status(of: files.certificate) != nil { try disk.remove(files.certificate) }
@@ -71,7 +71,7 @@ extension SelfSigned {
         for (name, path) in [(new.key, files.key), (new.certificate, files.certificate)] {
             try disk.open(name, .writing).sync()
             try disk.rename(name, to: path)
-            try disk.syncDirectory(folder)
+            try disk.syncDirectory(directoryPath)
         }
         log.warn("automatically generate certificates") { $0.text("path", files.certificate) }
         return files

@@ -285,7 +285,7 @@ final class RaftChecker {
                 try checkRemoval(from: first, in: turn)
             }
             self[id].log.removeSubrange((first - 1)...)
-            // The picture shows the entries also if one of them breaks a rule.
+            // The diagram shows the entries also if one of them breaks a rule.
             defer { trace?.append(id, self[id], from: first, voters: voters(of: id), clients) }
             for entry in entries.dropFirst(same) { try append(entry, in: turn) }
         }

@@ -1,7 +1,7 @@
 // Stage.swift: the stages of the course, the steps of a run, and the goal of each stage.
 //
 // A stage has all faults and requests of the earlier ones, and adds its own. Its goal is a short run without bad luck,
-// which is the first test of the stage and the picture on its page.
+// which is the first test of the stage and the diagram on its page.
 //
 // READ NEXT  StudentLines.swift
 

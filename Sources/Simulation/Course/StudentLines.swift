@@ -115,7 +115,7 @@ struct Mail {
     var snapshot: StudentSnapshot?
     var commit = 0
     var ok = true
-    /// For pictures: the index of the message that a rejection answers.
+    /// For diagrams: the index of the message that a rejection answers.
     var rejected = 0
     let json: JSONValue
 

@@ -64,8 +64,8 @@ package final class StudentTrace {
         offence = records.count
     }
 
-    /// Adds a remark to the picture. It is recorded as a fault, the only event that can carry any text without stopping
-    /// its member. If the text begins with "! ", pictures print nothing else.
+    /// Adds a remark to the diagram. It is recorded as a fault, the only event that can carry any text without stopping
+    /// its member. If the text begins with "! ", diagrams print nothing else.
     private func note(_ id: Int, _ words: String) {
         record(id, .faultInjected(FaultInjected(.messagesDisturbed, what: "! " + words)))
     }
@@ -152,7 +152,7 @@ package final class StudentTrace {
         let entries = seat.log[(first - 1)...].map(\.traced)
         record(id, .entriesAppended(EntriesAppended(first: first.index, last: last.index, entries: entries)))
         if shownVoters.updateValue(voters, forKey: id) != voters {
-            // Report the applied index. With the index of the new entry, a picture would show the change as applied.
+            // Report the applied index. With the index of the new entry, a diagram would show the change as applied.
             let changed = ConfigurationChanged(index: seat.applied.index, configuration: voters.configuration)
             record(id, .configurationChanged(changed))
         }
@@ -169,7 +169,7 @@ package final class StudentTrace {
         }
     }
 
-    /// The picture of the logs ends with the commit, so it needs a remark before it.
+    /// The diagram of the logs ends with the commit, so it needs a remark before it.
     func commitWrongly(_ id: Int, _ index: Int, _ seat: Seat) {
         note(id, "breaks a rule: it may not commit entry \(index)")
         commit(id, index, seat)

@@ -72,7 +72,7 @@ final class BareMember {
     /// Records a fault in the trace.
     func note(_ fault: TraceFault) { shell?.member.trace.emit(FaultInjected(fault)) }
 
-    /// `start` is the last entry that the picture leaves out.
+    /// `start` is the last entry that the diagram leaves out.
     func state(after start: LogIndex) -> MemberState {
         guard let raft = shell?.member.raft else { return MemberState(wasRemoved: wasRemoved) }
         let isCongested = shell?.member.state.backend.isCongested ?? false

@@ -1,6 +1,6 @@
 // RunStep.swift: the steps of a run, and what each one leaves.
 //
-// One step is one numbered row of the picture. A message arrives only if a step says so, and a timeout fires only if a
+// One step is one numbered row of the diagram. A message arrives only if a step says so, and a timeout fires only if a
 // step says so. A step that is impossible, such as the arrival of a message that was never sent, does nothing.
 // Any list of steps is therefore a run, with the rule and without it, and any step can be deleted.
 //
@@ -69,7 +69,7 @@ struct StepResult: Equatable {
     var members: [MemberState] = []
 }
 
-/// What a picture may show of a member.
+/// What a diagram may show of a member.
 struct MemberState: Equatable {
     /// Nil if the member has stopped for good.
     var role: Raft.Role?

@@ -23,7 +23,7 @@ extension Disaster {
         Shrinker(steps: { $0.steps.dropLast() }, attempt: { Disaster(rule, size: size, steps: $0 + [.end]) })
     }
 
-    /// Deletes neighbouring steps until none can be deleted.
+    /// Deletes neighboring steps until none can be deleted.
     func shortened() -> Disaster {
         let best = shrinker.withoutStretches(self, [(16, 4), (8, 4), (6, 1), (4, 1), (3, 1), (2, 1), (1, 1)])
         return best.steps.count < steps.count ? best.shortened() : best

@@ -6,9 +6,9 @@
 //
 // The event list supplies the words for elections, heartbeats and faults (EventWords.swift). This file adds what no
 // event says: what a member does not do, and how it differs from the others. It also describes entries, because these
-// pictures name an entry by its key, and show no index.
+// diagrams name an entry by its key, and show no index.
 //
-// This is the last file of the module. DisasterPicture.swift draws the rows.
+// This is the last file of the module. DisasterDiagram.swift draws the rows.
 
 import Bytes
 import EtcdAPI

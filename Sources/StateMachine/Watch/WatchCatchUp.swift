@@ -17,7 +17,7 @@
 //     2  read            Scan the slice once, matching each change to the readers that want it.
 //     3  sendToReaders   Send the events and advance the cursors. Readers that have caught up become synced.
 //
-// On a first read, picture a single reader, and skip everything about large revisions and postponed readers.
+// On a first read, diagram a single reader, and skip everything about large revisions and postponed readers.
 //
 // COST       About half a millisecond per slice: a scan of the B+tree's leaves, plus one lookup per change.
 // IN ETCD    server/storage/mvcc/watchable_store.go: syncWatchers.

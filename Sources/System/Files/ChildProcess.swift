@@ -76,7 +76,7 @@ package enum ChildProcess {
         return signal == 0 ? status >> 8 & 0xFF : 128 + signal
     }
 
-    /// The process whose command line contains these neighbouring arguments.
+    /// The process whose command line contains these neighboring arguments.
     package static func find(_ neighbors: [String]) -> Int32? {
         let wanted = neighbors.map { $0 + "\0" }.joined()
         let processes = ((try? FileSystem().list("/proc")) ?? []).compactMap { Int32($0) }

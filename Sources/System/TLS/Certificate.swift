@@ -46,7 +46,7 @@ package final class Certificate: @unchecked Sendable {
     }
 
     /// The common name (CN) of the subject, which may be empty. If there are several, the last one counts, as in etcd:
-    /// in `/DC=com/CN=Users/CN=alice`, the others are folders of a directory.
+    /// in `/DC=com/CN=Users/CN=alice`, the others are directories of a directory.
     package var commonName: ByteSlice {
         // SAFETY: the subject, its entries and their texts belong to the certificate.
         let subject = unsafe X509_get_subject_name(x509)

@@ -188,7 +188,7 @@ private func names(in key: ByteSlice, depth: Int) -> [ArraySlice<UInt8>] {
     key.array.split(separator: UInt8(ascii: "/"), maxSplits: depth, omittingEmptySubsequences: false)
 }
 
-/// Writes the keys below one directory. They are sorted, so the keys of each subdirectory are neighbours.
+/// Writes the keys below one directory. They are sorted, so the keys of each subdirectory are neighbors.
 private func write(_ keys: [ArraySlice<ArraySlice<UInt8>>], _ indent: String, _ depth: Int, to output: inout Printout) {
     var rest = keys[...]
     while let first = rest.first?.first {

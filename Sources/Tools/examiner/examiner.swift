@@ -36,7 +36,7 @@ struct Examiner {
 
         """
 
-    var folder = "."
+    var directory = "."
     var numbers = ["--patience": 5]
     var (isBrief, isThorough, printsCost) = (false, false, false)
 
@@ -54,7 +54,7 @@ struct Examiner {
             default: quit("unknown option \(option); see --help")
             }
         }
-        examiner.folder = reader.arguments.last ?? examiner.folder
+        examiner.directory = reader.arguments.last ?? examiner.directory
         ThisProcess.exit(examiner.examine() ? 0 : 1)
     }
 
@@ -63,7 +63,8 @@ struct Examiner {
         let stages = Stage.allCases.filter { $0.rawValue == numbers["--stage"] ?? $0.rawValue }
         if stages.isEmpty || numbers["--seed"] != nil && stages.count > 1 { Self.quit("give a --stage from 1 to 9") }
         let (runs, depth) = (numbers["--runs"] ?? (isThorough ? 3000 : 200), isThorough ? 5 : 3)
-        let processes = StudentProcesses(script: joinPath(folder, "run-raft"), timeoutSeconds: numbers["--patience"]!)
+        let processes = StudentProcesses(
+            script: joinPath(directory, "run-raft"), timeoutSeconds: numbers["--patience"]!)
         defer { processes.end() }
         if printsCost { return printCost(Exam(.replication, of: processes.programs, depth: 0)) }
         for stage in stages {
@@ -108,13 +109,13 @@ struct Examiner {
         if finding.isRepeatable, !finding.isStandstill { Self.say("\nThe last input:\n\(last.text)") }
         Self.say("\n\(finding.rule): \(finding.what)")
         Self.say(
-            "\nTo repeat it: \(commandLine(["examiner", folder])) --stage \(stage.rawValue) --seed \(run.seed)"
+            "\nTo repeat it: \(commandLine(["examiner", directory])) --stage \(stage.rawValue) --seed \(run.seed)"
                 + (isThorough ? " --thorough" : ""))
     }
 
     /// Saves the run's transcript and diagrams in the last-run directory, and prints its timeline.
     private func draw(_ run: StudentCluster, _ stage: Stage, title: String) {
-        let (disk, output) = (FileSystem(syncs: false), joinPath(folder, "last-run"))
+        let (disk, output) = (FileSystem(syncs: false), joinPath(directory, "last-run"))
         func write(_ name: String, _ text: String) throws(DiskError) {
             let bytes = ByteSlice(utf8: text)
             try disk.replace(joinPath(output, name), with: bytes.view, permissions: .shared)

@@ -9,8 +9,8 @@
 //     core/v1.Volume
 //      2 - .VolumeSource               no name: its fields appear among those of the Volume
 //
-// `[]` before a type makes a list, and `{}` a map. The script `list-types` in this folder has written the table from the
-// API server of Kubernetes 1.34. A field never changes its number, so the table also reads other versions.
+// `[]` before a type makes a list, and `{}` a map. The script `list-types` in this directory has written the table from
+// the API server of Kubernetes 1.34. A field never changes its number, so the table also reads other versions.
 //
 // READ NEXT  ObjectDecoder.swift
 

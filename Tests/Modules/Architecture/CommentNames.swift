@@ -5,7 +5,7 @@
 //
 //     in a comment                                 what must exist
 //     Frame.swift, WriteAheadLog/Frame.swift       a file whose path ends like this
-//     FrameTests                                   a type or a folder with this name
+//     FrameTests                                   a type or a directory with this name
 //     `split`, `Node.split(at:)`, `--max-txn-ops`  each of these words, in code or in a string
 //     `bench: a trace point`                       a string that begins like this: the name of a benchmark
 //
@@ -18,7 +18,7 @@ struct CommentNames {
     private static let fileEndings: Set<Substring> = ["swift", "proto", "sh", "py", "md", "c", "h"]
 
     private let paths: [String]
-    /// All words outside of comments, and the names of folders.
+    /// All words outside of comments, and the names of directories.
     private var words: Set<Substring>
     private var benchmarks: Set<Substring> = []
 

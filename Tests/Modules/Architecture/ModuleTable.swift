@@ -11,11 +11,11 @@ import Testing
 
 struct Module: Hashable {
     let name: String
-    let folder: String
+    let directory: String
     let imports: Set<String>
 
-    /// The name of the layer, without its parent folders.
-    var layer: String { folder.split(separator: "/").dropLast().last.map(String.init) ?? folder }
+    /// The name of the layer, without its parent directories.
+    var layer: String { directory.split(separator: "/").dropLast().last.map(String.init) ?? directory }
 }
 
 struct ModuleTable {
@@ -37,21 +37,22 @@ struct ModuleTable {
         let shipped = targets.filter { !$0.isC && !$0.path.hasPrefix("Tests/") }
         modules = Dictionary(
             uniqueKeysWithValues: shipped.map {
-                ($0.name, Module(name: $0.name, folder: $0.path, imports: $0.dependencies))
+                ($0.name, Module(name: $0.name, directory: $0.path, imports: $0.dependencies))
             })
     }
 
-    func module(of path: String) -> Module? { modules.values.first { path.hasPrefix($0.folder + "/") } }
+    func module(of path: String) -> Module? { modules.values.first { path.hasPrefix($0.directory + "/") } }
 
     func isPure(_ path: String) -> Bool {
         guard let module = module(of: path) else { return false }
-        return module.folder.hasPrefix("Sources/") && Self.pureLayers.contains(module.layer) || module.name == "V2API"
+        return module.directory.hasPrefix("Sources/") && Self.pureLayers.contains(module.layer)
+            || module.name == "V2API"
     }
 
     /// Readers start with the file that has the same name as its module. Returns those that do not exist.
     func withoutStart(among paths: [String]) -> [String] {
         let paths = Set(paths)
-        return modules.values.map { "\($0.folder)/\($0.name).swift" }.filter { !paths.contains($0) }.sorted()
+        return modules.values.map { "\($0.directory)/\($0.name).swift" }.filter { !paths.contains($0) }.sorted()
     }
 }
 
@@ -65,7 +66,7 @@ struct PackageTarget: Hashable {
     /// The names of its compiler settings, with their values if they have any.
     let settings: Set<String>
 
-    /// Whether this is an installed library, or a folder with C code.
+    /// Whether this is an installed library, or a directory with C code.
     var isC: Bool { kind == "system" || (name.first == "C" && name.dropFirst().first?.isUppercase == true) }
 }
 
@@ -77,17 +78,17 @@ enum Checkout {
 
     static func topLevel() throws -> [String] { try FileManager.default.contentsOfDirectory(atPath: checkout.path) }
 
-    /// All files in a folder and its subfolders, sorted, relative to the root folder. Skips names that begin with a
-    /// dot.
-    static func files(below folder: String, endings: Set<String>) -> [String] {
-        let base = checkout.appendingPathComponent(folder)
+    /// All files in a directory and its subfolders, sorted, relative to the root directory. Skips names that begin with
+    /// a dot.
+    static func files(below directory: String, endings: Set<String>) -> [String] {
+        let base = checkout.appendingPathComponent(directory)
         let walk = FileManager.default.enumerator(atPath: base.path)
         var found: [String] = []
         while let path = walk?.nextObject() as? String {
             let parts = path.split(separator: "/")
             if parts.contains(where: { $0.hasPrefix(".") }) { continue }
             if endings.contains(String(parts.last?.split(separator: ".").last ?? "")) {
-                found.append(folder + "/" + path)
+                found.append(directory + "/" + path)
             }
         }
         return found.sorted()
@@ -101,7 +102,7 @@ enum Checkout {
 
     /// The targets in Package.swift.
     static func targets() throws -> [PackageTarget] {
-        // Use a separate build folder, because `swift test` has locked the usual one.
+        // Use a separate build directory, because `swift test` has locked the usual one.
         let scratch = try TemporaryDirectory()
         let command = ["swift", "package", "--scratch-path", scratch.path, "dump-package"]
         let json = try runCommand(command, environment: ["CI": "true"], in: checkout).checked().text.drop { $0 != "{" }

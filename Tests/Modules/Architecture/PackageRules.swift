@@ -55,7 +55,7 @@ enum PackageRules {
         "Package.swift", "Sources", "Tests", "Tutorials", "Visualizer", "README.md", "LICENSE",
     ]
 
-    /// Returns the files and folders that should not be in the root folder.
+    /// Returns the files and directories that should not be in the root directory.
     static func strangers(among names: [String]) -> [String] {
         names.filter { !$0.hasPrefix(".") && !allowed.contains($0) }.sorted()
     }

@@ -31,7 +31,7 @@ struct RulesTests {
     }
 
     static func check(_ path: String, _ text: String) -> [Violation] {
-        // The examples are too short to have a head comment.
+        // The examples are too short to have a file header.
         let file = SourceText(path: path, text: text)
         return Rules.check(file, in: table).filter { $0.rule != "A4" }
     }
@@ -182,7 +182,7 @@ struct RulesTests {
 
     @Test("each module has a file with its name")
     func start() {
-        let all = Self.table.modules.values.map { "\($0.folder)/\($0.name).swift" }
+        let all = Self.table.modules.values.map { "\($0.directory)/\($0.name).swift" }
         #expect(Self.table.withoutStart(among: all).isEmpty)
         #expect(
             Self.table.withoutStart(among: all.filter { !$0.hasSuffix("HTTP.swift") }) == [

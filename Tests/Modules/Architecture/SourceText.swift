@@ -16,7 +16,7 @@
 // READ NEXT  ModuleTable.swift: which module may import which.
 
 struct SourceText {
-    /// Relative to the root folder of the checkout.
+    /// Relative to the root directory of the checkout.
     let path: String
     /// The lines of the file.
     let lines: [String]

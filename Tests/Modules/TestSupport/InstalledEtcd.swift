@@ -1,25 +1,26 @@
 // InstalledEtcd.swift: where the programs of etcd are that tests compare ours with.
 //
 // `Tests/run.sh all` installs them, and a test fails if its programs are missing. To compare with another version, change the
-// first of the two here, and the folder in Tests/Processes/harness/servers.py.
+// first of the two here, and the directory in Tests/Processes/harness/servers.py.
 
 internal import Foundation
 
 package struct InstalledEtcd: Hashable, Sendable, CustomStringConvertible {
     package let version: String
-    private let folder: String
+    private let directory: String
 
     /// The version that ours is compared with, from Debian 13.
     package static let reference = InstalledEtcd(
         version: "3.5.16",
-        folder: (ProcessInfo.processInfo.environment["ETCD_DEBIAN"] ?? checkout.appendingPathComponent(".debian").path)
+        directory: (ProcessInfo.processInfo.environment["ETCD_DEBIAN"]
+            ?? checkout.appendingPathComponent(".debian").path)
             + "/trixie/usr/bin")
     /// An older version, from Debian 12. It has no `etcdutl`.
-    package static let old = InstalledEtcd(version: "3.4.23", folder: "/usr/bin")
+    package static let old = InstalledEtcd(version: "3.4.23", directory: "/usr/bin")
 
-    package var server: String { folder + "/etcd" }
-    package var etcdctl: String { folder + "/etcdctl" }
-    package var etcdutl: String { folder + "/etcdutl" }
+    package var server: String { directory + "/etcd" }
+    package var etcdctl: String { directory + "/etcdctl" }
+    package var etcdutl: String { directory + "/etcdutl" }
     package var description: String { "etcd \(version)" }
 
     /// Removes the space after each comma between two values. Debian's JSON gateway writes it, unlike that of etcd itself.

@@ -7,25 +7,25 @@
 // Two things don't count as the latest unless there's nothing else: the final shutdown of the whole cluster, and requests from
 // the `load` command.
 //
-// READ NEXT  StepPicture.swift
+// READ NEXT  StepDiagram.swift
 
 import Identifiers
 import Trace
 package import TraceModel
 
-extension PictureRequest {
+extension DiagramRequest {
     /// Picks an episode by number, and returns the diagram that shows it. `kind` is the diagram that the user named.
-    package mutating func choose(episode number: Int, as kind: PictureKind) throws(PictureError) -> PictureKind {
+    package mutating func choose(episode number: Int, as kind: DiagramKind) throws(DiagramError) -> DiagramKind {
         let episodes = RunSummary(history).episodes
         guard let found = episodes.first(where: { $0.number == number }),
-            let own = PictureKind(rawValue: found.kind.rawValue)
+            let own = DiagramKind(rawValue: found.kind.rawValue)
         else {
-            throw PictureError(
+            throw DiagramError(
                 "there is no episode \(number); the timeline of this run has \(Lettering.counted(episodes.count, "episode"))"
             )
         }
         guard kind == own || kind == .timeline else {
-            throw PictureError(
+            throw DiagramError(
                 "episode \(number) belongs to `\(own.rawValue)`, not `\(kind.rawValue)`; the timeline shows the numbers"
             )
         }
@@ -34,7 +34,7 @@ extension PictureRequest {
     }
 
     /// Narrows the choice to a member or a key prefix. If the word could be either, it's the member.
-    package mutating func choose(subject word: String, for kind: PictureKind) throws(PictureError) {
+    package mutating func choose(subject word: String, for kind: DiagramKind) throws(DiagramError) {
         if kind == .election || kind == .replication || kind != .mvcc && !names.members(called: word).isEmpty {
             var named = Filter()
             named.members = [word]
@@ -65,7 +65,7 @@ extension PictureRequest {
 
     /// The arrival of the chosen write or read, and the last such request that was typed at a prompt. If there's only the typed
     /// one, no member recorded it.
-    func chosenRequest(_ kind: PictureKind) -> (arrival: Int?, typed: TypedRequest?) {
+    func chosenRequest(_ kind: DiagramKind) -> (arrival: Int?, typed: TypedRequest?) {
         if let episode { return (episode.firstEvent(in: history), nil) }
         // Lease renewals share their method with grants, so requests without a key count only if typed, or as a last resort.
         let (main, all): (Set<TraceMethod>, Set<TraceMethod>) =
@@ -92,7 +92,7 @@ extension PictureRequest {
     }
 
     /// The part of the run that a diagram needs in full detail, and the episode there.
-    package func focus(of kind: PictureKind) -> (time: ClosedRange<Int64>, episode: Episode?) {
+    package func focus(of kind: DiagramKind) -> (time: ClosedRange<Int64>, episode: Episode?) {
         let run = RunSummary(history)
         var found = episode
         if found == nil, kind == .election { found = chosen(among: run.elections)?.episode }

@@ -23,4 +23,4 @@
 //     Timeline      the overview of a whole run
 //     EventList     one line per event
 //
-// READ NEXT  Picture.swift
+// READ NEXT  Diagram.swift

@@ -8,7 +8,7 @@ import Identifiers
 import Trace
 import TraceModel
 
-/// What a picture of the whole cluster shows: the selected part of a history, and the selected members.
+/// What a diagram of the whole cluster shows: the selected part of a history, and the selected members.
 struct Excerpt: Sendable {
     let history: CausalHistory
     let names: MemberNames
@@ -24,7 +24,7 @@ struct Excerpt: Sendable {
     /// Begins with the number of events outside the selected part.
     var footnotes: Footnotes
 
-    init(_ request: PictureRequest) throws(PictureError) {
+    init(_ request: DiagramRequest) throws(DiagramError) {
         history = request.history
         names = request.names
         filter = request.filter
@@ -34,27 +34,27 @@ struct Excerpt: Sendable {
         lanes = Dictionary(uniqueKeysWithValues: members.enumerated().map { ($1, $0) })
         footnotes = Footnotes(history, names)
         footnotes.omit("earlier or later event", history.count - range.count)
-        if range.isEmpty { throw PictureError("no event in these traces matches the filter") }
+        if range.isEmpty { throw DiagramError("no event in these traces matches the filter") }
     }
 
     /// The third level draws only this many of the last steps.
     var stepLimit: Int { filter.showsAll ? .max : 60 }
     var events: Set<Int> { Set(history.order[range].map { Int($0) }) }
 
-    /// Throws if no log entry was selected, because `picture` would be empty.
-    func requireEntries(for picture: PictureKind) throws(PictureError) {
+    /// Throws if no log entry was selected, because `diagram` would be empty.
+    func requireEntries(for diagram: DiagramKind) throws(DiagramError) {
         guard selection?.indexes.isEmpty == true else { return }
-        throw PictureError(
-            "the selected requests have no log entries, because only writes do, so `\(picture.rawValue)` cannot show "
+        throw DiagramError(
+            "the selected requests have no log entries, because only writes do, so `\(diagram.rawValue)` cannot show "
                 + "them; use `timeline` or `read`")
     }
 }
 
-extension PictureRequest {
+extension DiagramRequest {
     /// Throws if the filter names keys that do not occur in the history.
-    package func requireKeys() throws(PictureError) { _ = try selection() }
+    package func requireKeys() throws(DiagramError) { _ = try selection() }
 
-    func selection() throws(PictureError) -> Selection? {
+    func selection() throws(DiagramError) -> Selection? {
         let selection = Selection(filter, in: history)
         guard selection?.isEmpty == true else { return selection }
         var words: [String] = []
@@ -62,7 +62,7 @@ extension PictureRequest {
         if !filter.keys.isEmpty {
             words.append("is about keys that begin with `\(filter.keys.joined(separator: "` or `"))`")
         }
-        throw PictureError("no request in these traces \(words.joined(separator: " and "))")
+        throw DiagramError("no request in these traces \(words.joined(separator: " and "))")
     }
 
     /// The requests that match the filter, newest first.
@@ -74,12 +74,12 @@ extension PictureRequest {
 
 extension Filter {
     /// The selected members, or all members if the filter names none.
-    func chosenMembers(_ names: MemberNames) throws(PictureError) -> [MemberID] {
+    func chosenMembers(_ names: MemberNames) throws(DiagramError) -> [MemberID] {
         var chosen: [MemberID] = []
         for text in members {
             let found = names.members(called: text)
             if found.isEmpty {
-                throw PictureError(
+                throw DiagramError(
                     "no member is called `\(text)` in these traces; the members are \(names.list(names.members))")
             }
             chosen += found

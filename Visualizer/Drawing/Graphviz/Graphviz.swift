@@ -23,7 +23,7 @@ package import Bytes
 internal import CGraphviz
 internal import Synchronization
 
-package enum PictureFormat: String, Hashable, Sendable, CaseIterable {
+package enum DiagramFormat: String, Hashable, Sendable, CaseIterable {
     case svg
     /// 144 dots per inch.
     case png
@@ -50,22 +50,22 @@ private let problems = Mutex<String>("")
 private let context = Mutex<UInt>(0)
 
 package enum Graphviz {
-    /// Renders a graph in the DOT language and appends the picture to `output`. The graph's attribute `layout` chooses
+    /// Renders a graph in the DOT language and appends the diagram to `output`. The graph's attribute `layout` chooses
     /// the layout engine; the default is `dot`.
     package static func render(
-        _ graph: String, as format: PictureFormat, into output: inout ByteBuffer
+        _ graph: String, as format: DiagramFormat, into output: inout ByteBuffer
     ) throws(GraphvizError) {
         // `failure` carries the error out of the closure. It is thrown after the lock has been released.
-        var picture = ByteBuffer()
+        var diagram = ByteBuffer()
         var failure: GraphvizError?
         context.withLock { address in
             do throws(GraphvizError) {
                 if address == 0 { address = try begin() }
-                try draw(graph, format, in: address, &picture)
+                try draw(graph, format, in: address, &diagram)
             } catch { failure = error }
         }
         if let failure { throw failure }
-        output.append(picture.view)
+        output.append(diagram.view)
     }
 
     private static func begin() throws(GraphvizError) -> UInt {
@@ -96,7 +96,7 @@ package enum Graphviz {
     }
 
     private static func draw(
-        _ text: String, _ format: PictureFormat, in address: UInt, _ output: inout ByteBuffer
+        _ text: String, _ format: DiagramFormat, in address: UInt, _ output: inout ByteBuffer
     ) throws(GraphvizError) {
         // Drop messages that an earlier rendering left.
         try? check("starting")

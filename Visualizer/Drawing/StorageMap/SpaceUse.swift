@@ -56,11 +56,12 @@ struct SpaceUse {
         ]
     }
 
-    /// The first two folders of a key, such as `/registry/pods/`. Without a folder, what comes before the first digit.
+    /// The first two directories of a key, such as `/registry/pods/`. Without a directory, what comes before the first
+    /// digit.
     private static func prefix(of key: ByteSlice) -> ByteSlice {
-        var (end, folders) = (0, 0)
-        for offset in 1..<key.count where folders < 2 && key[offset] == UInt8(ascii: "/") {
-            (end, folders) = (offset + 1, folders + 1)
+        var (end, directories) = (0, 0)
+        for offset in 1..<key.count where directories < 2 && key[offset] == UInt8(ascii: "/") {
+            (end, directories) = (offset + 1, directories + 1)
         }
         return key.prefix(end > 0 ? end : (1..<key.count).first { (48...57).contains(key[$0]) } ?? key.count)
     }

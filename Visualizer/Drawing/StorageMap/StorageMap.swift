@@ -3,7 +3,7 @@
 // A member keeps its data in a write-ahead log (WAL) and a B+tree database, both in binary formats. This module works
 // out where the WAL records and database pages are and what they contain, so that the visualizer can draw them:
 //
-//     member/wal/*.wal --LogReader--> LogMap ---+--> StoragePicture.swift    `visualizer storage`
+//     member/wal/*.wal --LogReader--> LogMap ---+--> StorageDiagram.swift    `visualizer storage`
 //     member/snap/db ----RawPages---> TreeMap --+--> DiskFilm.swift          the disk viewer in the browser
 //                                               '--> NamedBytes.swift        the bytes of one record or page
 //

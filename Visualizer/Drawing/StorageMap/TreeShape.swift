@@ -1,9 +1,9 @@
-// TreeShape.swift: the boxes of a picture of the tree.
+// TreeShape.swift: the boxes of a diagram of the tree.
 //
 // A node with few children gets a box for each. With more, each level below it becomes one box, so the number of boxes
 // stays small for a file of any size.
 //
-// READ NEXT  StoragePicture.swift
+// READ NEXT  StorageDiagram.swift
 
 import Diagrams
 
@@ -13,7 +13,7 @@ struct TreeShape {
     var isCorrupt = false
     var children: [TreeShape] = []
 
-    /// The width of the picture, in boxes.
+    /// The width of the diagram, in boxes.
     var leaves: Int { max(1, children.reduce(0) { $0 + $1.leaves }) }
 
     private static let mostLeaves = 8

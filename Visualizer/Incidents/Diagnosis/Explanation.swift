@@ -70,7 +70,7 @@ package struct Explanation {
         return lines.dropFirst().map { $0 + "\n" }.joined()
     }
 
-    /// A page that needs no other file, with a picture above the text.
+    /// A page that needs no other file, with a diagram above the text.
     package func html(title: String, svg: String) -> String {
         func escaped(_ text: String) -> String {
             text.map { ["<": "&lt;", ">": "&gt;", "&": "&amp;"][$0] ?? String($0) }.joined()

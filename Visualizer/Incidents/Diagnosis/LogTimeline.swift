@@ -37,7 +37,7 @@ extension Evidence {
     }
 
     /// Covers all logs, unless `window` limits it to these seconds since 1970.
-    package func timeline(_ filter: Filter, window: ClosedRange<Double>? = nil) throws(PictureError) -> Timeline {
+    package func timeline(_ filter: Filter, window: ClosedRange<Double>? = nil) throws(DiagramError) -> Timeline {
         let ids = Dictionary(
             uniqueKeysWithValues: laneNames.enumerated().map { ($1, MemberID(rawValue: UInt64($0 + 1))) })
         let start = window?.lowerBound ?? timedRuns.map(\.start).min() ?? 0
@@ -121,7 +121,7 @@ extension Evidence {
 
 extension Diagnosis {
     /// The timeline of the incident, with the evidence numbered as in the text.
-    package func picture() throws(PictureError) -> Canvas {
+    package func diagram() throws(DiagramError) -> Canvas {
         let clues = findings.flatMap(\.clues)
         let cited = clues.flatMap { [$0[0].time, $0[$0.count - 1].time] }.filter { $0 > 0 }
         let logged = evidence.runs.flatMap { [$0.start, $0.end] }.filter { $0 > 0 }
@@ -138,6 +138,6 @@ extension Diagnosis {
                 from: facts.members.map { $0.isEmpty ? "client" : $0 }.joined(separator: " "),
                 during: bursts.map { moment($0[0].time)...moment($0[$0.count - 1].time) })
         }
-        return timeline.picture(width: 80).canvas
+        return timeline.diagram(width: 80).canvas
     }
 }

@@ -51,7 +51,7 @@ extension String {
         }
     }
 
-    /// The part of a path before the folder `member`.
+    /// The part of a path before the directory `member`.
     fileprivate var dataDirectory: String? {
         let parts = split(separator: "/", omittingEmptySubsequences: false)
         return parts.lastIndex(of: "member").map { parts[..<$0].joined(separator: "/") }

@@ -1,9 +1,9 @@
 // Gathering.swift: finding out what each source is, and passing it to its reader.
 //
 //     -                                         standard input, as a log
-//     a folder with a database or a .wal file   a data directory, or its folder `member`
-//     any other folder                          all that it contains, except notes (.md) and hidden files
-//     .tar, .tar.*, .tgz, .xz                   unpacked into a temporary folder by the programs tar and xz
+//     a directory with a database or a .wal file   a data directory, or its directory `member`
+//     any other directory                          all that it contains, except notes (.md) and hidden files
+//     .tar, .tar.*, .tgz, .xz                   unpacked into a temporary directory by the programs tar and xz
 //     .gz                                       unpacked in memory
 //     .ndjson                                   a trace of this server
 //     .db, or a file that begins like bbolt's   a snapshot
@@ -67,9 +67,9 @@ extension Evidence {
     }
 
     private mutating func readFolder(_ path: String, shownAs file: String, depth: Int) throws {
-        func isMember(_ folder: String) -> Bool {
-            Self.exists(joinPath(folder, "snap/db"))
-                || ((try? Self.disk.list(joinPath(folder, "wal"))) ?? []).contains { $0.hasSuffix(".wal") }
+        func isMember(_ directoryPath: String) -> Bool {
+            Self.exists(joinPath(directoryPath, "snap/db"))
+                || ((try? Self.disk.list(joinPath(directoryPath, "wal"))) ?? []).contains { $0.hasSuffix(".wal") }
         }
         if let member = [joinPath(path, "member"), path].first(where: isMember) {
             return stores.append(try StoredData(database: joinPath(member, "snap/db"), member: member, file: file))
@@ -83,10 +83,10 @@ extension Evidence {
         throws
     {
         let temporary = ThisProcess.environment.first { $0.name == "TMPDIR" }?.value ?? "/tmp"
-        let folder = joinPath(temporary, "explain-\(ThisProcess.id)-\(SystemClock.monotonicNanoseconds)")
-        try Self.disk.createDirectory(folder, permissions: .privateDirectory)
-        defer { try? Self.disk.removeTree(folder) }
-        let target = name.isEmpty ? folder : joinPath(folder, name)
+        let directoryPath = joinPath(temporary, "explain-\(ThisProcess.id)-\(SystemClock.monotonicNanoseconds)")
+        try Self.disk.createDirectory(directoryPath, permissions: .privateDirectory)
+        defer { try? Self.disk.removeTree(directoryPath) }
+        let target = name.isEmpty ? directoryPath : joinPath(directoryPath, name)
         guard ChildProcess.wait(for: try ChildProcess.start(["sh", "-c", script, path, target], adding: [:])) == 0
         else {
             return unread.append("\(file) could not be unpacked")

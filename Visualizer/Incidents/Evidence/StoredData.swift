@@ -94,9 +94,9 @@ package struct StoredData {
     package func cite(_ text: String) -> [Fact] { [Fact(.measured, text, file: file, member: member)] }
 
     /// Throws only if the files are locked or forbidden. Corruption is evidence, not an error.
-    init(database: String, member folder: String?, file: String) throws(CommandFailure) {
+    init(database: String, member directory: String?, file: String) throws(CommandFailure) {
         self.file = file
-        isSnapshot = folder == nil
+        isSnapshot = directory == nil
         fileBytes = (try? FileSystem().status(of: database))?.size ?? 0
         var state = AppliedState()
         var readable: SavedDatabase?
@@ -115,19 +115,19 @@ package struct StoredData {
             let reason = failure.message.has("sha256") ? "its checksum is wrong" : failure.hint ?? failure.message
             databaseCorruption = reason.text(after: database + ", ", until: ".") ?? reason.cut(to: 200)
         } catch { databaseCorruption = "\(error)" }
-        guard let folder else { return }
+        guard let directory else { return }
         member = file
         // What the log has before a fault is still evidence.
-        try? read(log: joinPath(folder, "wal"))
-        startProblem = try problemAtStart(in: folder, readable, state)
+        try? read(log: joinPath(directory, "wal"))
+        startProblem = try problemAtStart(in: directory, readable, state)
     }
 
     /// Asks the code that starts a server. Its advice is left out, because it assumes that the others are healthy.
     private func problemAtStart(
-        in folder: String, _ database: SavedDatabase?, _ state: AppliedState
+        in directory: String, _ database: SavedDatabase?, _ state: AppliedState
     ) throws(CommandFailure) -> (reason: String, entry: String)? {
         let stored: StoredLog?
-        do { stored = try DataDirectory(memberDirectory: folder, on: FileSystem()).checkLog(against: state) } catch {
+        do { stored = try DataDirectory(memberDirectory: directory, on: FileSystem()).checkLog(against: state) } catch {
             guard let fault = error.fault else { throw CommandFailure(error.reason) }
             return problem(fault, error.reason)
         }

@@ -8,7 +8,7 @@
 // diagram or a web page. Failed transactions leave no revision, so they come from our members' traces instead:
 //
 //     KeyHistory --> Write --> Writers.swift: who?     --> Story --+--> StoryText.swift
-//                              Triggers.swift: why?          ^     +--> StoryPicture.swift --> StoryPage.swift
+//                              Triggers.swift: why?          ^     +--> StoryDiagram.swift --> StoryPage.swift
 //                              Sentences.swift: what?        |
 //     traces of our members --> Conflicts.swift -------------'
 //

@@ -1,6 +1,6 @@
 // Story.swift: the steps that are shown, and the notes about all others.
 //
-// This is the value that the text, the picture and the page show. They add nothing to it.
+// This is the value that the text, the diagram and the page show. They add nothing to it.
 //
 // RULES    Each write in the chosen revisions is either a step, or counted in a note.
 // READ NEXT  Folding.swift

@@ -1,6 +1,6 @@
 // StoryPage.swift: a story as a replay, in which the reader steps through the revisions.
 //
-// The page shows the picture and the current step: who wrote it and how we know, the changed fields, and the object
+// The page shows the diagram and the current step: who wrote it and how we know, the changed fields, and the object
 // as YAML. Steps.html has the controls. The style and Elements.js are those of the replay of traces, and that replay can
 // contain this page as one more view.
 
@@ -12,16 +12,16 @@ import Kubernetes
 import Replay
 
 extension Story {
-    /// `svg` is the rendered `picture`.
+    /// `svg` is the rendered `diagram`.
     package func html(svg: String) -> String {
-        let picture = svg.firstRange(of: "<svg").map { svg[$0.lowerBound...] } ?? ""
+        let diagram = svg.firstRange(of: "<svg").map { svg[$0.lowerBound...] } ?? ""
         var json = JSONWriter()
         json.value(.array(steps.map(data)))
         let data = json.finish()
         return """
             \(embeddedFile("Steps.html"))
             <style>\(ReplayPage.style)\(embeddedFile("Steps.css"))</style>
-            <template id="picture">\(picture)</template>
+            <template id="picture">\(diagram)</template>
             <script id="steps" type="application/json">\(data.view.lossyText.replacing("<", with: "\\u003c"))</script>
             <script type="module">\(ReplayPage.elements)\(embeddedFile("Steps.js"))</script>
 

@@ -5,7 +5,7 @@
 //     ●  │         281: kubectl creates Deployment web with 3 replicas
 //     ├╌▸○   281 ⇢ 282: the Deployment controller creates ReplicaSet web-65d8
 //
-// READ NEXT  StoryPicture.swift
+// READ NEXT  StoryDiagram.swift
 
 package import Diagrams
 

@@ -1,6 +1,6 @@
 // Write.swift: one change of one key, decoded, and the questions that the other files ask about it.
 //
-// RULES    The values of a Secret are never part of a story, because pictures and pages get passed around.
+// RULES    The values of a Secret are never part of a story, because diagrams and pages get passed around.
 // COST     Names and values are clipped here, so that no later code meets a long one. Hundreds of later writes can ask the
 //          same question about a write, which is why the answers that search its object are kept.
 // READ NEXT  Writers.swift

@@ -17,8 +17,8 @@ package import Diagrams
 package import TraceModel
 
 package struct DrawCommand {
-    package private(set) var kind = PictureKind.timeline
-    package private(set) var level = PictureLevel.plain
+    package private(set) var kind = DiagramKind.timeline
+    package private(set) var level = DiagramLevel.plain
     package private(set) var file: String?
     /// A member or a key.
     package private(set) var subject: String?
@@ -27,7 +27,7 @@ package struct DrawCommand {
     private var isFigureOnly = false
 
     package init(_ arguments: [String]) throws(Mistake) {
-        let named = arguments.first.flatMap { $0 == "key" ? .mvcc : PictureKind(rawValue: $0) }
+        let named = arguments.first.flatMap { $0 == "key" ? .mvcc : DiagramKind(rawValue: $0) }
         kind = named ?? .timeline
         for word in arguments.dropFirst(named == nil ? 0 : 1) { try take(word, isNamed: named != nil) }
         if arguments.first == "key", subject == nil { throw Mistake("name a key, such as `draw key color`") }
@@ -37,7 +37,7 @@ package struct DrawCommand {
     private mutating func take(_ word: String, isNamed: Bool) throws(Mistake) {
         // A key can look like a file name, so the first unknown word goes to the subject if the diagram takes keys.
         let mayBeKey = [.write, .read, .mvcc].contains(kind) && subject == nil && number == nil
-        if let option = PictureLevel(rawValue: word) {
+        if let option = DiagramLevel(rawValue: word) {
             level = option
         } else if word == "--figure" {
             isFigureOnly = true
@@ -54,19 +54,19 @@ package struct DrawCommand {
         } else if word.contains("." as Character) {
             throw Mistake("can't save as `\(word)`; give one file that ends in \(OutputFormat.diagramExtensions)")
         } else {
-            let kinds = PictureKind.allCases.map(\.rawValue).joined(separator: ", ")
+            let kinds = DiagramKind.allCases.map(\.rawValue).joined(separator: ", ")
             throw Mistake("`\(word)` is not an episode number, a time range such as 10-20, or one of \(kinds)")
         }
     }
 
     /// Builds the request to draw this diagram from `history`. Choosing an episode by number also sets `kind`.
-    package mutating func request(in history: CausalHistory) throws(PictureError) -> PictureRequest {
-        var request = PictureRequest(history)
+    package mutating func request(in history: CausalHistory) throws(DiagramError) -> DiagramRequest {
+        var request = DiagramRequest(history)
         (request.level, request.isAtPrompt, request.isFigureOnly) = (level, true, isFigureOnly)
         (request.filter.hiddenKeys, request.filter.time) = ([LoadRequest.prefix], time)
         if let number { kind = try request.choose(episode: number, as: kind) }
         if let subject { try request.choose(subject: subject, for: kind) }
-        if let reason = kind.rejection(of: request.filter) { throw PictureError(reason) }
+        if let reason = kind.rejection(of: request.filter) { throw DiagramError(reason) }
         return request
     }
 }

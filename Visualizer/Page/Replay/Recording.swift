@@ -28,7 +28,7 @@ struct Script: Sendable {
     private var steps: [Int]
     private let columns: [MemberID: Int]
 
-    init(_ request: PictureRequest, events: [Int]) {
+    init(_ request: DiagramRequest, events: [Int]) {
         history = request.history
         names = request.names
         narrator = Narrator(request)
@@ -91,8 +91,8 @@ struct Recording: Sendable {
 
     var count: Int { script.events.count }
 
-    init(_ request: PictureRequest, outline: CausalHistory?, isRingOnly: Bool) {
-        timeline = TimelineStrip(outline.map { PictureRequest($0) } ?? request, omissions: request.history.omissions)
+    init(_ request: DiagramRequest, outline: CausalHistory?, isRingOnly: Bool) {
+        timeline = TimelineStrip(outline.map { DiagramRequest($0) } ?? request, omissions: request.history.omissions)
         var chronicle = isRingOnly ? Chronicle(ofMembers: request.history) : Chronicle(request.history)
         script = Script(request, events: chronicle.remainingEvents)
         title = request.title

@@ -41,7 +41,7 @@ package struct Replay: Sendable {
     /// its own controls. If the history is an excerpt, the timeline comes from `outline`. `isRingOnly` skips the data
     /// that only the detailed views need, which is most of the work.
     package init(
-        _ request: PictureRequest, predicts: Bool = false, otherFuture: PictureRequest? = nil,
+        _ request: DiagramRequest, predicts: Bool = false, otherFuture: DiagramRequest? = nil,
         outline: CausalHistory? = nil, isRingOnly: Bool = false
     ) {
         title = request.title ?? "Replay of " + request.names.members.map { request.names[$0] }.joined(separator: " ")

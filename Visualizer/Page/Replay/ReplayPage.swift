@@ -1,4 +1,4 @@
-// ReplayPage.swift: the page of a replay, assembled from the files in the folder ReplayPage.
+// ReplayPage.swift: the page of a replay, assembled from the files in the directory ReplayPage.
 //
 // The JavaScript is not translated or bundled. Each file is a module, and an import map gives the browser its text as a
 // `data:` address, so the modules import each other by their file names although there is only one file.

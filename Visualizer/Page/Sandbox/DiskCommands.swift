@@ -50,9 +50,9 @@ extension Sandbox {
 
     /// `file` is `db`, or `log` for the newest file of the log.
     private func read(_ range: Range<Int>, of file: String, at id: MemberID) throws(Mistake) -> (String, ByteSlice) {
-        let (disk, folder) = (cluster.member(id).disk, SimulatedMember.logPath)
-        let newest = (try? disk.list(folder))?.last { $0.hasSuffix(".wal") } ?? ""
-        let path = file == "log" ? joinPath(folder, newest) : SimulatedMember.databasePath
+        let (disk, directory) = (cluster.member(id).disk, SimulatedMember.logPath)
+        let newest = (try? disk.list(directory))?.last { $0.hasSuffix(".wal") } ?? ""
+        let path = file == "log" ? joinPath(directory, newest) : SimulatedMember.databasePath
         let bytes = (try? disk.contents(of: path, limit: .max)) ?? ByteSlice()
         guard range.upperBound <= bytes.count else {
             throw Mistake("this file has only \(bytes.count) bytes, or \(bytes.count / LogMap.sectorBytes) sectors")

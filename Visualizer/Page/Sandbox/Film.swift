@@ -1,7 +1,7 @@
 // Film.swift: what the page shows of a run: the data of a replay, and what the client has sent and printed.
 //
 // A run can last for hours, so the trace keeps only the last seconds completely. Of older events it keeps those that
-// still matter for the picture. Their number depends on the entries of the log and on the elections, not on the time.
+// still matter for the diagram. Their number depends on the entries of the log and on the elections, not on the time.
 //
 // This is the last file of the module.
 
@@ -31,7 +31,7 @@ extension Sandbox {
         var json = JSONWriter(escaping: .asGo)
         json.beginObject()
         json.key("replay")
-        var request = PictureRequest(history, title: "The cluster in this tab")
+        var request = DiagramRequest(history, title: "The cluster in this tab")
         request.history.typedRequests = typedRequests
         request.history.detailed = Int64(cluster.now - Self.memory) * 1_000_000...Int64.max
         json.raw(json: Replay(request).json)

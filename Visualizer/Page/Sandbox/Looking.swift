@@ -1,6 +1,6 @@
 // Looking.swift: the commands `draw` and `logs`, which show what has just happened.
 //
-// The trace has all messages only of the last seconds (Film.swift). A picture of an earlier event would lack them, so
+// The trace has all messages only of the last seconds (Film.swift). A diagram of an earlier event would lack them, so
 // it is refused. The timeline and the diagram of the keys need no messages.
 //
 // READ NEXT  Film.swift
@@ -22,8 +22,8 @@ extension Sandbox {
         if command.file != nil { throw refusal }
         var history = history
         history.typedRequests = typedRequests
-        var request: PictureRequest
-        do throws(PictureError) { request = try command.request(in: history) } catch { throw Mistake(error.reason) }
+        var request: DiagramRequest
+        do throws(DiagramError) { request = try command.request(in: history) } catch { throw Mistake(error.reason) }
 
         let kind = command.kind
         let limit = Int64(cluster.now - Self.memory) * 1_000_000
@@ -53,7 +53,7 @@ extension Sandbox {
     /// `logs`. Log files are written by the server around a member, so a simulated member has only its events.
     func showEvents(of members: [MemberID]) throws(Mistake) {
         let history = history
-        var request = PictureRequest(history, title: "A simulated member has no log file. These are the last events.")
+        var request = DiagramRequest(history, title: "A simulated member has no log file. These are the last events.")
         request.filter.members = members.map(cluster.name)
         let own = history.shown().filter { members.isEmpty || members.contains(history.record(at: $0.event).member) }
         // The last event of a member that is down or paused can be old.
@@ -63,8 +63,8 @@ extension Sandbox {
         print(try text(of: .timeline, request))
     }
 
-    private func text(of kind: PictureKind, _ request: PictureRequest) throws(Mistake) -> String {
-        do throws(PictureError) {
+    private func text(of kind: DiagramKind, _ request: DiagramRequest) throws(Mistake) -> String {
+        do throws(DiagramError) {
             return try kind.draw(request, width: Self.columns).text.plain
         } catch {
             throw Mistake(error.reason)

@@ -1,6 +1,6 @@
 // DrawingStorage.swift: the command `storage`.
 //
-//     a data directory or a snapshot --> StorageMap --> text or picture
+//     a data directory or a snapshot --> StorageMap --> text or diagram
 //
 // It changes no file. Like `etcdutl`, it refuses the database of a running server, whose pages change during the walk.
 
@@ -29,7 +29,7 @@ extension Visualizer {
         var output = ByteBuffer()
         switch options.format ?? .txt {
         case .txt: output.append(printed(map.text(width: textWidth(options)), options))
-        case let format: output = try encoded(map.picture, as: format)
+        case let format: output = try encoded(map.diagram, as: format)
         }
         try write(output.view, options)
     }

@@ -1,6 +1,6 @@
 // Explaining.swift: the commands that read server logs: `explain`, and `timeline` for a cluster without traces.
 //
-//     sources, --endpoints --> Evidence --> Diagnosis --+--> text, or html with the picture
+//     sources, --endpoints --> Evidence --> Diagnosis --+--> text, or html with the diagram
 //                                                       '--> canvas --Graphviz--> svg, png, pdf
 //
 // The exit code is the outcome, so that a script cannot mistake "cannot tell" for "healthy".
@@ -23,7 +23,7 @@ extension Visualizer {
         guard let evidence = try? evidence(options), evidence.hasTimeline else { throw failure }
         var timeline = try drawing { try evidence.timeline(options.filter) }
         timeline.title = options.title ?? timeline.title
-        try write(timeline.picture(width: textWidth(options), isFigureOnly: options.isFigureOnly), options)
+        try write(timeline.diagram(width: textWidth(options), isFigureOnly: options.isFigureOnly), options)
     }
 
     static func explain(_ options: Options) throws(Failure) {
@@ -36,9 +36,9 @@ extension Visualizer {
             output.append((special ?? diagnosis.explanation).text(width: max(width, 40)))
         case _ where special != nil: throw Failure(reason: "a key or a difference is explained only as text", code: 2)
         case .html:
-            let picture = try encoded(drawing(diagnosis.picture), as: .svg)
-            output.append(diagnosis.explanation.html(title: diagnosis.title, svg: picture.view.lossyText))
-        case let format: output = try encoded(drawing(diagnosis.picture), as: format)
+            let diagram = try encoded(drawing(diagnosis.diagram), as: .svg)
+            output.append(diagnosis.explanation.html(title: diagnosis.title, svg: diagram.view.lossyText))
+        case let format: output = try encoded(drawing(diagnosis.diagram), as: format)
         }
         try write(output.view, options)
         guard special == nil else { return }

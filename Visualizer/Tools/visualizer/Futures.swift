@@ -23,9 +23,9 @@ extension Visualizer {
     /// Runs a scenario, and again if an event is to be skipped. Reports the commands of the script that fail then.
     static func runs(
         of demo: KnownScenario, _ options: Options
-    ) throws(Failure) -> (original: PictureRequest, changed: PictureRequest?) {
+    ) throws(Failure) -> (original: DiagramRequest, changed: DiagramRequest?) {
         let (first, seed) = (WhatIf(), options.seed)
-        let original = PictureRequest(
+        let original = DiagramRequest(
             try play(demo, seed: seed, whatIf: first), filter: options.filter, title: options.title ?? demo.title)
         guard let event = options.skippedEvent else { return (original, nil) }
         guard let second = first.skipping(event) else {
@@ -36,6 +36,6 @@ extension Visualizer {
         for surprise in second.surprises { StandardStream.error.write("visualizer: without \(event), \(surprise)\n") }
         // In a replay, the titles tell the two futures apart.
         let title = (options.format == .html ? nil : options.title) ?? "What if: \(demo.name) without \(event)"
-        return (original, PictureRequest(history, filter: options.filter, title: title))
+        return (original, DiagramRequest(history, filter: options.filter, title: title))
     }
 }

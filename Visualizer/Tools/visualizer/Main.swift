@@ -1,6 +1,6 @@
 // Main.swift: from the command line to the output.
 //
-//     --from files ----.                                   .--PictureKind--> text (txt)
+//     --from files ----.                                   .--DiagramKind--> text (txt)
 //                      +--HistoryLoader--> CausalHistory --+            '--> canvas --> dot --Graphviz--> svg, png, pdf
 //     demo --Scenario--'                                   |--Replay--> html
 //                                                          '--> trace lines (ndjson), TLAExport (tla), Exports
@@ -52,14 +52,14 @@ enum Visualizer {
         case .help: StandardStream.output.write(Options.help)
         case .demoList:
             for demo in KnownScenario.all {
-                StandardStream.output.write(TextPage.fitted(demo.name, 21) + "\(demo.title) (\(demo.picture))\n")
+                StandardStream.output.write(TextPage.fitted(demo.name, 21) + "\(demo.title) (\(demo.diagram))\n")
             }
         case .ruleList: listRules()
         case .withoutRule(let name): try show(without: name, options)
         case .demo(let name): try show(demo: name, options)
-        case .picture(let kind): try draw(kind, options)
+        case .diagram(let kind): try draw(kind, options)
         case .replay:
-            try replay(PictureRequest(try load(options.sources), filter: options.filter, title: options.title), options)
+            try replay(DiagramRequest(try load(options.sources), filter: options.filter, title: options.title), options)
         case .messageList: StandardStream.output.write(Catalogue.page)
         case .explain: try explain(options)
         case .kubernetes: try tellKubernetes(options)
@@ -114,10 +114,10 @@ enum Visualizer {
         if options.listsEvents { return try listEvents(of: demo, seed: options.seed) }
         let runs = try runs(of: demo, options)
         let (format, request) = (options.format ?? .txt, runs.changed ?? runs.original)
-        guard format.isPicture else { return try export(request.history, format, options) }
+        guard format.isDiagram else { return try export(request.history, format, options) }
         if format == .html { return try replay(runs.original, otherFuture: runs.changed, options) }
-        let usual = options.episode == nil ? PictureKind(rawValue: demo.picture) : nil
-        try draw(options.picture ?? usual ?? .timeline, request, options)
+        let usual = options.episode == nil ? DiagramKind(rawValue: demo.diagram) : nil
+        try draw(options.diagram ?? usual ?? .timeline, request, options)
     }
 
     /// Runs a scenario. Its trace is written and read as lines, in the same way as the traces of real members.
@@ -140,7 +140,7 @@ enum Visualizer {
 
     // MARK: Output
 
-    private static func draw(_ kind: PictureKind, _ options: Options) throws(Failure) {
+    private static func draw(_ kind: DiagramKind, _ options: Options) throws(Failure) {
         let isOverview =
             kind == .timeline && options.episode == nil && options.level != .details
             && !kind.needsDetails(for: options.filter)
@@ -149,14 +149,14 @@ enum Visualizer {
             guard isOverview else { throw error }
             return try drawLogs(options, else: error)
         }
-        var request = PictureRequest(history, filter: options.filter, title: options.title)
+        var request = DiagramRequest(history, filter: options.filter, title: options.title)
         if kind != .mvcc, kind != .timeline || options.episode != nil, options.filter.request == nil {
             request.filter.hiddenKeys = [LoadRequest.prefix]
         }
         try draw(kind, request, options)
     }
 
-    private static func draw(_ named: PictureKind, _ request: PictureRequest, _ options: Options) throws(Failure) {
+    private static func draw(_ named: DiagramKind, _ request: DiagramRequest, _ options: Options) throws(Failure) {
         var (kind, request) = (named, request)
         if let number = options.episode {
             kind = try drawing { try request.choose(episode: number, as: named) }
@@ -170,22 +170,22 @@ enum Visualizer {
             throw Failure(reason: "--lecture draws a whole episode, and not a timeline or a filtered part", code: 2)
         }
         (request.level, request.isFigureOnly) = (needsDetails ? .details : options.level, options.isFigureOnly)
-        // A short picture begins with its answer, and not with the title of a scenario.
+        // A short diagram begins with its answer, and not with the title of a scenario.
         if request.level != .details { request.title = options.title }
         try write(drawing { try kind.draw(request, width: textWidth(options)) }, options)
     }
 
-    /// Turns a `PictureError` into a failure of the program.
+    /// Turns a `DiagramError` into a failure of the program.
     static func drawing<Value>(_ body: () throws -> Value) throws(Failure) -> Value {
         do { return try body() } catch { throw Failure(reason: "\(error)") }
     }
 
-    static func write(_ picture: Picture, _ options: Options) throws(Failure) {
+    static func write(_ diagram: Diagram, _ options: Options) throws(Failure) {
         var output = ByteBuffer()
         switch options.format ?? .txt {
-        case .txt: output.append(printed(picture.text, options))
-        case .mermaid: output.append(try drawing(picture.mermaidSource))
-        case let format: output = try encoded(picture.canvas, as: format)
+        case .txt: output.append(printed(diagram.text, options))
+        case .mermaid: output.append(try drawing(diagram.mermaidSource))
+        case let format: output = try encoded(diagram.canvas, as: format)
         }
         try write(output.view, options)
     }
@@ -216,7 +216,7 @@ enum Visualizer {
         return output
     }
 
-    static func replay(_ request: PictureRequest, otherFuture: PictureRequest? = nil, _ options: Options)
+    static func replay(_ request: DiagramRequest, otherFuture: DiagramRequest? = nil, _ options: Options)
         throws(Failure)
     {
         do { try request.requireKeys() } catch { throw Failure(reason: error.reason) }
@@ -225,7 +225,7 @@ enum Visualizer {
         try write(output.view, options)
     }
 
-    private static func rendered(_ canvas: Canvas, _ format: PictureFormat) throws(Failure) -> ByteBuffer {
+    private static func rendered(_ canvas: Canvas, _ format: DiagramFormat) throws(Failure) -> ByteBuffer {
         var output = ByteBuffer()
         do { try Graphviz.render(canvas.dot, as: format, into: &output) } catch {
             throw Failure(reason: "\(error)")

@@ -1,6 +1,6 @@
 // TellingKubernetes.swift: the command `kubernetes`.
 //
-//     a snapshot, a data directory or --endpoints --> KeyHistory --+--> Story --> text, picture or page
+//     a snapshot, a data directory or --endpoints --> KeyHistory --+--> Story --> text, diagram or page
 //     --traces --> the comparisons that failed --------------------'
 
 import Bytes
@@ -27,9 +27,9 @@ extension Visualizer {
         switch options.format ?? .txt {
         case .txt: output.append(printed(story.text(width: textWidth(options)), options))
         case .html:
-            let svg = try encoded(story.picture, as: .svg)
+            let svg = try encoded(story.diagram, as: .svg)
             output.append(story.html(svg: svg.view.lossyText))
-        case let format: output = try encoded(story.picture, as: format)
+        case let format: output = try encoded(story.diagram, as: format)
         }
         try write(output.view, options)
     }

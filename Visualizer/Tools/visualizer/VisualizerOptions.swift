@@ -19,7 +19,7 @@ struct UsageError: Error {
 struct Options {
     enum Command {
         case help
-        case picture(PictureKind)
+        case diagram(DiagramKind)
         case demo(String)
         case demoList
         case ruleList
@@ -47,10 +47,10 @@ struct Options {
     var stepsInput: String?
     var stepsOutput: String?
     var redacts = false
-    var picture: PictureKind?
+    var diagram: DiagramKind?
     var title: String?
     var predicts = false
-    var level = PictureLevel.plain
+    var level = DiagramLevel.plain
     var episode: Int?
     /// The member or key whose latest episode is drawn.
     var subject: String?
@@ -150,10 +150,10 @@ struct Options {
             }
             color = value
         case "--picture":
-            guard let kind = PictureKind(rawValue: value) else {
-                throw UsageError("unknown picture `\(value)`; use \(Self.pictures)")
+            guard let kind = DiagramKind(rawValue: value) else {
+                throw UsageError("unknown picture `\(value)`; use \(Self.diagrams)")
             }
-            picture = kind
+            diagram = kind
         default: throw UsageError("unknown option `\(option)`")
         }
     }
@@ -175,7 +175,7 @@ struct Options {
         ]
         guard let verb = names.first else {
             if given.isEmpty { return }
-            throw UsageError("a command is missing: \(Self.pictures), replay, explain, demo or export")
+            throw UsageError("a command is missing: \(Self.diagrams), replay, explain, demo or export")
         }
         switch verb {
         case "demo" where isList:
@@ -225,10 +225,10 @@ struct Options {
             allowed.formUnion(["--width", "--color"])
         case "help": return
         default:
-            guard let kind = Int(verb) == nil ? PictureKind(rawValue: verb) : .timeline else {
-                throw UsageError("unknown command `\(verb)`; use \(Self.pictures), replay, explain, demo or export")
+            guard let kind = Int(verb) == nil ? DiagramKind(rawValue: verb) : .timeline else {
+                throw UsageError("unknown command `\(verb)`; use \(Self.diagrams), replay, explain, demo or export")
             }
-            command = .picture(kind)
+            command = .diagram(kind)
             if episode != nil, names != [kind.rawValue] { throw UsageError("choose an episode only once") }
             if kind != .mvcc, let number = Int(names[names.count - 1]) {
                 episode = number
@@ -241,7 +241,7 @@ struct Options {
             throw UsageError("`\(verb)` does not support \(other)")
         }
         if ["demo", "explain", "kubernetes", "storage"].contains(verb) { return }
-        if let extra = names.dropFirst(PictureKind(rawValue: verb) == nil || sources.isEmpty ? 1 : 2).first {
+        if let extra = names.dropFirst(DiagramKind(rawValue: verb) == nil || sources.isEmpty ? 1 : 2).first {
             throw UsageError("unexpected argument `\(extra)`; name traces with --from")
         }
         if sources.isEmpty { throw UsageError("`\(verb)` needs traces: --from FILE-OR-DIRECTORY...") }
@@ -258,7 +258,7 @@ struct Options {
     }
 
     private static func list(_ words: [String]) -> String { words.joined(separator: ", ") }
-    private static var pictures: String { list(PictureKind.allCases.map(\.rawValue)) }
+    private static var diagrams: String { list(DiagramKind.allCases.map(\.rawValue)) }
 
     static let help = """
         visualizer: draws what happened in a cluster, from the traces of its members
@@ -296,7 +296,7 @@ struct Options {
                                                     --redact replaces keys and values with numbers
 
         PICTURE
-        \(PictureKind.allCases.map { "  " + TextPage.fitted($0.rawValue, 12) + $0.about }.joined(separator: "\n"))
+        \(DiagramKind.allCases.map { "  " + TextPage.fitted($0.rawValue, 12) + $0.about }.joined(separator: "\n"))
 
         OPTIONS
           --format svg|png|pdf|dot|txt    the default is txt; demo can also write html (a replay) and the formats of export

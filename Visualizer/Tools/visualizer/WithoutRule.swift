@@ -4,7 +4,7 @@
 // its steps. An HTML replay shows everything the members recorded, with and without the rule, while an exported trace
 // has only the run without it.
 //
-// READ NEXT  DisasterPicture.swift
+// READ NEXT  DisasterDiagram.swift
 
 import Bytes
 import Diagrams
@@ -28,9 +28,9 @@ extension Visualizer {
             if let path = options.stepsInput { try loadDisaster(rule, from: path) } else {
                 try findDisaster(rule, options)
             }
-        func future(keepingRule: Bool) -> PictureRequest {
+        func future(keepingRule: Bool) -> DiagramRequest {
             let title = "\(keepingRule ? "With" : "Without") the rule \(name)"
-            return PictureRequest(history(of: disaster.trace(keepingRule: keepingRule), named: name), title: title)
+            return DiagramRequest(history(of: disaster.trace(keepingRule: keepingRule), named: name), title: title)
         }
         switch options.format ?? .txt {
         case .txt:
@@ -38,9 +38,9 @@ extension Visualizer {
             output.append(disaster.text(width: options.width ?? 100))
             try write(output.view, options)
         case .html: try replay(future(keepingRule: false), otherFuture: future(keepingRule: true), options)
-        case let format where format.isPicture:
-            let picture = try encoded(DisasterPicture(disaster).canvas, as: format)
-            try write(picture.view, options)
+        case let format where format.isDiagram:
+            let diagram = try encoded(DisasterDiagram(disaster).canvas, as: format)
+            try write(diagram.view, options)
         case let format: try export(future(keepingRule: false).history, format, options)
         }
     }

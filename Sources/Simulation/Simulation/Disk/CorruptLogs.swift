@@ -82,18 +82,18 @@ extension Cluster {
     package func startWithCorruptLog(_ id: MemberID) {
         let member = self.member(id)
         guard broken == nil, !member.isUp, !member.wasRemoved else { return }
-        let folders = ["/data/member/wal", "/data/member/snap"]
+        let subdirectories = ["/data/member/wal", "/data/member/snap"]
         let intactDisk = member.disk.afterCrash(.killed, random: &random)
         member.disk.crashAt(point: .max)
         do throws(DiskError) {
-            guard try member.lastSyncs.corrupt(logIn: folders[0], on: member.disk, random: &random) else {
+            guard try member.lastSyncs.corrupt(logIn: subdirectories[0], on: member.disk, random: &random) else {
                 return start(id)
             }
             counts[.corruptLogs] += 1
-            let before = try member.disk.files(in: folders)
+            let before = try member.disk.files(in: subdirectories)
             guard let refusal = tryToStart(member) else { return }
             if refusal.hasForgotten { return fail(.recoveryKeepsWhatWasSynced, "member \(id): \(refusal)") }
-            guard try member.disk.files(in: folders) == before else {
+            guard try member.disk.files(in: subdirectories) == before else {
                 return fail(.refusedStartsChangeNothing, "member \(id) has changed its files, although \(refusal)")
             }
         } catch { preconditionFailure("the simulated disk of member \(id) has failed: \(error)") }

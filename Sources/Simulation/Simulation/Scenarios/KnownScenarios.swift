@@ -15,7 +15,7 @@ package struct KnownScenario: Hashable, Sendable {
     /// Its title, in the list of scenarios and above the diagram.
     package let title: String
     /// The name of the diagram that shows it best.
-    package let picture: String
+    package let diagram: String
     /// Its commands (ScenarioCommands.swift).
     package let script: String
 
@@ -27,7 +27,7 @@ package struct KnownScenario: Hashable, Sendable {
     /// All scenarios, in the order in which a newcomer should see them.
     package static let all: [KnownScenario] = [
         KnownScenario(
-            name: "election", title: "Election: one of three members becomes leader", picture: "election",
+            name: "election", title: "Election: one of three members becomes leader", diagram: "election",
             script: """
                 members n1 n2 n3
                 elect n1
@@ -35,7 +35,7 @@ package struct KnownScenario: Hashable, Sendable {
                 expect leader n1
                 """),
         KnownScenario(
-            name: "plain-election", title: "Election without pre-votes, as in the Raft paper", picture: "election",
+            name: "plain-election", title: "Election without pre-votes, as in the Raft paper", diagram: "election",
             script: """
                 option prevote off
                 option checkquorum off
@@ -45,7 +45,7 @@ package struct KnownScenario: Hashable, Sendable {
                 expect leader n1
                 """),
         KnownScenario(
-            name: "leader-dies", title: "The leader crashes and another member is elected", picture: "election",
+            name: "leader-dies", title: "The leader crashes and another member is elected", diagram: "election",
             script: """
                 members n1 n2 n3
                 elect n1
@@ -61,7 +61,7 @@ package struct KnownScenario: Hashable, Sendable {
                 """),
         KnownScenario(
             name: "split-vote", title: "A split vote: two candidates, two votes each, then a second election",
-            picture: "election",
+            diagram: "election",
             script: """
                 option prevote off
                 option checkquorum off
@@ -76,7 +76,7 @@ package struct KnownScenario: Hashable, Sendable {
                 """),
         KnownScenario(
             name: "vote-survives-crash", title: "A vote survives a crash: no member votes twice in a term",
-            picture: "election",
+            diagram: "election",
             script: """
                 option prevote off
                 option checkquorum off
@@ -93,7 +93,7 @@ package struct KnownScenario: Hashable, Sendable {
                 """),
         KnownScenario(
             name: "prevote", title: "Pre-votes: a member that reconnects does not disturb the leader",
-            picture: "election",
+            diagram: "election",
             script: """
                 members n1 n2 n3
                 elect n1
@@ -106,7 +106,7 @@ package struct KnownScenario: Hashable, Sendable {
                 """),
         KnownScenario(
             name: "minority-leader", title: "A partition: the leader in the minority commits nothing and steps down",
-            picture: "election",
+            diagram: "election",
             script: """
                 members n1 n2 n3 n4 n5
                 elect n1
@@ -122,7 +122,7 @@ package struct KnownScenario: Hashable, Sendable {
                 expect leader n3
                 """),
         KnownScenario(
-            name: "transfer", title: "Leadership transfer: the leader chooses its successor", picture: "election",
+            name: "transfer", title: "Leadership transfer: the leader chooses its successor", diagram: "election",
             script: """
                 members n1 n2 n3
                 elect n1
@@ -135,7 +135,7 @@ package struct KnownScenario: Hashable, Sendable {
                 run 20
                 """),
         KnownScenario(
-            name: "replication", title: "Log replication: three writes reach all three logs", picture: "replication",
+            name: "replication", title: "Log replication: three writes reach all three logs", diagram: "replication",
             script: """
                 option prevote off
                 option checkquorum off
@@ -150,7 +150,7 @@ package struct KnownScenario: Hashable, Sendable {
                 expect x=3 on n1 n2 n3
                 """),
         KnownScenario(
-            name: "follower-repair", title: "Log replication: repairing a log that diverged", picture: "replication",
+            name: "follower-repair", title: "Log replication: repairing a log that diverged", diagram: "replication",
             script: """
                 option checkquorum off
                 members n1 n2 n3
@@ -173,7 +173,7 @@ package struct KnownScenario: Hashable, Sendable {
                 """),
         KnownScenario(
             name: "slow-disk", title: "A slow disk: the leader commits an entry before its own disk has it",
-            picture: "replication",
+            diagram: "replication",
             script: """
                 members n1 n2 n3
                 elect n1
@@ -187,7 +187,7 @@ package struct KnownScenario: Hashable, Sendable {
                 """),
         KnownScenario(
             name: "snapshot", title: "A snapshot for a follower that needs entries no longer in the log",
-            picture: "replication",
+            diagram: "replication",
             script: """
                 snapshots every 5
                 members n1 n2 n3
@@ -204,7 +204,7 @@ package struct KnownScenario: Hashable, Sendable {
                 """),
         KnownScenario(
             name: "add-and-remove", title: "Single membership changes: one member joins, another leaves",
-            picture: "election",
+            diagram: "election",
             script: """
                 members n1 n2 n3
                 elect n1
@@ -220,7 +220,7 @@ package struct KnownScenario: Hashable, Sendable {
                 expect voters n1 n3 n4
                 """),
         KnownScenario(
-            name: "joint-consensus", title: "Joint consensus: two members are replaced at once", picture: "election",
+            name: "joint-consensus", title: "Joint consensus: two members are replaced at once", diagram: "election",
             script: """
                 members n1 n2 n3
                 elect n1
@@ -234,7 +234,7 @@ package struct KnownScenario: Hashable, Sendable {
                 expect voters n1 n4 n5
                 """),
         KnownScenario(
-            name: "read-index", title: "ReadIndex: a linearizable read through a follower", picture: "read",
+            name: "read-index", title: "ReadIndex: a linearizable read through a follower", diagram: "read",
             script: """
                 members n1 n2 n3
                 elect n1

@@ -3,8 +3,8 @@
 //     kubectl --> API server --> n1, n2, n3          the controllers, the scheduler and a pretend node use the API server, too
 //
 // The script Tutorials/scripts/control-plane starts the programs, and you can run it by hand on any etcd. They keep nothing but
-// certificates and logs, in the folder `kubernetes` of the cluster, so they simply end with the prompt. With the same
-// tag, the next control plane finds all objects in etcd again.
+// certificates and logs, in the directory `kubernetes` of the cluster, so they simply end with the prompt. With the
+// same tag, the next control plane finds all objects in etcd again.
 //
 // READ NEXT  Tutorials/scripts/control-plane
 
@@ -19,7 +19,7 @@ struct ControlPlane {
 
     private var directory: String { joinPath(cluster.directory, "kubernetes") }
     private var logFile: String { joinPath(directory, "log") }
-    /// Contains the path of the folder with the programs of Kubernetes.
+    /// Contains the path of the directory with the programs of Kubernetes.
     private var programsFile: String { joinPath(directory, "programs") }
     /// No member has this port (Ports.swift).
     private var port: Int { cluster.port + 50 }
@@ -70,12 +70,12 @@ struct ControlPlane {
         _ = wait(upTo: 30_000_000_000, endsWithInterrupt: false) { ChildProcess.hasEnded(process) }
     }
 
-    /// A file of the folder `Tutorials/scripts`, which is above this program in a checkout and in an archive.
+    /// A file of the directory `Tutorials/scripts`, which is above this program in a checkout and in an archive.
     private static func script(_ name: String) throws(Problem) -> String {
-        var folder = ThisProcess.executable
-        while folder != "/" && folder != "." {
-            folder = parentPath(of: folder)
-            let path = joinPath(folder, "Tutorials/scripts/\(name)")
+        var ancestor = ThisProcess.executable
+        while ancestor != "/" && ancestor != "." {
+            ancestor = parentPath(of: ancestor)
+            let path = joinPath(ancestor, "Tutorials/scripts/\(name)")
             if FileSystem().contains(path) { return path }
         }
         throw Problem(

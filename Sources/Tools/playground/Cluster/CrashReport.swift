@@ -1,6 +1,6 @@
 // CrashReport.swift: adds the end of a killed member to its trace.
 //
-// A member that is killed cannot record its own crash. The program that killed it adds the event, because a picture
+// A member that is killed cannot record its own crash. The program that killed it adds the event, because a diagram
 // would otherwise show the member as idle. The names of trace files contain the member's ID, the number of its run, and
 // the number of the file in this run. The event goes into a new file after the last one:
 //

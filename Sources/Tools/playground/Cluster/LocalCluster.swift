@@ -50,12 +50,12 @@ struct Cluster: Sendable {
 
     /// An existing cluster. Nil if no cluster has this name.
     init?(named name: String) {
-        let folder = FileSystem()
-        guard let line = folder.lines(of: joinPath(Self.directory(of: name), "port"))?.first, let port = Int(line)
+        let fileSystem = FileSystem()
+        guard let line = fileSystem.lines(of: joinPath(Self.directory(of: name), "port"))?.first, let port = Int(line)
         else { return nil }
         self.name = name
         self.port = port
-        hasTLS = folder.contains(joinPath(Self.directory(of: name), "certificate.pem"))
+        hasTLS = fileSystem.contains(joinPath(Self.directory(of: name), "certificate.pem"))
     }
 
     /// All clusters, running or not.
@@ -145,9 +145,9 @@ struct Cluster: Sendable {
     /// Sorted by number.
     var members: [Member] {
         let disk = FileSystem()
-        let folders = (try? disk.list(directory)) ?? []
-        return folders.compactMap { folder in
-            guard folder.hasPrefix("n"), let number = Int(folder.dropFirst()) else { return nil }
+        let subdirectories = (try? disk.list(directory)) ?? []
+        return subdirectories.compactMap { subdirectory in
+            guard subdirectory.hasPrefix("n"), let number = Int(subdirectory.dropFirst()) else { return nil }
             let member = Member(number, of: self)
             return disk.contains(member.commandFile) ? member : nil
         }.sorted { $0.number < $1.number }
@@ -160,8 +160,8 @@ struct Cluster: Sendable {
 
     /// The number of the next member to add. Numbers of removed members are not used again, because their logs remain.
     var nextNumber: Int {
-        let folders = (try? FileSystem().list(directory)) ?? []
-        return 1 + (folders.compactMap { $0.hasPrefix("n") ? Int($0.dropFirst()) : nil }.max() ?? 0)
+        let subdirectories = (try? FileSystem().list(directory)) ?? []
+        return 1 + (subdirectories.compactMap { $0.hasPrefix("n") ? Int($0.dropFirst()) : nil }.max() ?? 0)
     }
 
     /// How to connect to the members.

@@ -3,7 +3,7 @@
 // Each watch has a thread and a client of its own. If its member fails, the client continues at another one after the
 // last revision that it has seen, so you can kill members and see that no change is missing.
 //
-// READ NEXT  Pictures.swift
+// READ NEXT  DrawCommands.swift
 
 import EtcdAPI
 import EtcdCaller

@@ -5,7 +5,7 @@
 // before each fsync, or does nothing. A fault lives in the member's process, so it also ends with that process.
 //
 // A CUT is requested at both members. One of them could block both directions alone, but each member records only its
-// own faults in its trace. A picture would then show the cut at one member only.
+// own faults in its trace. A diagram would then show the cut at one member only.
 //
 // READ NEXT  Load.swift
 

@@ -3,7 +3,7 @@
 // They are in the file `requests` of the cluster, because each command from a shell is a process of its own. A line has the
 // two times, the reply and the words, with tabs between them.
 //
-// READ NEXT  KubernetesPictures.swift
+// READ NEXT  KubernetesDiagrams.swift
 
 import Diagrams
 import Disk

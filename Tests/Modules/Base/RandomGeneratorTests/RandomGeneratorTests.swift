@@ -1,4 +1,4 @@
-// RandomGeneratorTests.swift: the sequences never change, because seeds in pages and pictures depend on them.
+// RandomGeneratorTests.swift: the sequences never change, because seeds in pages and diagrams depend on them.
 
 import RandomGenerator
 import Testing

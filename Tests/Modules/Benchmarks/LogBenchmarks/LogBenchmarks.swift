@@ -40,7 +40,7 @@ struct LogBenchmarks {
         }
     }
 
-    private func folder() throws -> String {
+    private func scratch() throws -> String {
         // On the disk that contains the checkout. /tmp may be in memory.
         let path = checkout.appendingPathComponent(".build/bench-\(UUID().uuidString)").path
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
@@ -65,7 +65,7 @@ struct LogBenchmarks {
 
     private func run(records: Int) throws -> Double {
         let rounds = Self.full ? 4000 : 250
-        let path = try folder()
+        let path = try scratch()
         defer { try? FileManager.default.removeItem(atPath: path) }
         let disk = FileSystem()
         var log = try WriteAheadLog.create(joinPath(path, "wal"), on: disk, metadata: "benchmark")
@@ -113,7 +113,7 @@ struct LogBenchmarks {
     @Test("submitting a batch to the log's thread takes microseconds, even during a sync")
     func submit() throws {
         let rounds = Self.full ? 20_000 : 1000
-        let path = try folder()
+        let path = try scratch()
         defer { try? FileManager.default.removeItem(atPath: path) }
         let stored = Atomic<UInt64>(0)
         let syncs = Atomic<Int>(0)

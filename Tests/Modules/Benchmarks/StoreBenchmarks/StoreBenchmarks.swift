@@ -29,9 +29,9 @@ private func report(_ line: String) {
     guard full else { return }
     let load = (try? String(contentsOfFile: "/proc/loadavg", encoding: .utf8))?.prefix { $0 != "\n" } ?? ""
     print("\(line)   (load \(load))")
-    guard let folder = ProcessInfo.processInfo.environment["ETCD_BENCH_DIR"] else { return }
-    let path = folder + "/store.txt"
-    try? FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+    guard let directory = ProcessInfo.processInfo.environment["ETCD_BENCH_DIR"] else { return }
+    let path = directory + "/store.txt"
+    try? FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
     let old = (try? String(contentsOfFile: path, encoding: .utf8)) ?? ""
     try? (old + line + "   (load \(load))\n").write(toFile: path, atomically: true, encoding: .utf8)
 }

@@ -13,7 +13,7 @@ import Testing
 enum RealProcesses {}
 
 final class Cluster {
-    /// This project's server, which is in the same folder as the test program.
+    /// This project's server, which is in the same directory as the test program.
     static let ours = builtProgram("etcd")
     static let real = InstalledEtcd.reference.server
 

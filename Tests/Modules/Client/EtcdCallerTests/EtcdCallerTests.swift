@@ -111,8 +111,8 @@ extension RealProcesses {
 
         @Test("TLS with a certificate of each side")
         func encrypted() throws {
-            let folder = try TemporaryDirectory()
-            let (certificate, key) = (folder.path + "/cert.pem", folder.path + "/key.pem")
+            let directory = try TemporaryDirectory()
+            let (certificate, key) = (directory.path + "/cert.pem", directory.path + "/key.pem")
             try SelfSigned.write(
                 certificate: certificate, key: key, hosts: ["127.0.0.1"], now: Int(EventLoop.calendarSeconds))
             let cluster = try Cluster(

@@ -41,18 +41,18 @@ private func golden(_ name: String) -> String {
 
     @Test("a changed byte anywhere in a saved snapshot is found")
     func corruption() throws {
-        let folder = try TemporaryDirectory()
+        let scratch = try TemporaryDirectory()
         let whole = try FileSystem().contents(of: golden("etcd-3.5.1-saved"), limit: 1 << 20)
         for offset in stride(from: 5000, to: whole.count, by: 23_456) + [whole.count - 1] {
             var bytes = whole.view.array
             bytes[offset] ^= 1
             let slice = ByteSlice(bytes)
-            try FileSystem().replace(folder["bad.db"], with: slice.view)
-            #expect("byte \(offset)") { try SavedDatabase(folder["bad.db"]).verify() } throws: { error in
+            try FileSystem().replace(scratch["bad.db"], with: slice.view)
+            #expect("byte \(offset)") { try SavedDatabase(scratch["bad.db"]).verify() } throws: { error in
                 (error as? CommandFailure)?.message.hasPrefix("expected sha256 [") == true
             }
             #expect(throws: CommandFailure.self, "status, byte \(offset)") {
-                try SavedDatabase(folder["bad.db"]).status()
+                try SavedDatabase(scratch["bad.db"]).status()
             }
         }
         try SavedDatabase(golden("etcd-3.5.1-saved")).verify()
@@ -60,22 +60,22 @@ private func golden(_ name: String) -> String {
 
     @Test("a restored directory has the files of a new member, at a raised revision if wanted")
     func restoring() throws {
-        let folder = try TemporaryDirectory()
-        var restore = Restore(golden("etcd-3.5.1-saved"), to: folder["a/b"])
+        let scratch = try TemporaryDirectory()
+        var restore = Restore(golden("etcd-3.5.1-saved"), to: scratch["a/b"])
         restore.cluster = "default=http://example.com:2380,it's=http://10.0.0.2:2380"
         restore.revisionBump = 1000
         let restored = try restore.run()
         #expect(restored.revision == 1530)
         #expect(restored.report.contains("--listen-peer-urls http://0.0.0.0:2380\n"))
-        #expect(try SavedDatabase(folder["a/b/member/snap/db"]).status().revision == 1530)
+        #expect(try SavedDatabase(scratch["a/b/member/snap/db"]).status().revision == 1530)
         #expect(
-            folder.names == [
+            scratch.names == [
                 "a", "a/b", "a/b/member", "a/b/member/snap",
                 "a/b/member/snap/0000000000000001-0000000000000002.snap", "a/b/member/snap/db", "a/b/member/wal",
                 "a/b/member/wal/0000000000000000-0000000000000000.wal",
             ])
         restore.name = "it's"
-        restore.directory = folder["c"]
+        restore.directory = scratch["c"]
         #expect(try restore.run().report.contains("etcd --name 'it'\\''s' --data-dir "))
     }
 
@@ -83,13 +83,13 @@ private func golden(_ name: String) -> String {
     /// with the restored directories.
     @Test("snapshots of etcd 3.6 and 3.7 keep their version", arguments: ["3.6.14", "3.7.1"])
     func newer(version: String) throws {
-        let folder = try TemporaryDirectory()
+        let scratch = try TemporaryDirectory()
         let source = here.appendingPathComponent("Golden/etcd-\(version)-saved.db").path
-        #expect(try Restore(source, to: folder["new"]).run().revision == 25)
-        let database = try FileSystem().contents(of: folder["new/member/snap/db"], limit: 1 << 20).array
+        #expect(try Restore(source, to: scratch["new"]).run().revision == 25)
+        let database = try FileSystem().contents(of: scratch["new/member/snap/db"], limit: 1 << 20).array
         let text = String(decoding: database.filter { $0 < 128 }, as: UTF8.self)
         #expect(text.contains("clusterVersion\(version.prefix(3)).0"))
-        let saved = try SavedDatabase(folder["new/member/snap/db"])
+        let saved = try SavedDatabase(scratch["new/member/snap/db"])
         try saved.verify()
         #expect(try saved.status().revision == 25)
     }
@@ -97,18 +97,18 @@ private func golden(_ name: String) -> String {
     /// The version of the cluster is checked after the database was copied.
     @Test("a restore that fails late removes only the files that it has created")
     func failingLate() throws {
-        let folder = try TemporaryDirectory()
-        try FileSystem().createDirectories(folder["empty"])
-        try FileSystem().createDirectories(folder["log"])
+        let scratch = try TemporaryDirectory()
+        try FileSystem().createDirectories(scratch["empty"])
+        try FileSystem().createDirectories(scratch["log"])
         // A database of a version that does not exist yet.
         let database = try FileSystem().contents(of: golden("etcd-3.6.14"), limit: 1 << 20).array
         let changed = Data(database).replacing(Data("clusterVersion3.6".utf8), with: Data("clusterVersion3.8".utf8))
-        try changed.write(to: URL(fileURLWithPath: folder["later.db"]))
+        try changed.write(to: URL(fileURLWithPath: scratch["later.db"]))
         for directory in ["new/deep", "empty"] {
-            var restore = Restore(folder["later.db"], to: folder[directory])
-            restore.logDirectory = folder["log"]
+            var restore = Restore(scratch["later.db"], to: scratch[directory])
+            restore.logDirectory = scratch["log"]
             #expect { try restore.run() } throws: { "\(error: $0)".contains("from a cluster of version 3.8.0") }
-            #expect(folder.names == ["empty", "later.db", "log"])
+            #expect(scratch.names == ["empty", "later.db", "log"])
         }
     }
 }

@@ -131,8 +131,8 @@ struct BenchmarkTests {
 
             """
         print(text, terminator: "")
-        if let folder = Settings.benchmarkFolder {
-            try text.write(toFile: "\(folder)/raft-batch-\(batch).txt", atomically: true, encoding: .utf8)
+        if let directory = Settings.benchmarkDirectory {
+            try text.write(toFile: "\(directory)/raft-batch-\(batch).txt", atomically: true, encoding: .utf8)
         }
         #expect(best < limit, "CPU per committed entry at batch \(batch)")
     }

@@ -18,16 +18,16 @@ struct ConformanceTests {
 
     @Test(
         "at least 90% of the public scripts have the same output",
-        .enabled(if: Settings.conformanceFolder != nil, "needs a checkout of etcd-io/raft in ETCD_RAFT_SCRIPTS"))
+        .enabled(if: Settings.conformanceDirectory != nil, "needs a checkout of etcd-io/raft in ETCD_RAFT_SCRIPTS"))
     func scripts() throws {
-        let folder = try #require(Settings.conformanceFolder)
+        let directory = try #require(Settings.conformanceDirectory)
         var outcomes: [Outcome] = []
         var facts = 0
         for kind in ["quorum", "confchange", "interaction"] {
-            // A checkout of etcd-io/raft has them in other folders.
-            let original = folder.appending(path: kind == "interaction" ? "testdata" : "\(kind)/testdata")
+            // A checkout of etcd-io/raft has them in other directories.
+            let original = directory.appending(path: kind == "interaction" ? "testdata" : "\(kind)/testdata")
             let scripts =
-                FileManager.default.fileExists(atPath: original.path) ? original : folder.appending(path: kind)
+                FileManager.default.fileExists(atPath: original.path) ? original : directory.appending(path: kind)
             let files = try FileManager.default.contentsOfDirectory(atPath: scripts.path)
             for file in files.sorted() where file.hasSuffix(".txt") {
                 let text = try String(contentsOf: scripts.appending(path: file), encoding: .utf8)
@@ -40,7 +40,7 @@ struct ConformanceTests {
         for outcome in outcomes {
             if let difference = outcome.difference { print("  not \(outcome.name): \(difference)") }
         }
-        #expect(outcomes.count >= 40, "scripts are missing from \(folder.path)")
+        #expect(outcomes.count >= 40, "scripts are missing from \(directory.path)")
         #expect(facts > 3_000, "too few lines of output were compared")
         #expect(agreeing * 10 >= outcomes.count * 9)
     }

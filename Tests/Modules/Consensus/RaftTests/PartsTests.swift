@@ -174,7 +174,7 @@ struct PartsTests {
             return Raft.Log(
                 base: Raft.Position(index: 0, term: 0), entries: entries, committed: 0, applied: 0)
         }
-        // The picture in Log.swift.
+        // The diagram in Log.swift.
         let leader = log([1, 3, 3, 3, 5, 5, 5, 5, 5])
         let follower = log([1, 1, 1, 1, 2, 2])
         let hint = follower.agreement(notAfter: 6, termAtMost: 5)

@@ -1,8 +1,8 @@
 // RaftScenarioTests.swift: each behaviour of Raft as a short script that a person can follow. Start here.
 //
-// The scripts are in the folder Scripts and contain the exact output of each command. They are named after the sections
-// of Ongaro's thesis. Read 3.4_election.txt first: it explains the notation. After an intended change, update the
-// expected output with `bash Tests/run.sh refresh` and review the diff.
+// The scripts are in the directory Scripts and contain the exact output of each command. They are named after the
+// sections of Ongaro's thesis. Read 3.4_election.txt first: it explains the notation. After an intended change, update
+// the expected output with `bash Tests/run.sh refresh` and review the diff.
 //
 // READ NEXT  ScenarioRunner.swift: the commands of the scripts.
 
@@ -14,8 +14,8 @@ import Testing
 @Suite("Raft scenarios")
 struct RaftScenarioTests {
     static let names: [String] = {
-        let folder = Settings.folder.appending(path: "Scripts").path
-        let files = (try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []
+        let directory = Settings.directory.appending(path: "Scripts").path
+        let files = (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []
         return files.filter { $0.hasSuffix(".txt") }.sorted()
     }()
 
@@ -26,7 +26,7 @@ struct RaftScenarioTests {
 
     @Test("the members do what the script expects", arguments: names)
     func scenario(_ name: String) throws {
-        let url = Settings.folder.appending(path: "Scripts/\(name)")
+        let url = Settings.directory.appending(path: "Scripts/\(name)")
         let text = try String(contentsOf: url, encoding: .utf8)
         let script = ScriptFile(text)
         let runner = ScenarioRunner()
@@ -47,7 +47,7 @@ struct RaftScenarioTests {
         var changed: [String] = []
         var rules: Set<String> = []
         for name in Self.names {
-            let text = try String(contentsOf: Settings.folder.appending(path: "Scripts/\(name)"), encoding: .utf8)
+            let text = try String(contentsOf: Settings.directory.appending(path: "Scripts/\(name)"), encoding: .utf8)
             let runner = ScenarioRunner(flaws: flaw)
             for (_, _, step) in ScriptFile(text).steps {
                 guard let happened = try? runner.run(step) else { break }

@@ -7,17 +7,17 @@ enum Settings {
     private static let environment = ProcessInfo.processInfo.environment
     /// Whether benchmarks run at full size.
     static let isBenchmark = benchmarksAreFull
-    /// The folder for the complete output of benchmarks.
-    static let benchmarkFolder = environment["ETCD_BENCH_DIR"]
+    /// The directory for the complete output of benchmarks.
+    static let benchmarkDirectory = environment["ETCD_BENCH_DIR"]
     /// The number of seeds for random tests.
     static let seeds = Int(environment["ETCD_TEST_SEEDS"] ?? "") ?? 40
     static let firstSeed = UInt64(environment["ETCD_TEST_FIRST_SEED"] ?? "") ?? 1
 
-    /// The folder of this file, which also contains the scripts.
-    static let folder = URL(filePath: #filePath).deletingLastPathComponent()
+    /// The directory of this file, which also contains the scripts.
+    static let directory = URL(filePath: #filePath).deletingLastPathComponent()
 
-    /// The folder of the public scripts: ETCD_RAFT_SCRIPTS, or `shared/raft-scripts` in a parent folder.
-    static let conformanceFolder: URL? = {
+    /// The directory of the public scripts: ETCD_RAFT_SCRIPTS, or `shared/raft-scripts` in a parent directory.
+    static let conformanceDirectory: URL? = {
         if let path = environment["ETCD_RAFT_SCRIPTS"] { return existing(URL(filePath: path)) }
         var parent = checkout
         for _ in 0..<6 {

@@ -9,11 +9,13 @@ struct SourceTests {
     private let files: [String: String]
 
     init() throws {
-        let folder = checkout.appending(path: "Sources/Consensus/Raft")
-        let names = try FileManager.default.contentsOfDirectory(atPath: folder.path).filter { $0.hasSuffix(".swift") }
+        let directory = checkout.appending(path: "Sources/Consensus/Raft")
+        let names = try FileManager.default.contentsOfDirectory(atPath: directory.path).filter {
+            $0.hasSuffix(".swift")
+        }
         files = try Dictionary(
             uniqueKeysWithValues: names.map { name in
-                (name, try String(contentsOf: folder.appending(path: name), encoding: .utf8))
+                (name, try String(contentsOf: directory.appending(path: name), encoding: .utf8))
             })
     }
 

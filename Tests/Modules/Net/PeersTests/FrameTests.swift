@@ -11,7 +11,7 @@ import Testing
 
 /// Recorded files of these tests, and of those of the module RaftMessages.
 enum Golden {
-    static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
+    static let directory = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
     static let messages = checkout.appending(path: "Tests/Modules/Wire/RaftMessagesTests/Golden")
 
     static func bytes(_ url: URL) throws -> ByteSlice { ByteSlice([UInt8](try Data(contentsOf: url))) }
@@ -29,14 +29,14 @@ struct Recording: CustomTestStringConvertible, Sendable {
     var testDescription: String { name }
 
     static let all: [Recording] = {
-        do { return try read(.appends, Golden.folder) + read(.messages, Golden.messages) } catch {
+        do { return try read(.appends, Golden.directory) + read(.messages, Golden.messages) } catch {
             fatalError("\(error)")
         }
     }()
 
     /// In `frames.txt`, the line `# file sender receiver` begins a recording.
-    private static func read(_ kind: StreamKind, _ folder: URL) throws -> [Recording] {
-        let text = try String(contentsOf: folder.appendingPathComponent("frames.txt"), encoding: .utf8)
+    private static func read(_ kind: StreamKind, _ directory: URL) throws -> [Recording] {
+        let text = try String(contentsOf: directory.appendingPathComponent("frames.txt"), encoding: .utf8)
         var recordings: [Recording] = []
         for line in text.split(separator: "\n") {
             guard line.hasPrefix("# ") else {
@@ -48,7 +48,7 @@ struct Recording: CustomTestStringConvertible, Sendable {
             recordings.append(
                 Recording(
                     name: words[1], kind: kind, sender: ids.first ?? .none, receiver: ids.last ?? .none,
-                    bytes: try Golden.bytes(folder.appendingPathComponent(words[1]))))
+                    bytes: try Golden.bytes(directory.appendingPathComponent(words[1]))))
         }
         return recordings
     }

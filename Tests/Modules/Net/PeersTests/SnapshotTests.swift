@@ -269,7 +269,7 @@ struct SnapshotTests {
     @Test("a snapshot that a real leader sent is received")
     func recorded() throws {
         var body = ByteBuffer()
-        let packed = try Golden.bytes(Golden.folder.appendingPathComponent("snapshot.gz"))
+        let packed = try Golden.bytes(Golden.directory.appendingPathComponent("snapshot.gz"))
         try Gzip.decompress(packed.view, into: &body, limit: 1 << 20)
         let cluster = try Cluster(1)
         let sink = Sink(on: cluster.loop)

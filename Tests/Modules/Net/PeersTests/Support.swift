@@ -170,11 +170,11 @@ enum Request {
 
 /// A self-signed certificate for 127.0.0.1.
 final class Certificates {
-    private let folder: TemporaryDirectory
-    private var path: String { folder["cert.pem"] }
+    private let directory: TemporaryDirectory
+    private var path: String { directory["cert.pem"] }
 
     init() throws {
-        folder = try TemporaryDirectory()
+        directory = try TemporaryDirectory()
         try SelfSigned.write(
             certificate: path, key: path + ".key", hosts: ["127.0.0.1"], now: Int(EventLoop.calendarSeconds))
     }

@@ -12,10 +12,10 @@ import Testing
 struct BackupTests {
     @Test("a server that replaces its database in the middle of a backup does not unmap the old file")
     func replaced() throws {
-        let folder = try TemporaryDirectory()
+        let directory = try TemporaryDirectory()
         let image = BoltFile.newFile(pageSize: 4096)
-        try FileSystem().replace(folder["db"], with: image.view)
-        var mapping: MappedFile? = try FileSystem().open(folder["db"], .writing).map(reserving: 1 << 20)
+        try FileSystem().replace(directory["db"], with: image.view)
+        var mapping: MappedFile? = try FileSystem().open(directory["db"], .writing).map(reserving: 1 << 20)
         weak let old = mapping
         var copy = try Self.copy(of: try #require(mapping))
         #expect(copy.read(upTo: 5000).count == 5000)

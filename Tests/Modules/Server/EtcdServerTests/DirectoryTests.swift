@@ -30,10 +30,10 @@ extension Processes {
 
         @Test("each program continues where the previous one stopped, with the same hash", arguments: orders)
         func handedOver(programs: [String]) throws {
-            let folder = try TemporaryDirectory()
+            let scratch = try TemporaryDirectory()
             var hash: String?
             for (round, program) in programs.enumerated() {
-                let server = try ServerProcess.atOldVersion(program, in: folder, flags: ["--snapshot-count", "40"])
+                let server = try ServerProcess.atOldVersion(program, in: scratch, flags: ["--snapshot-count", "40"])
                 if let hash { #expect(try server.hash() == hash, "\(program)") }
                 try fill(server, round)
                 if round == 1 { try server.etcdctl("compact", "\(try revision(server) - 5)") }
@@ -41,15 +41,15 @@ extension Processes {
                 hash = try server.hash()
                 #expect(server.stop().status == SIGTERM)
             }
-            #expect(folder.list("data/member/snap").contains { $0.hasSuffix(".snap") })
+            #expect(scratch.list("data/member/snap").contains { $0.hasSuffix(".snap") })
         }
 
         @Test("the same after kill -9, when the database lags behind the log", arguments: orders.prefix(2))
         func killed(programs: [String]) throws {
-            let folder = try TemporaryDirectory()
+            let scratch = try TemporaryDirectory()
             var hash: String?
             for (round, program) in programs.enumerated() {
-                let server = try ServerProcess.atOldVersion(program, in: folder, flags: ["--snapshot-count", "40"])
+                let server = try ServerProcess.atOldVersion(program, in: scratch, flags: ["--snapshot-count", "40"])
                 if let hash { #expect(try server.hash() == hash, "\(program)") }
                 try fill(server, round)
                 hash = try server.hash()
@@ -66,11 +66,11 @@ extension Processes {
         @Test("leases and users are kept, in the log and in the database", arguments: others)
         func kept(command: [String], query: [String]) throws {
             for count in ["1000", "10"] {
-                let folder = try TemporaryDirectory()
+                let scratch = try TemporaryDirectory()
                 var expected: String?
                 for program in [Program.real, Program.ours, Program.real] {
                     let server = try ServerProcess.atOldVersion(
-                        program, in: folder, flags: ["--snapshot-count", count])
+                        program, in: scratch, flags: ["--snapshot-count", count])
                     if expected == nil {
                         try server.etcdctl(command[0], command[1], command[2])
                         try server.put((0..<25).map { ("a\($0)", "1") })
@@ -85,12 +85,12 @@ extension Processes {
 
         /// Starts a server in a directory that was changed, and returns its error.
         private func failure(after change: (TemporaryDirectory) throws -> Void) throws -> String {
-            let folder = try TemporaryDirectory()
-            let first = try ServerProcess(Program.ours, in: folder)
+            let scratch = try TemporaryDirectory()
+            let first = try ServerProcess(Program.ours, in: scratch)
             try first.etcdctl("put", "a", "1")
             first.stop()
-            try change(folder)
-            let second = try ServerProcess(Program.ours, in: folder, waits: false)
+            try change(scratch)
+            let second = try ServerProcess(Program.ours, in: scratch, waits: false)
             #expect(second.process.waitForExit().status == 1)
             return second.log
         }
@@ -98,26 +98,26 @@ extension Processes {
         @Test("if a directory cannot be used, the error names the file and says what to do")
         func unusable() throws {
             let database = "data/member/snap/db"
-            let foreign = try failure { folder in
+            let foreign = try failure { scratch in
                 try String(repeating: "not a database ", count: 3000)
-                    .write(toFile: folder[database], atomically: false, encoding: .utf8)
+                    .write(toFile: scratch[database], atomically: false, encoding: .utf8)
             }
             #expect(foreign.contains("/\(database): page 0, byte 16: neither page 0 nor page 1 begins like"))
-            let half = try failure { folder in
-                let log = try #require(folder.list("data/member/wal").first { $0.hasSuffix(".wal") })
-                try FileHandle(forUpdating: URL(fileURLWithPath: folder["data/member/wal/\(log)"])).truncate(
+            let half = try failure { scratch in
+                let log = try #require(scratch.list("data/member/wal").first { $0.hasSuffix(".wal") })
+                try FileHandle(forUpdating: URL(fileURLWithPath: scratch["data/member/wal/\(log)"])).truncate(
                     atOffset: 50)
             }
             #expect(half.contains(".wal, byte ") && half.contains("discovery failed"))
-            let empty = try failure { folder in
-                let log = try #require(folder.list("data/member/wal").first { $0.hasSuffix(".wal") })
-                try FileHandle(forUpdating: URL(fileURLWithPath: folder["data/member/wal/\(log)"])).truncate(
+            let empty = try failure { scratch in
+                let log = try #require(scratch.list("data/member/wal").first { $0.hasSuffix(".wal") })
+                try FileHandle(forUpdating: URL(fileURLWithPath: scratch["data/member/wal/\(log)"])).truncate(
                     atOffset: 100)
             }
             #expect(empty.contains("but the log contains no entries") && !empty.contains("contains no data"))
             // A cluster of a later etcd stores its version in the same place.
-            let later = try failure { folder in
-                let file = URL(fileURLWithPath: folder[database])
+            let later = try failure { scratch in
+                let file = URL(fileURLWithPath: scratch[database])
                 var data = try Data(contentsOf: file)
                 while let range = data.range(of: Data("clusterVersion3.7.0".utf8)) {
                     data.replaceSubrange(range, with: Data("clusterVersion3.8.0".utf8))
@@ -129,27 +129,27 @@ extension Processes {
 
         @Test("a data directory with other files causes a warning, which says so if it is one level too deep")
         func misplaced() throws {
-            let folder = try TemporaryDirectory()
-            let first = try ServerProcess(Program.ours, in: folder)
+            let scratch = try TemporaryDirectory()
+            let first = try ServerProcess(Program.ours, in: scratch)
             first.stop()
             #expect(!first.log.contains("found invalid file"))
-            let second = try ServerProcess(Program.ours, in: folder, flags: ["--data-dir", folder["data/member"]])
+            let second = try ServerProcess(Program.ours, in: scratch, flags: ["--data-dir", scratch["data/member"]])
             for name in ["snap", "wal"] {
                 #expect(second.log.contains("\"found invalid file under data directory\",\"filename\":\"\(name)\""))
             }
-            #expect(second.log.contains("start it with --data-dir=\(folder["data"])\""))
+            #expect(second.log.contains("start it with --data-dir=\(scratch["data"])\""))
         }
 
         @Test("the real etcdctl accepts a snapshot from our server")
         func saved() throws {
-            let folder = try TemporaryDirectory()
-            let server = try ServerProcess(Program.ours, in: folder)
+            let scratch = try TemporaryDirectory()
+            let server = try ServerProcess(Program.ours, in: scratch)
             let value = String(repeating: "z", count: 100_000)
             for number in 0..<20 { try server.etcdctl("put", "key\(number)", value) }
-            try server.etcdctl("snapshot", "save", folder["saved.db"])
-            let status = try server.etcdctl("snapshot", "status", folder["saved.db"], "-w", "json")
+            try server.etcdctl("snapshot", "save", scratch["saved.db"])
+            let status = try server.etcdctl("snapshot", "status", scratch["saved.db"], "-w", "json")
             #expect(status.contains("\"revision\":21"), "\(status)")
-            let size = try FileManager.default.attributesOfItem(atPath: folder["saved.db"])[.size] as? Int ?? 0
+            let size = try FileManager.default.attributesOfItem(atPath: scratch["saved.db"])[.size] as? Int ?? 0
             #expect(size > 2_000_000 && size % 512 == 32)
         }
     }

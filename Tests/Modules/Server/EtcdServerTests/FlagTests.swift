@@ -265,11 +265,11 @@ struct FlagTests {
 
     /// Reads settings from a file with this text.
     private func file(_ text: String, _ more: String...) throws -> (CommandLineVerdict, [String]) {
-        let folder = try TemporaryDirectory()
-        try text.write(toFile: folder["etcd.conf"], atomically: false, encoding: .utf8)
+        let scratch = try TemporaryDirectory()
+        try text.write(toFile: scratch["etcd.conf"], atomically: false, encoding: .utf8)
         var warnings: [String] = []
         let verdict = FlagReading.read(
-            arguments: ["--config-file", folder["etcd.conf"]] + more, environment: [], warnings: &warnings)
+            arguments: ["--config-file", scratch["etcd.conf"]] + more, environment: [], warnings: &warnings)
         return (verdict, warnings)
     }
 

@@ -18,14 +18,14 @@ struct LogTests {
 
     @Test("a log begins a new file when the current one is large, and deletes the oldest ones")
     func rotation() throws {
-        let folder = try TemporaryDirectory()
+        let directory = try TemporaryDirectory()
         var settings = Settings()
-        settings.logOutputs = [folder["etcd.log"]]
+        settings.logOutputs = [directory["etcd.log"]]
         settings.logFormat = "console"
         settings.rotatesLog = true
         settings.logRotation = #"{"maxsize": 1, "maxbackups": 2}"#
         // The log of another member, which must not be deleted.
-        try Data().write(to: URL(fileURLWithPath: folder["etcd-1.log"]))
+        try Data().write(to: URL(fileURLWithPath: directory["etcd-1.log"]))
         let log = try ServerLog(level: .info, settings)
         let message = String(repeating: "m", count: 100_000)
         for number in 0..<45 {
@@ -33,9 +33,9 @@ struct LogTests {
             // The names of the files contain the time in milliseconds.
             usleep(1000)
         }
-        let files = folder.list("")
+        let files = directory.list("")
         #expect(files.count == 4 && files.first == "etcd-1.log" && files.last == "etcd.log")
-        let current = try String(contentsOfFile: folder["etcd.log"], encoding: .utf8)
+        let current = try String(contentsOfFile: directory["etcd.log"], encoding: .utf8)
         #expect(current.hasSuffix("\t\(message)\t{\"number\":44}\n") && current.utf8.count < 1 << 20)
         settings.logRotation = "x"
         #expect(throws: SettingsError.self) { try ServerLog(level: .info, settings) }
@@ -54,20 +54,20 @@ struct LogTests {
 
     @Test("older files are compressed, and their names and lines contain the local time")
     func compression() throws {
-        let folder = try TemporaryDirectory()
+        let directory = try TemporaryDirectory()
         // The first line of the log contains all flags. Here it is longer than 1 MiB, so the next line begins a new file.
         let long = [String](repeating: "--initial-cluster-token=" + String(repeating: "x", count: 120_000), count: 9)
         let rotation = #"{"maxsize": 1, "localtime": true, "compress": true}"#
         let server = try ServerProcess(
-            Program.ours, in: folder,
+            Program.ours, in: directory,
             flags: [
-                "--enable-log-rotation", "--log-outputs", folder["etcd.log"], "--log-rotation-config-json", rotation,
+                "--enable-log-rotation", "--log-outputs", directory["etcd.log"], "--log-rotation-config-json", rotation,
             ]
                 + long,
             shell: "export TZ=JST-9")
         var older: [String] = []
         try server.process.wait(for: "the first log file to be compressed") {
-            older = folder.list("").filter { $0.hasPrefix("etcd-") }
+            older = directory.list("").filter { $0.hasPrefix("etcd-") }
             return older.count == 1 && older[0].hasSuffix(".log.gz")
         }
         let formatter = DateFormatter()
@@ -76,7 +76,7 @@ struct LogTests {
         formatter.dateFormat = "'etcd-'yyyy-MM-dd'T'HH-mm-ss.SSS'.log.gz'"
         let time = try #require(formatter.date(from: older[0]))
         #expect(abs(time.timeIntervalSinceNow) < 60, "\(older)")
-        let text = try runCommand(["gunzip", "-c", folder[older[0]]]).text
+        let text = try runCommand(["gunzip", "-c", directory[older[0]]]).text
         #expect(text.contains("+0900\",\"caller\":"))
         #expect(text.count > 1 << 20 && text.contains("\"msg\":\"Running: \"") && text.hasSuffix("}\n"))
     }

@@ -10,8 +10,8 @@ extension Processes {
     struct ProcessTests {
         @Test("a new server stops after a signal, and has all keys after a restart")
         func lifetime() throws {
-            let folder = try TemporaryDirectory()
-            let first = try ServerProcess(Program.ours, in: folder)
+            let directory = try TemporaryDirectory()
+            let first = try ServerProcess(Program.ours, in: directory)
             try first.etcdctl("put", "a", "1")
             try first.etcdctl("put", "a", "2")
             // logrotate's scripts send the first of these signals. They must not end the server.
@@ -26,7 +26,7 @@ extension Processes {
             ] {
                 #expect(first.log.contains("\"msg\":\"\(message)\""))
             }
-            let second = try ServerProcess(Program.ours, in: folder)
+            let second = try ServerProcess(Program.ours, in: directory)
             #expect(try second.etcdctl("get", "a", "--print-value-only") == "2\n")
             #expect(try second.hash() == hash)
             #expect(second.stop(SIGINT).status == SIGINT)
@@ -60,9 +60,9 @@ extension Processes {
 
         @Test("invalid command lines have the same exit status and message as in a real etcd", arguments: endings)
         func mistakes(arguments: [String]) throws {
-            let folder = try TemporaryDirectory()
-            let ours = try runCommand([Program.ours] + arguments, in: folder.url)
-            let real = try runCommand([Program.real] + arguments, in: folder.url)
+            let directory = try TemporaryDirectory()
+            let ours = try runCommand([Program.ours] + arguments, in: directory.url)
+            let real = try runCommand([Program.real] + arguments, in: directory.url)
             #expect(ours.status == real.status)
             if real.status == 2 {
                 #expect(ours.errors.split(separator: "\n").first == real.errors.split(separator: "\n").first)
@@ -73,13 +73,13 @@ extension Processes {
                 let error = try #require(reason?.range(of: "\"error\":").map { reason![$0.lowerBound...] })
                 #expect(ours.errors.contains(error), "\(ours.errors)")
             }
-            #expect(folder.list("").isEmpty, "something was made: \(folder.list(""))")
+            #expect(directory.list("").isEmpty, "something was made: \(directory.list(""))")
         }
 
         @Test("if an address is in use, the server exits with status 1 and creates no files")
         func taken() throws {
-            let (folder, other) = (try TemporaryDirectory(), try TemporaryDirectory())
-            let first = try ServerProcess(Program.ours, in: folder)
+            let (directory, other) = (try TemporaryDirectory(), try TemporaryDirectory())
+            let first = try ServerProcess(Program.ours, in: directory)
             let result = try runCommand([
                 Program.ours, "--data-dir", other["data"], "--listen-client-urls", first.endpoint,
                 "--advertise-client-urls", first.endpoint, "--listen-peer-urls", "http://127.0.0.1:0",
@@ -102,10 +102,10 @@ extension Processes {
 
         @Test("a second server with the same directory waits until the first one has exited")
         func locked() throws {
-            let folder = try TemporaryDirectory()
-            let first = try ServerProcess(Program.ours, in: folder)
+            let directory = try TemporaryDirectory()
+            let first = try ServerProcess(Program.ours, in: directory)
             try first.etcdctl("put", "a", "1")
-            let second = try ServerProcess(Program.ours, in: folder, waits: false)
+            let second = try ServerProcess(Program.ours, in: directory, waits: false)
             try second.process.wait(for: "the lock message") { second.log.contains("waiting for it") }
             try first.etcdctl("put", "a", "2")
             first.stop()
@@ -115,12 +115,12 @@ extension Processes {
 
         @Test("a data directory without its log is rejected")
         func logIsGone() throws {
-            let folder = try TemporaryDirectory()
-            let first = try ServerProcess(Program.ours, in: folder)
+            let directory = try TemporaryDirectory()
+            let first = try ServerProcess(Program.ours, in: directory)
             try first.etcdctl("put", "a", "1")
             first.stop()
-            try FileManager.default.removeItem(atPath: folder["data/member/wal"])
-            let second = try ServerProcess(Program.ours, in: folder, waits: false)
+            try FileManager.default.removeItem(atPath: directory["data/member/wal"])
+            let second = try ServerProcess(Program.ours, in: directory, waits: false)
             #expect(second.process.waitForExit().status == 1)
             #expect(second.log.contains("there is no log"))
         }
@@ -151,12 +151,12 @@ extension Processes {
 
         @Test("the limit for snapshot files is not the limit for files of the log", arguments: [(2, 4), (4, 2)])
         func keptFiles(snapshots: Int, logs: Int) throws {
-            let folder = try TemporaryDirectory()
+            let directory = try TemporaryDirectory()
             let server = try ServerProcess(
-                Program.ours, in: folder,
+                Program.ours, in: directory,
                 flags: ["--snapshot-count", "5", "--max-snapshots", "\(snapshots)", "--max-wals", "\(logs)"])
             for number in 0..<40 { try server.etcdctl("put", "key", "\(number)") }
-            func kept() -> Int { folder.list("data/member/snap").count { $0.hasSuffix(".snap") } }
+            func kept() -> Int { directory.list("data/member/snap").count { $0.hasSuffix(".snap") } }
             try server.process.wait(for: "five snapshots") {
                 server.log.components(separatedBy: "\"saved snapshot\"").count > 5
             }
@@ -165,16 +165,18 @@ extension Processes {
 
         @Test("traces contain all kinds of events, and respect the size limits")
         func trace() throws {
-            let folder = try TemporaryDirectory()
+            let directory = try TemporaryDirectory()
             let server = try ServerProcess(
-                Program.ours, in: folder,
-                flags: ["--trace-dir", folder["trace"], "--trace-file-bytes", "65536", "--trace-total-bytes", "200000"])
+                Program.ours, in: directory,
+                flags: [
+                    "--trace-dir", directory["trace"], "--trace-file-bytes", "65536", "--trace-total-bytes", "200000",
+                ])
             try server.put((0..<40).map { ("key\($0 % 3)", String(repeating: "v", count: 100)) })
             #expect(server.stop().bySignal)
-            let files = folder.list("trace").filter { $0.hasSuffix(".ndjson") }
+            let files = directory.list("trace").filter { $0.hasSuffix(".ndjson") }
             #expect(files.count > 1)
             var text = ""
-            for file in files { text += try String(contentsOfFile: folder["trace/\(file)"], encoding: .utf8) }
+            for file in files { text += try String(contentsOfFile: directory["trace/\(file)"], encoding: .utf8) }
             #expect(text.utf8.count < 300_000)
             for event in ["request-received", "entry-applied", "revision-written", "responses-sent", "log-synced"] {
                 #expect(text.contains("\"\(event)\""), "no \(event)")
@@ -203,13 +205,13 @@ extension Processes {
 
         @Test("if another program truncates the database, the server exits and never returns wrong data")
         func cut() throws {
-            let folder = try TemporaryDirectory()
-            let server = try ServerProcess(Program.ours, in: folder)
+            let directory = try TemporaryDirectory()
+            let server = try ServerProcess(Program.ours, in: directory)
             let value = String(repeating: "x", count: 3000)
             try server.put((0..<60).map { ("key\($0)", value) })
             // Wait until the last writes are in the file.
             usleep(400_000)
-            let file = try #require(FileHandle(forUpdatingAtPath: folder["data/member/snap/db"]))
+            let file = try #require(FileHandle(forUpdatingAtPath: directory["data/member/snap/db"]))
             try file.truncate(atOffset: 8192)
             for number in 0..<60 {
                 guard let got = try? server.etcdctl("get", "key\(number)", "--print-value-only") else { break }
@@ -221,10 +223,10 @@ extension Processes {
 
         @Test("when the disk is full, the server exits, and acknowledged writes are not lost")
         func full() throws {
-            let folder = try TemporaryDirectory()
+            let directory = try TemporaryDirectory()
             // Limit the size of files to 66 MB. The server must ignore the signal XFSZ, so that the system call fails
             // instead.
-            let server = try ServerProcess(Program.ours, in: folder, shell: "trap '' XFSZ; ulimit -f 66000")
+            let server = try ServerProcess(Program.ours, in: directory, shell: "trap '' XFSZ; ulimit -f 66000")
             let value = String(repeating: "y", count: 1_000_000)
             var acknowledged = 0
             // The value is too long for a command line, so etcdctl reads it from stdin.
@@ -234,7 +236,7 @@ extension Processes {
             #expect(acknowledged > 20 && acknowledged < 100)
             #expect(server.process.waitForExit().status == 1)
             #expect(server.log.contains("\"level\":\"fatal\""))
-            let again = try ServerProcess(Program.ours, in: folder)
+            let again = try ServerProcess(Program.ours, in: directory)
             for number in [0, acknowledged / 2, acknowledged - 1] {
                 #expect(try again.etcdctl("get", "key\(number)", "--print-value-only") == value + "\n")
             }

@@ -18,11 +18,11 @@ enum Program {
 
 extension ServerProcess {
     /// Starts a server that is compared with etcd 3.5, or that shares its directory with it.
-    static func atOldVersion(_ program: String, in folder: TemporaryDirectory? = nil, flags: [String] = []) throws
+    static func atOldVersion(_ program: String, in directory: TemporaryDirectory? = nil, flags: [String] = []) throws
         -> ServerProcess
     {
         let version = program == Program.ours ? ["--cluster-version", "3.5"] : []
-        return try ServerProcess(program, in: folder, flags: flags + version)
+        return try ServerProcess(program, in: directory, flags: flags + version)
     }
 
     /// Puts many keys with a single process. Starting etcdctl for each of them would take much longer.

@@ -26,10 +26,10 @@ extension OnRealFiles {
             var effect: UInt64 = 0
         }
 
-        private func promised(_ folder: TemporaryDirectory) throws -> Promised {
+        private func promised(_ directory: TemporaryDirectory) throws -> Promised {
             let disk = FileSystem()
-            guard try disk.status(of: folder["promised"]) != nil else { return Promised() }
-            let bytes = try disk.contents(of: folder["promised"], limit: 16)
+            guard try disk.status(of: directory["promised"]) != nil else { return Promised() }
+            let bytes = try disk.contents(of: directory["promised"], limit: 16)
             guard bytes.count == 16 else { return Promised() }
             return withExtendedLifetime(bytes) {
                 Promised(entry: bytes.view.littleEndian(at: 0), effect: bytes.view.littleEndian(at: 8))
@@ -43,24 +43,24 @@ extension OnRealFiles {
 
         @Test("no durable data are lost after kill -9", .timeLimit(.minutes(60)))
         func rounds() throws {
-            let folder = try TemporaryDirectory()
+            let directory = try TemporaryDirectory()
             let rounds = Settings.long ? 500 : 12
             var before = Promised()
             var snapshots = 0
             for round in 1...rounds {
-                let writer = try Subprocess([builtProgram("crashwriter"), folder.path])
+                let writer = try Subprocess([builtProgram("crashwriter"), directory.path])
                 // Wait until the process has made new data durable, so that each round makes progress. Then kill it at
                 // a random time.
                 try writer.wait(for: "new durable data in round \(round)", every: 0.0005) {
-                    try promised(folder).effect > before.effect
+                    try promised(directory).effect > before.effect
                 }
                 usleep(UInt32.random(in: 0..<60_000))
                 let end = writer.stop(SIGKILL)
                 #expect(end.bySignal && end.status == SIGKILL, "round \(round): \(end.errors)")
 
-                let now = try promised(folder)
+                let now = try promised(directory)
                 #expect(now.entry >= before.entry && now.effect > before.effect)
-                snapshots = max(snapshots, try check(folder, now, "round \(round)"))
+                snapshots = max(snapshots, try check(directory, now, "round \(round)"))
                 before = now
             }
             print("killed \(rounds) times: \(before.entry) durable entries, \(before.effect) applied, none lost")
@@ -68,19 +68,20 @@ extension OnRealFiles {
         }
 
         /// Checks the log and the tree. Returns the index of the snapshot at which reading the log started.
-        private func check(_ folder: TemporaryDirectory, _ promised: Promised, _ note: Comment) throws -> Int {
+        private func check(_ directory: TemporaryDirectory, _ promised: Promised, _ note: Comment) throws -> Int {
             let disk = FileSystem()
-            let recorded = try LogReader.survey(folder["member/wal"], on: disk)
-            let newest = try SnapshotFiles.newest(among: recorded, in: folder["member/snap"], on: disk)
+            let recorded = try LogReader.survey(directory["member/wal"], on: disk)
+            let newest = try SnapshotFiles.newest(among: recorded, in: directory["member/snap"], on: disk)
             let start = newest.map { LogPosition(term: $0.metadata.term, index: $0.metadata.index) } ?? LogPosition()
-            let contents = try LogReader.read(folder["member/wal"], on: disk, from: start)
+            let contents = try LogReader.read(directory["member/wal"], on: disk, from: start)
             #expect(contents.last.index.rawValue >= promised.entry, note)
             for (offset, entry) in contents.entries.enumerated() {
                 #expect(entry.index == start.index + (offset + 1), note)
                 #expect(entry.data == data(entry.index.rawValue, entry.term.rawValue), note)
             }
 
-            let database = try DatabaseFile.open(folder["member/snap/db"], on: FileSystem(), reserving: 1 << 30).get()
+            let database = try DatabaseFile.open(directory["member/snap/db"], on: FileSystem(), reserving: 1 << 30)
+                .get()
             let version = try FrozenVersion(mapping: database.mapping.reserved, fileLength: database.mapping.count)
             #expect(version.check().isEmpty, note)
             let (name, counter): (ByteSlice, ByteSlice) = ("key", "applied")

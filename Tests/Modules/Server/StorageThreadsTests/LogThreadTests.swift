@@ -17,17 +17,17 @@ import WriteAheadLog
 extension OnRealFiles {
     @Suite("Log thread")
     struct LogThreadTests {
-        private func start(in folder: TemporaryDirectory, segmentBytes: Int = 1 << 20, _ inbox: Inbox) throws
+        private func start(in scratch: TemporaryDirectory, segmentBytes: Int = 1 << 20, _ inbox: Inbox) throws
             -> LogThread
         {
-            LogThread(try folder.directory(segmentBytes: segmentBytes).openLog(), report: inbox.reporter)
+            LogThread(try scratch.directory(segmentBytes: segmentBytes).openLog(), report: inbox.reporter)
         }
 
         @Test("batches are reported in order, once they are durable")
         func tickets() throws {
-            let folder = try TemporaryDirectory()
+            let scratch = try TemporaryDirectory()
             let inbox = Inbox()
-            let thread = try start(in: folder, inbox)
+            let thread = try start(in: scratch, inbox)
             for ticket in 1...200 as ClosedRange<UInt64> {
                 var writes = LogWrites.entries((ticket * 3 - 2)...(ticket * 3), ticket: ticket)
                 thread.submit(&writes)
@@ -48,14 +48,14 @@ extension OnRealFiles {
             #expect(records == 600)
             // There must be fewer syncs than batches, because batches that arrive during a sync share the next one.
             #expect(inbox.all.count < 200, "\(inbox.all.count) syncs for 200 batches")
-            #expect(try LogReader.read(folder["member/wal"], on: FileSystem()).entries.count == 600)
+            #expect(try LogReader.read(scratch["member/wal"], on: FileSystem()).entries.count == 600)
         }
 
         @Test("requested faults delay a sync, or make it fail")
         func faults() throws {
-            let folder = try TemporaryDirectory()
+            let scratch = try TemporaryDirectory()
             let (inbox, faults) = (Inbox(), Faults())
-            let log = try folder.directory(segmentBytes: 1 << 20).openLog()
+            let log = try scratch.directory(segmentBytes: 1 << 20).openLog()
             let thread = LogThread(log, faults: faults, report: inbox.reporter)
             let hang = faults.begin(Fault(.hangDisk))
             var writes = LogWrites.entries(1...2, ticket: 1)
@@ -74,9 +74,9 @@ extension OnRealFiles {
 
         @Test("a new commit index is written without a sync")
         func commitOnly() throws {
-            let folder = try TemporaryDirectory()
+            let scratch = try TemporaryDirectory()
             let inbox = Inbox()
-            let thread = try start(in: folder, inbox)
+            let thread = try start(in: scratch, inbox)
             var writes = LogWrites.entries(1...2, ticket: 1)
             writes.batch.add(HardState(term: 1, vote: 1, commit: 0))
             thread.submit(&writes)
@@ -85,14 +85,14 @@ extension OnRealFiles {
             thread.submit(&writes)
             thread.stop()
             #expect(inbox.all.count == 1)
-            #expect(try LogReader.read(folder["member/wal"], on: FileSystem()).state?.commit == 2)
+            #expect(try LogReader.read(scratch["member/wal"], on: FileSystem()).state?.commit == 2)
         }
 
         @Test("a snapshot is saved with the records around it; then old files can be deleted")
         func snapshot() throws {
-            let folder = try TemporaryDirectory()
+            let scratch = try TemporaryDirectory()
             let inbox = Inbox()
-            let thread = try start(in: folder, segmentBytes: 4096, inbox)
+            let thread = try start(in: scratch, segmentBytes: 4096, inbox)
             for ticket in 1...40 as ClosedRange<UInt64> {
                 var writes = LogWrites.entries((ticket * 10 - 9)...(ticket * 10), ticket: ticket)
                 writes.batch.add(HardState(term: 1, vote: 1, commit: LogIndex(rawValue: ticket * 10)))
@@ -109,28 +109,28 @@ extension OnRealFiles {
             thread.submit(&writes)
             #expect(try inbox.stored(41).ownSnapshot == 350)
             for name in ["000000000000015d.snap.db", "000000000000015e.snap.db"] {
-                _ = try FileSystem().open(folder["member/snap/\(name)"], .creatingNew)
+                _ = try FileSystem().open(scratch["member/snap/\(name)"], .creatingNew)
             }
             thread.purge(keepingLogs: 2, snapshots: 1, applied: 349)
             let removed: [String] = try inbox.wait { if case .purged(let names) = $0 { names } else { nil } }
             #expect(removed.count > 3 && removed[0] == "0000000000000000-0000000000000000.wal")
             #expect(removed.last == "000000000000015d.snap.db", "our own database contains entry 349")
             thread.stop()
-            let opened = try folder.directory(segmentBytes: 4096).open()
+            let opened = try scratch.directory(segmentBytes: 4096).open()
             #expect(opened.snapshot == snapshot)
             #expect(opened.persistentState.entries.count == 52)
         }
 
         @Test("a disk error is reported once, and later batches are never reported as durable")
         func failure() throws {
-            let folder = try TemporaryDirectory()
+            let scratch = try TemporaryDirectory()
             let inbox = Inbox()
-            let thread = try start(in: folder, segmentBytes: 4096, inbox)
+            let thread = try start(in: scratch, segmentBytes: 4096, inbox)
             var writes = LogWrites.entries(1...10, ticket: 1)
             thread.submit(&writes)
             _ = try inbox.stored(1)
             // Without its directory, the log cannot rename the next file.
-            try FileManager.default.moveItem(atPath: folder["member/wal"], toPath: folder["elsewhere"])
+            try FileManager.default.moveItem(atPath: scratch["member/wal"], toPath: scratch["elsewhere"])
             for ticket in 2...30 as ClosedRange<UInt64> {
                 writes = LogWrites.entries((ticket * 10 - 9)...(ticket * 10), ticket: ticket)
                 thread.submit(&writes)
@@ -143,24 +143,24 @@ extension OnRealFiles {
             guard case .failed? = reports.last else { return #expect(Bool(false), "\(reports)") }
             #expect(reports.dropLast().allSatisfy { if case .logDurable = $0 { true } else { false } })
             // All entries that were reported as durable must be in the log.
-            let contents = try LogReader.read(folder["elsewhere"], on: FileSystem())
+            let contents = try LogReader.read(scratch["elsewhere"], on: FileSystem())
             guard case .logDurable(let last, _)? = reports.dropLast().last else { return }
             #expect(contents.last.index >= last.last.index)
         }
 
         @Test("`stop` first writes all submitted batches")
         func stopping() throws {
-            let folder = try TemporaryDirectory()
+            let scratch = try TemporaryDirectory()
             let inbox = Inbox()
-            let thread = try start(in: folder, inbox)
+            let thread = try start(in: scratch, inbox)
             for ticket in 1...50 as ClosedRange<UInt64> {
                 var writes = LogWrites.entries(ticket...ticket, ticket: ticket)
                 thread.submit(&writes)
             }
             thread.stop()
-            #expect(try LogReader.read(folder["member/wal"], on: FileSystem()).entries.count == 50)
+            #expect(try LogReader.read(scratch["member/wal"], on: FileSystem()).entries.count == 50)
             // Stopping must also have released the file locks.
-            _ = try WriteAheadLog.open(folder["member/wal"], on: FileSystem())
+            _ = try WriteAheadLog.open(scratch["member/wal"], on: FileSystem())
         }
     }
 }

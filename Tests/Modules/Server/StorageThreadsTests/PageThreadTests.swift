@@ -24,12 +24,12 @@ extension OnRealFiles {
 
         @Test("after many overlapping commits, a restart finds all data")
         func commits() throws {
-            let folder = try TemporaryDirectory()
+            let scratch = try TemporaryDirectory()
             let inbox = Inbox()
             do {
-                let database = try DatabaseFile.open(folder["db"], on: FileSystem(), reserving: 1 << 30).get()
+                let database = try DatabaseFile.open(scratch["db"], on: FileSystem(), reserving: 1 << 30).get()
                 var file = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
-                let thread = PageThread(database, in: folder.directory(), report: inbox.reporter)
+                let thread = PageThread(database, in: scratch.directory(), report: inbox.reporter)
                 let name: ByteSlice = "key"
                 let bucket = try file.createBucket(name.view, in: .root)
                 var last: UInt64 = 0
@@ -56,7 +56,7 @@ extension OnRealFiles {
                 try inbox.durable(last)
                 thread.stop()
             }
-            let database = try DatabaseFile.open(folder["db"], on: FileSystem(), reserving: 1 << 30).get()
+            let database = try DatabaseFile.open(scratch["db"], on: FileSystem(), reserving: 1 << 30).get()
             let file = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
             #expect(file.check().isEmpty)
             let name: ByteSlice = "key"
@@ -73,19 +73,19 @@ extension OnRealFiles {
         }
 
         /// A database that contains the effects of all entries up to 7, and is closed again.
-        private func leadersDatabase(in folder: TemporaryDirectory) throws -> ByteSlice {
-            let database = try DatabaseFile.open(folder["leader"], on: FileSystem(), reserving: 1 << 30).get()
+        private func leadersDatabase(in scratch: TemporaryDirectory) throws -> ByteSlice {
+            let database = try DatabaseFile.open(scratch["leader"], on: FileSystem(), reserving: 1 << 30).get()
             var backend = try database.backend()
             backend.setApplied(7, term: 1)
             let batch = try #require(try backend.commit())
             for step in CommitStep.allCases { try database.execute(step, of: batch) }
-            return try FileSystem().contents(of: folder["leader"], limit: 1 << 20)
+            return try FileSystem().contents(of: scratch["leader"], limit: 1 << 20)
         }
 
         @Test("a leader's database replaces ours, even if a crash interrupts this", arguments: [false, true])
         func restore(isInterrupted: Bool) throws {
-            let folder = try TemporaryDirectory()
-            let files = folder.directory()
+            let scratch = try TemporaryDirectory()
+            let files = scratch.directory()
             var snapshot = Snapshot(metadata: SnapshotMetadata(index: 7, term: 1))
             snapshot.data = "{}"
             snapshot.metadata.confState.voters = [1]
@@ -95,11 +95,11 @@ extension OnRealFiles {
                 let pages = PageThread(storage.database, in: files, report: inbox.reporter)
                 let log = LogThread(try storage.beginWriting(), report: inbox.reporter)
                 let incoming = files.incomingDatabase(1)
-                let content = try leadersDatabase(in: folder)
+                let content = try leadersDatabase(in: scratch)
                 try FileSystem().open(incoming, .creatingNew).write(content.view, at: 0)
                 pages.submit(.keep(incoming, Message(type: .snap, snapshot: snapshot)))
                 try inbox.wait { if case .databaseReceived = $0 { () } else { nil } }
-                #expect(try FileSystem().status(of: folder["member/snap/0000000000000007.snap.db"]) != nil)
+                #expect(try FileSystem().status(of: scratch["member/snap/0000000000000007.snap.db"]) != nil)
 
                 var writes = LogWrites()
                 writes.saveSnapshot(snapshot)
@@ -118,7 +118,7 @@ extension OnRealFiles {
             var storage = try files.open()
             #expect(storage.persistentState.snapshot.index == 7)
             #expect(try storage.database.backend().applied.index == 7)
-            let received = folder["member/snap/0000000000000007.snap.db"]
+            let received = scratch["member/snap/0000000000000007.snap.db"]
             #expect(try (FileSystem().status(of: received) != nil) == isInterrupted)
             _ = try storage.beginWriting()
             #expect(try FileSystem().status(of: received) == nil)
@@ -126,13 +126,13 @@ extension OnRealFiles {
 
         @Test("a leader's database that is missing or incomplete is rejected", arguments: [0, 100, 9000])
         func incomplete(length: Int) throws {
-            let folder = try TemporaryDirectory()
-            let files = folder.directory()
+            let scratch = try TemporaryDirectory()
+            let files = scratch.directory()
             let inbox = Inbox()
             let storage = try files.open()
             let pages = PageThread(storage.database, in: files, report: inbox.reporter)
             let incoming = files.incomingDatabase(1)
-            let content = try leadersDatabase(in: folder).prefix(length)
+            let content = try leadersDatabase(in: scratch).prefix(length)
             if length > 0 { try FileSystem().open(incoming, .creatingNew).write(content.view, at: 0) }
             let snapshot = Snapshot(metadata: SnapshotMetadata(index: 7, term: 1))
             pages.submit(.keep(incoming, Message(type: .snap, snapshot: snapshot)))
@@ -140,14 +140,14 @@ extension OnRealFiles {
                 if case .databaseReceived(_, let failure) = $0 { failure } else { nil }
             }
             #expect(failure.contains(length == 0 ? "no such file" : "page"))
-            #expect(try FileSystem().status(of: folder["member/snap/0000000000000007.snap.db"]) == nil)
+            #expect(try FileSystem().status(of: scratch["member/snap/0000000000000007.snap.db"]) == nil)
             pages.stop()
         }
 
         @Test("a database can only be opened once, and a second server deletes nothing that the first one receives")
         func locked() throws {
-            let folder = try TemporaryDirectory()
-            let files = folder.directory()
+            let scratch = try TemporaryDirectory()
+            let files = scratch.directory()
             try files.prepare()
             let first = try files.openDatabase().get()
             let incoming = files.incomingDatabase(1)
@@ -158,17 +158,17 @@ extension OnRealFiles {
             }
             #expect("\(error)".contains("another process"))
             #expect(try FileSystem().status(of: incoming) != nil)
-            withExtendedLifetime((folder, first)) {}
+            withExtendedLifetime((scratch, first)) {}
         }
 
         @Test("a database that is larger than the reserved address range can be opened, and can grow")
         func large() throws {
-            let folder = try TemporaryDirectory()
+            let scratch = try TemporaryDirectory()
             func open() throws -> DatabaseFile<FileSystem> {
-                try DatabaseFile.open(folder["db"], on: FileSystem(), reserving: 1 << 20).get()
+                try DatabaseFile.open(scratch["db"], on: FileSystem(), reserving: 1 << 20).get()
             }
             _ = try open()
-            try runCommand(["truncate", "-s", "4M", folder["db"]]).checked()
+            try runCommand(["truncate", "-s", "4M", scratch["db"]]).checked()
             let database = try open()
             #expect(database.mapping.count == 4 << 20 && database.mapping.reservation == 8 << 20)
         }
@@ -176,11 +176,11 @@ extension OnRealFiles {
         /// Uses the program `truncate`, which ignores file locks.
         @Test("if another program truncates the file, reads return an error and the next commit fails")
         func cut() throws {
-            let folder = try TemporaryDirectory()
+            let scratch = try TemporaryDirectory()
             let inbox = Inbox()
-            let database = try DatabaseFile.open(folder["db"], on: FileSystem(), reserving: 1 << 30).get()
+            let database = try DatabaseFile.open(scratch["db"], on: FileSystem(), reserving: 1 << 30).get()
             var file = try BoltFile(mapping: database.mapping.reserved, fileLength: database.mapping.count)
-            let thread = PageThread(database, in: folder.directory(), report: inbox.reporter)
+            let thread = PageThread(database, in: scratch.directory(), report: inbox.reporter)
             let name: ByteSlice = "key"
             let bucket = try file.createBucket(name.view, in: .root)
             for number in 0..<5000 {
@@ -198,7 +198,7 @@ extension OnRealFiles {
             try file.put(last.view, value.view, in: bucket)
             let next = try #require(try file.freeze())
 
-            try runCommand(["truncate", "-s", "16384", folder["db"]]).checked()
+            try runCommand(["truncate", "-s", "16384", scratch["db"]]).checked()
             var rejected = 0
             for number in 0..<5000 {
                 let key = key(number)

@@ -52,13 +52,13 @@ extension OnRealFiles {
             let keyValues: [(bucket: ByteSlice, key: ByteSlice, value: ByteSlice)]
         }
 
-        private func goldenParts(in folder: TemporaryDirectory) throws -> Parts {
+        private func goldenParts(in scratch: TemporaryDirectory) throws -> Parts {
             let golden = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
             let archive = golden.appendingPathComponent("minimal-datadir.tar.gz").path
-            try FileManager.default.createDirectory(atPath: folder["golden"], withIntermediateDirectories: true)
-            try runCommand(["tar", "-xzf", archive, "-C", folder["golden"]]).checked()
+            try FileManager.default.createDirectory(atPath: scratch["golden"], withIntermediateDirectories: true)
+            try runCommand(["tar", "-xzf", archive, "-C", scratch["golden"]]).checked()
             let disk = FileSystem()
-            let (wal, snap) = (folder["golden/member/wal"], folder["golden/member/snap"])
+            let (wal, snap) = (scratch["golden/member/wal"], scratch["golden/member/snap"])
             let snapshot = try #require(
                 try SnapshotFiles.newest(among: try LogReader.survey(wal, on: disk), in: snap, on: disk))
             let start = LogPosition(term: snapshot.metadata.term, index: snapshot.metadata.index)
@@ -147,15 +147,15 @@ extension OnRealFiles {
             "a real etcd returns the keys that we wrote, and we can read what it writes",
             arguments: [InstalledEtcd.reference, .old])
         func serves(version: InstalledEtcd) throws {
-            let folder = try TemporaryDirectory()
-            let directory = folder["data"]
+            let scratch = try TemporaryDirectory()
+            let directory = scratch["data"]
             let puts = 400
-            let last = try write(try goldenParts(in: folder), to: directory, puts: puts)
+            let last = try write(try goldenParts(in: scratch), to: directory, puts: puts)
             let disk = FileSystem()
             let wal = joinPath(directory, "member/wal")
             #expect(try SegmentName.list(in: wal, on: disk).count > 2, "the log is in several files")
 
-            let server = try ServerProcess(version.server, in: folder, name: "c1")
+            let server = try ServerProcess(version.server, in: scratch, name: "c1")
             // 24 keys from the database, 3 from the golden log, and those that we added.
             let count = try server.etcdctl("get", "", "--prefix", "--keys-only", "--limit", "0")
                 .split(separator: "\n").filter { !$0.isEmpty }.count
@@ -177,13 +177,13 @@ extension OnRealFiles {
             #expect(contents.last.index.rawValue >= last.index.rawValue + 20)
             #expect(contents.entries.contains { $0.data.lossyText.contains("theirs/19") })
 
-            try appendEntry(in: directory, contents, with: version, folder)
+            try appendEntry(in: directory, contents, with: version, scratch)
             if version == .reference { try checkDatabase(directory, version) }
         }
 
         /// Appends another entry to the log, and starts the server again.
         private func appendEntry(
-            in directory: String, _ contents: LogContents, with version: InstalledEtcd, _ folder: TemporaryDirectory
+            in directory: String, _ contents: LogContents, with version: InstalledEtcd, _ scratch: TemporaryDirectory
         ) throws {
             let wal = joinPath(directory, "member/wal")
             let opened = try WriteAheadLog.open(wal, on: FileSystem(), from: contents.start)
@@ -198,7 +198,7 @@ extension OnRealFiles {
             try log.append(batch)
             try log.sync()
             drop(log)
-            let server = try ServerProcess(version.server, in: folder, name: "c1")
+            let server = try ServerProcess(version.server, in: scratch, name: "c1")
             #expect(try server.etcdctl("get", "again", "--print-value-only") == "ours\n")
             #expect(try server.etcdctl("get", "theirs/19", "--print-value-only") == "x\n")
             server.stop()

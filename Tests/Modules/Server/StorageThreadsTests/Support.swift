@@ -32,7 +32,7 @@ enum Settings {
 }
 
 extension TemporaryDirectory {
-    /// This folder as the data directory of a member.
+    /// This directory as the data directory of a member.
     func directory(segmentBytes: Int = 1 << 20) -> DataDirectory<FileSystem> {
         DataDirectory(path, on: FileSystem(), reserving: 1 << 30, segmentBytes: segmentBytes)
     }

@@ -1,4 +1,4 @@
-// ScenarioTests.swift: runs the scenarios in the folder Scenarios, and compares their output with the recorded
+// ScenarioTests.swift: runs the scenarios in the directory Scenarios, and compares their output with the recorded
 // transcripts.
 //
 // A scenario NAME.txt has the transcript NAME.transcript. After an intended change, update the transcripts with
@@ -13,9 +13,10 @@ import Trace
 
 @Suite("Scenarios")
 struct ScenarioTests {
-    static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Scenarios")
+    static let directory = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent(
+        "Scenarios")
     static let names: [String] =
-        ((try? FileManager.default.contentsOfDirectory(atPath: folder.path)) ?? [])
+        ((try? FileManager.default.contentsOfDirectory(atPath: directory.path)) ?? [])
         .filter { $0.hasSuffix(".txt") }.map { String($0.dropLast(4)) }.sorted()
 
     @Test("all scenarios are found")
@@ -23,7 +24,7 @@ struct ScenarioTests {
 
     @Test("the transcript of a scenario has not changed", arguments: names)
     func transcript(name: String) throws {
-        let script = try String(contentsOf: Self.folder.appendingPathComponent(name + ".txt"), encoding: .utf8)
+        let script = try String(contentsOf: Self.directory.appendingPathComponent(name + ".txt"), encoding: .utf8)
         let scenario = Scenario()
         scenario.describe = { $0.sentence(naming: $1) }
         do { _ = try scenario.run(script) } catch {
@@ -31,7 +32,7 @@ struct ScenarioTests {
             return
         }
         let transcript = scenario.transcript.joined(separator: "\n") + "\n"
-        try expectGolden(transcript, at: Self.folder.appendingPathComponent(name + ".transcript"))
+        try expectGolden(transcript, at: Self.directory.appendingPathComponent(name + ".transcript"))
     }
 
     @Test("a scenario can also record a trace")

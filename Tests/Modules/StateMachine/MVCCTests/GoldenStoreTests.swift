@@ -16,10 +16,10 @@ import Testing
 
 @Suite("Histories written by etcd")
 struct GoldenStoreTests {
-    private static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
+    private static let directory = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
 
     private func bytes(_ path: String) throws -> ByteSlice {
-        ByteSlice([UInt8](try Data(contentsOf: Self.folder.appendingPathComponent(path))))
+        ByteSlice([UInt8](try Data(contentsOf: Self.directory.appendingPathComponent(path))))
     }
 
     private func json(_ path: String) throws -> JSONValue {

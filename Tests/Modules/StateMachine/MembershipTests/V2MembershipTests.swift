@@ -14,8 +14,8 @@ import Testing
 #endif
 
 private func golden(_ name: String) throws -> ByteSlice {
-    let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
-    return ByteSlice([UInt8](try Data(contentsOf: folder.appendingPathComponent(name))))
+    let directory = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
+    return ByteSlice([UInt8](try Data(contentsOf: directory.appendingPathComponent(name))))
 }
 
 @Suite("The membership in snapshot files")

@@ -31,8 +31,8 @@ final class MemoryFile {
     }
 
     static func golden(_ name: String) throws -> ByteSlice {
-        let folder = checkout.appending(path: "Tests/Modules/Storage/Golden/Bolt")
-        return ByteSlice([UInt8](try Data(contentsOf: folder.appendingPathComponent(name))))
+        let directory = checkout.appending(path: "Tests/Modules/Storage/Golden/Bolt")
+        return ByteSlice([UInt8](try Data(contentsOf: directory.appendingPathComponent(name))))
     }
 }
 

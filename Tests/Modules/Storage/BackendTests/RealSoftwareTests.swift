@@ -71,8 +71,8 @@ struct RealSoftwareTests {
 
     @Test("etcdutl accepts our files and computes the same hash", arguments: [1, 2, 3] as [UInt64])
     func status(seed: UInt64) throws {
-        let folder = try TemporaryDirectory()
-        defer { withExtendedLifetime(folder) {} }
+        let directory = try TemporaryDirectory()
+        defer { withExtendedLifetime(directory) {} }
         let file = MemoryFile()
         var backend = try file.open()
         try work(&backend, file, seed: seed, from: 2)
@@ -92,7 +92,7 @@ struct RealSoftwareTests {
         }
         let version = try file.version()
         #expect(version.check() == [])
-        let path = folder.url.appendingPathComponent("db")
+        let path = directory.url.appendingPathComponent("db")
         try file.save(to: path)
         let utility = InstalledEtcd.reference.etcdutl
         let result = try runCommand([utility, "snapshot", "status", path.path, "-w", "json"]).checked()
@@ -109,11 +109,11 @@ struct RealSoftwareTests {
 
     @Test("a real etcd starts with a database that we wrote, and we can read what it adds")
     func server() throws {
-        let folder = try TemporaryDirectory()
-        defer { withExtendedLifetime(folder) {} }
+        let directory = try TemporaryDirectory()
+        defer { withExtendedLifetime(directory) {} }
         let golden = checkout.appendingPathComponent("Tests/Modules/Storage/Golden/MinimalDataDirectory")
-        let member = folder.url.appendingPathComponent("data/member")
-        try FileManager.default.createDirectory(atPath: folder["data"], withIntermediateDirectories: true)
+        let member = directory.url.appendingPathComponent("data/member")
+        try FileManager.default.createDirectory(atPath: directory["data"], withIntermediateDirectories: true)
         try FileManager.default.copyItem(at: golden, to: member)
         let database = member.appendingPathComponent("snap/db")
         // Defragment the database with our own writer, and then add some keys.
@@ -133,7 +133,7 @@ struct RealSoftwareTests {
         try file.save(to: database)
 
         // The log in that directory contains three more puts, which the server applies at startup.
-        let server = try ServerProcess(InstalledEtcd.reference.server, in: folder, name: "c1")
+        let server = try ServerProcess(InstalledEtcd.reference.server, in: directory, name: "c1")
         let reply = try server.post("/v3/kv/range", "{\"key\":\"AA==\",\"range_end\":\"AA==\",\"count_only\":true}")
         #expect(reply["count"]?.string == "\(keysBefore + 600 + 3)")
         #expect(reply["header"]?["revision"]?.string == "665")

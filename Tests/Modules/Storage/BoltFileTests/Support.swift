@@ -95,13 +95,13 @@ extension Tree {
     }
 }
 
-/// Files that etcd wrote, in a folder next to this one.
+/// Files that etcd wrote, in a directory next to this one.
 enum Golden {
     static let versions = ["3.4.23", "3.5.1", "3.6.14"]
-    static let folder = checkout.appending(path: "Tests/Modules/Storage/Golden/Bolt")
+    static let directory = checkout.appending(path: "Tests/Modules/Storage/Golden/Bolt")
 
     static func bytes(_ name: String) throws -> ByteSlice {
-        ByteSlice([UInt8](try Data(contentsOf: folder.appendingPathComponent(name))))
+        ByteSlice([UInt8](try Data(contentsOf: directory.appendingPathComponent(name))))
     }
 
     static func json(_ name: String) throws -> JSONValue {

@@ -3,17 +3,17 @@
 import Bytes
 import Foundation
 
-/// The files in the folder Golden.
+/// The files in the directory Golden.
 enum Golden {
-    static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
+    static let directory = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
 
     static func bytes(_ name: String) throws -> ByteSlice {
-        ByteSlice([UInt8](try Data(contentsOf: folder.appendingPathComponent(name))))
+        ByteSlice([UInt8](try Data(contentsOf: directory.appendingPathComponent(name))))
     }
 
     /// The lines of a text file without comments.
     static func lines(_ name: String) throws -> [String] {
-        try String(contentsOf: folder.appendingPathComponent(name), encoding: .utf8)
+        try String(contentsOf: directory.appendingPathComponent(name), encoding: .utf8)
             .split(separator: "\n").map(String.init).filter { !$0.hasPrefix("#") }
     }
 

@@ -63,11 +63,11 @@ struct GoldenLogTests {
     @Test(
         "logs of 3.4, 3.5 and 3.6 are read completely",
         arguments: ["single", "single-3.4", "single-3.6"])
-    func single(folder: String) throws {
+    func single(directoryPath: String) throws {
         let disk = try LogFixture.disk()
-        try place(try Golden.bytes("\(folder)/log.bytes"), length: 64_000_000, on: disk)
+        try place(try Golden.bytes("\(directoryPath)/log.bytes"), length: 64_000_000, on: disk)
         let lines = try listing(LogFixture.directory, on: disk)
-        let wanted = try expected("\(folder)/wal.txt")
+        let wanted = try expected("\(directoryPath)/wal.txt")
         #expect(lines.count == wanted.count)
         for (line, want) in zip(lines, wanted) where line != want { #expect(line == want) }
 
@@ -84,8 +84,8 @@ struct GoldenLogTests {
     @Test(
         "writing the same records produces the same frames, with a sync mark before each write",
         arguments: ["single", "single-3.6"])
-    func rewritten(folder: String) throws {
-        let golden = try Golden.bytes("\(folder)/log.bytes")
+    func rewritten(directoryPath: String) throws {
+        let golden = try Golden.bytes("\(directoryPath)/log.bytes")
         let source = try LogFixture.disk()
         try place(golden, length: 64_000_000, on: source)
         let target = try LogFixture.disk()
@@ -122,12 +122,12 @@ struct GoldenLogTests {
 
     @Test("a log with two files is read completely", .needsOtherPrograms)
     func twoSegments() throws {
-        let folder = try TemporaryDirectory()
-        let archive = Golden.folder.appendingPathComponent("wal-two-segments/wal.tar.zst").path
-        try runCommand(["tar", "--zstd", "-xf", archive, "-C", folder.path]).checked()
+        let scratch = try TemporaryDirectory()
+        let archive = Golden.directory.appendingPathComponent("wal-two-segments/wal.tar.zst").path
+        try runCommand(["tar", "--zstd", "-xf", archive, "-C", scratch.path]).checked()
 
         let disk = FileSystem()
-        let directory = folder["member/wal"]
+        let directory = scratch["member/wal"]
         for line in try Golden.table("wal-two-segments/files.txt") where line[0].hasSuffix(".wal") {
             #expect(try disk.status(of: joinPath(directory, line[0]))?.size == Int(line[1]))
         }
@@ -182,8 +182,8 @@ struct GoldenLogTests {
     @Test(
         "a lost sector in a log of etcd is damage if a later write shows that it had been synced",
         arguments: ["single", "single-3.4", "single-3.6"])
-    func lostSector(folder: String) throws {
-        let golden = try Golden.bytes("\(folder)/log.bytes").array
+    func lostSector(directoryPath: String) throws {
+        let golden = try Golden.bytes("\(directoryPath)/log.bytes").array
         // The last two sectors have the last writes.
         for sector in 0..<(golden.count / 512 - 2) {
             var bytes = golden

@@ -1,4 +1,4 @@
-// LogFixture.swift: functions that create logs and records for the tests in this folder.
+// LogFixture.swift: functions that create logs and records for the tests in this directory.
 
 import Bytes
 import Disk

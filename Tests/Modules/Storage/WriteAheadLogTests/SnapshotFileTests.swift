@@ -14,9 +14,9 @@ struct SnapshotFileTests {
     private let directory = "/member"
 
     @Test("real snapshot files are read and written unchanged", arguments: ["single", "single-3.4", "single-3.6"])
-    func golden(folder: String) throws {
-        let row = try #require(try Golden.table("\(folder)/snap.txt").first)
-        let bytes = try Golden.bytes("\(folder)/\(row[0])")
+    func golden(directoryPath: String) throws {
+        let row = try #require(try Golden.table("\(directoryPath)/snap.txt").first)
+        let bytes = try Golden.bytes("\(directoryPath)/\(row[0])")
         let snapshot = try SnapshotFiles.decode(bytes, named: row[0])
         #expect(snapshot.metadata.index.description == row[2] && snapshot.metadata.term.description == row[3])
         #expect(snapshot.metadata.confState.voters.map(\.description).joined(separator: ",") == row[4])

@@ -8,16 +8,16 @@ import TestSupport
 
 /// A temporary directory with a CA and the certificates that it has signed.
 final class CertificateAuthority {
-    private let folder: TemporaryDirectory
+    private let directory: TemporaryDirectory
     private var serial = 100
 
     init() throws {
-        folder = try TemporaryDirectory()
+        directory = try TemporaryDirectory()
         try openssl("ecparam -name prime256v1 -genkey -noout -out ca.key")
         try openssl("req -x509 -new -key ca.key -sha256 -days 30 -subj /CN=test-ca -out ca.pem")
     }
 
-    func path(_ name: String) -> String { folder[name] }
+    func path(_ name: String) -> String { directory[name] }
 
     /// Creates `name`.pem and `name`.key. With zero `days`, the certificate has already expired. Some tools leave out
     /// which key of the CA has signed it.
@@ -55,6 +55,6 @@ final class CertificateAuthority {
     /// Runs `openssl` in the directory.
     @discardableResult
     func openssl(_ arguments: String) throws -> String {
-        try runCommand(["openssl"] + arguments.split(separator: " ").map(String.init), in: folder.url).checked().text
+        try runCommand(["openssl"] + arguments.split(separator: " ").map(String.init), in: directory.url).checked().text
     }
 }

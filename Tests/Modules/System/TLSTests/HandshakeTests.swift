@@ -275,8 +275,8 @@ struct HandshakeTests {
     @Test("TLS-T3: sending before the end of the handshake stops the process")
     func exclusive() async {
         await #expect(processExitsWith: .failure) {
-            let folder = try CertificateAuthority()
-            let context = try TLSContext(.client, files: TLSFiles(trustedCA: folder.path("ca.pem")))
+            let directory = try CertificateAuthority()
+            let context = try TLSContext(.client, files: TLSFiles(trustedCA: directory.path("ca.pem")))
             let session = try context.makeSession(host: "x")
             var output = ByteBuffer()
             try session.send(ByteView("x"), output: &output)

@@ -53,41 +53,41 @@ struct SignatureTests {
         "the public key accepts only signatures of its private key", .needsOtherPrograms,
         arguments: SignatureTests.keyPairMethods)
     func pairs(method: SignatureMethod) throws {
-        let folder = try CertificateAuthority()
+        let directory = try CertificateAuthority()
         switch method {
-        case .es256: try folder.openssl("ecparam -name prime256v1 -genkey -noout -out k.pem")
-        case .es384: try folder.openssl("ecparam -name secp384r1 -genkey -noout -out k.pem")
-        case .es512: try folder.openssl("ecparam -name secp521r1 -genkey -noout -out k.pem")
-        default: try folder.openssl("genrsa -out k.pem 2048")
+        case .es256: try directory.openssl("ecparam -name prime256v1 -genkey -noout -out k.pem")
+        case .es384: try directory.openssl("ecparam -name secp384r1 -genkey -noout -out k.pem")
+        case .es512: try directory.openssl("ecparam -name secp521r1 -genkey -noout -out k.pem")
+        default: try directory.openssl("genrsa -out k.pem 2048")
         }
-        try folder.openssl("pkey -in k.pem -pubout -out p.pem")
-        let signer = try Signer(method, privateKey: folder.path("k.pem"))
-        let checker = try Signer(method, publicKey: folder.path("p.pem"))
+        try directory.openssl("pkey -in k.pem -pubout -out p.pem")
+        let signer = try Signer(method, privateKey: directory.path("k.pem"))
+        let checker = try Signer(method, publicKey: directory.path("p.pem"))
         let text = ByteSlice("header.payload")
         let signature = try #require(signer.sign(text.view))
         #expect(checker.isValid(signature.view, for: text.view))
         #expect(!checker.isValid(signature.view, for: ByteView("header.Payload")))
-        try folder.openssl("req -x509 -new -key k.pem -subj /CN=tokens -out c.pem")
-        #expect(try Signer(method, publicKey: folder.path("c.pem")).isValid(signature.view, for: text.view))
+        try directory.openssl("req -x509 -new -key k.pem -subj /CN=tokens -out c.pem")
+        #expect(try Signer(method, publicKey: directory.path("c.pem")).isValid(signature.view, for: text.view))
         // Without its first byte, one RSA signature in 256 would still be the same number.
         #expect(!checker.isValid(signature.view.prefix(signature.count - 1), for: text.view))
         #expect(checker.sign(text.view) == nil)
         if method.rawValue.hasPrefix("ES") {
             #expect([64, 96, 132].contains(signature.count))
         } else if method == .rs256 {
-            try Data(signature.array).write(to: URL(fileURLWithPath: folder.path("sig")))
-            try Data(text.array).write(to: URL(fileURLWithPath: folder.path("text")))
-            let reply = try folder.openssl("dgst -sha256 -verify p.pem -signature sig text")
+            try Data(signature.array).write(to: URL(fileURLWithPath: directory.path("sig")))
+            try Data(text.array).write(to: URL(fileURLWithPath: directory.path("text")))
+            let reply = try directory.openssl("dgst -sha256 -verify p.pem -signature sig text")
             #expect(reply.contains("Verified OK"))
         }
     }
 
     @Test("a key of the wrong type is rejected", .needsOtherPrograms)
     func wrongKind() throws {
-        let folder = try CertificateAuthority()
-        #expect(throws: TLSError.self) { try Signer(.rs256, privateKey: folder.path("ca.key")) }
+        let directory = try CertificateAuthority()
+        #expect(throws: TLSError.self) { try Signer(.rs256, privateKey: directory.path("ca.key")) }
         #expect(throws: TLSError.self) { try Signer(.es256, secret: "secret") }
-        #expect(throws: TLSError.self) { try Signer(.es256, publicKey: folder.path("ca.key")) }
+        #expect(throws: TLSError.self) { try Signer(.es256, publicKey: directory.path("ca.key")) }
     }
 
     @Test("random bytes are different each time")

@@ -40,15 +40,17 @@ struct InvalidProtoTests {
             ),
         ])
     func rejected(text: String, reason: String) throws {
-        let folder = try TemporaryDirectory()
+        let directory = try TemporaryDirectory()
         let proto = "syntax = \"proto3\";\npackage p;\nimport \"options.proto\";\n\(text)\n"
-        try proto.write(toFile: folder["test.proto"], atomically: false, encoding: .utf8)
+        try proto.write(toFile: directory["test.proto"], atomically: false, encoding: .utf8)
         let options = checkout.appending(path: "Sources/Wire/Protobuf/Protos").path
         let protoc = ["protoc", "-I", options, "-I", ".", "--include_source_info", "-o", "descriptors", "test.proto"]
-        try runCommand(protoc, in: folder.url).checked()
+        try runCommand(protoc, in: directory.url).checked()
 
         // Expect a clean error rather than a crash, which can hang while printing a backtrace under AddressSanitizer.
-        let result = try runCommand([builtProgram("MessageGenerator"), "Test", folder["descriptors"], folder.path])
+        let result = try runCommand([
+            builtProgram("MessageGenerator"), "Test", directory["descriptors"], directory.path,
+        ])
         #expect(result.status == 1)
         #expect(result.errors.hasPrefix("MessageGenerator: ") && !result.errors.contains("crashed"))
         #expect(result.errors.contains(reason), "\(result.errors.prefix(400))")

@@ -1,7 +1,7 @@
-// ClaimTests.swift: no picture states something that did not happen.
+// ClaimTests.swift: no diagram states something that did not happen.
 //
-// Every picture lists what it states (Claims.swift). Here, all pictures of random runs are drawn, from complete and from
-// incomplete traces, and each statement is compared with what the simulator knows (ObservedRun.swift).
+// Every diagram lists what it states (Claims.swift). Here, all diagrams of random runs are drawn, from complete and
+// from incomplete traces, and each statement is compared with what the simulator knows (ObservedRun.swift).
 //
 // ETCD_TEST_SEEDS=N runs N seeds.
 
@@ -30,10 +30,10 @@ struct ClaimTests {
                 isWhole ? run.records : run.cutTraces(seed: seed * 10 + UInt64(part)), isComplete: false)
             let checker = ClaimChecker(run: run, history: history)
             for (kind, filter) in Self.choices(history, seed: seed) {
-                var request = PictureRequest(history)
+                var request = DiagramRequest(history)
                 request.filter = filter
-                guard let picture = try? kind.draw(request, width: 100) else { continue }
-                for claim in picture.claims {
+                guard let diagram = try? kind.draw(request, width: 100) else { continue }
+                for claim in diagram.claims {
                     counts[ClaimChecker.name(of: claim), default: 0] += 1
                     // The values in an `#expect` would fill megabytes.
                     if checker.isTrue(claim) { continue }
@@ -46,10 +46,10 @@ struct ClaimTests {
     }
 
     /// Pictures of the whole run, of parts of it, and of single requests.
-    private static func choices(_ history: CausalHistory, seed: UInt64) -> [(PictureKind, Filter)] {
+    private static func choices(_ history: CausalHistory, seed: UInt64) -> [(DiagramKind, Filter)] {
         var random = RandomGenerator(seed: seed)
-        var choices = PictureKind.allCases.filter { $0 != .election }.map { ($0, Filter()) }
-        for kind in [PictureKind.election, .replication] {
+        var choices = DiagramKind.allCases.filter { $0 != .election }.map { ($0, Filter()) }
+        for kind in [DiagramKind.election, .replication] {
             for _ in 0..<4 {
                 var filter = Filter()
                 let begin = random.roll(max(1, history.count - 1))
@@ -65,7 +65,7 @@ struct ClaimTests {
             filter.window = max(0, position - 100)...min(history.count - 1, position + 100)
             choices.append((.election, filter))
         }
-        for (kind, methods) in [(PictureKind.write, Set([TraceMethod.put])), (.read, [.range])] {
+        for (kind, methods) in [(DiagramKind.write, Set([TraceMethod.put])), (.read, [.range])] {
             let requests = history.requests(methods)
             for _ in 0..<(requests.isEmpty ? 0 : 12) {
                 var filter = Filter()
@@ -94,8 +94,8 @@ struct ClaimTests {
         let run = ObservedRun(seed: 1)
         let history = Played.history(run.records, isComplete: false)
         let checker = ClaimChecker(run: run, history: history)
-        let picture = try PictureKind.write.draw(PictureRequest(history), width: 100)
-        for case .committed(let index, let term, let holders, let event) in picture.claims {
+        let diagram = try DiagramKind.write.draw(DiagramRequest(history), width: 100)
+        for case .committed(let index, let term, let holders, let event) in diagram.claims {
             #expect(checker.isTrue(.committed(index, term, on: holders, at: event)))
             #expect(!checker.isTrue(.committed(index, term, on: [holders[0]], at: event)), "one member is no majority")
             #expect(!checker.isTrue(.committed(index, Term(rawValue: term.rawValue + 1), on: holders, at: event)))
@@ -111,7 +111,7 @@ struct ClaimTests {
     }
 }
 
-/// Compares the statements of pictures with a run.
+/// Compares the statements of diagrams with a run.
 struct ClaimChecker {
     let run: ObservedRun
     let history: CausalHistory
@@ -166,7 +166,7 @@ struct ClaimChecker {
         }
     }
 
-    /// The states of a member around an event of another one, whose clock can differ by 50 ms in the pictures.
+    /// The states of a member around an event of another one, whose clock can differ by 50 ms in the diagrams.
     private func samples(of member: MemberID, at event: Int) -> [ObservedRun.Sample] {
         let now = Int(ObservedRun.moment(history.record(at: event)))
         return (now - 50...now + 50).compactMap { run.samples.indices.contains($0) ? run.samples[$0][member] : nil }

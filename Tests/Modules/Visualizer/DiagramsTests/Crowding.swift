@@ -1,15 +1,15 @@
-// Crowding.swift: finds text that covers something else in a picture.
+// Crowding.swift: finds text that covers something else in a diagram.
 //
 // The check reads the DOT text and does not use the code that placed the text:
 //
 //     node   pos, width, height, class                 a note or a label
 //     edge   from a node to a node, class "message"    an arrow
 //
-// Graphviz draws exactly what the DOT text contains, so this measures the picture itself.
+// Graphviz draws exactly what the DOT text contains, so this measures the diagram itself.
 
 import Diagrams
 
-/// What the text in a picture covers.
+/// What the text in a diagram covers.
 struct Crowding {
     struct Shape {
         var area: Rectangle

@@ -1,4 +1,4 @@
-// CrowdingTests.swift: in the pictures of all scenarios, text must not cover arrows or other text.
+// CrowdingTests.swift: in the diagrams of all scenarios, text must not cover arrows or other text.
 
 import Diagrams
 import Identifiers
@@ -14,16 +14,16 @@ struct CrowdingTests {
         "labels in detailed pictures cover nothing", .needsOptimizer,
         arguments: KnownScenario.all.map(\.name))
     func requests(name: String) throws {
-        var drawn: [PictureKind] = []
+        var drawn: [DiagramKind] = []
         defer {
             #expect(
                 drawn.contains(.timeline) && (drawn.count > 3 || name.contains("vote") || name.hasSuffix("election")))
         }
-        for kind in [PictureKind.write, .read, .timeline, .election, .replication] {
-            // There is no such picture if the scenario has no write or read.
-            guard let picture = try? Played.picture(name, kind) else { continue }
+        for kind in [DiagramKind.write, .read, .timeline, .election, .replication] {
+            // There is no such diagram if the scenario has no write or read.
+            guard let diagram = try? Played.diagram(name, kind) else { continue }
             drawn.append(kind)
-            let crowding = Crowding(picture.canvas.dot)
+            let crowding = Crowding(diagram.canvas.dot)
             #expect(crowding.onArrows == [], "\(kind)")
             #expect(crowding.onWords == [], "\(kind)")
         }

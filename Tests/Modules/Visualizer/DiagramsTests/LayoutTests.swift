@@ -41,12 +41,12 @@ struct LayoutTests {
         ])
     func strangers(text: String) throws {
         let records = try records(named: text, key: text)
-        for kind in [PictureKind.election, .replication, .timeline] {
-            let picture = try kind.draw(PictureRequest(Played.history(records)), width: 100)
-            let page = try Played.svg(picture.canvas)
+        for kind in [DiagramKind.election, .replication, .timeline] {
+            let diagram = try kind.draw(DiagramRequest(Played.history(records)), width: 100)
+            let page = try Played.svg(diagram.canvas)
             let parser = XMLParser(data: Data(page.utf8))
             #expect(parser.parse(), "\(kind): \(String(describing: parser.parserError))")
-            for line in picture.text.plain.split(separator: "\n") {
+            for line in diagram.text.plain.split(separator: "\n") {
                 #expect(!line.unicodeScalars.contains { $0.value < 32 || $0.value == 127 || $0.value == 0x202E })
             }
         }
@@ -109,38 +109,38 @@ struct LayoutTests {
         let history = Played.history(try Played.records("leader-dies"))
         var filter = Filter()
         filter.terms = 3...3
-        let late = try PictureKind.election.draw(PictureRequest(history, filter: filter), width: 100)
+        let late = try DiagramKind.election.draw(DiagramRequest(history, filter: filter), width: 100)
         #expect(late.text.plain.contains("Votes for n3 in term 3") && !late.text.plain.contains("Votes for n1"))
         filter = Filter()
         filter.members = ["n2", "3"]
-        let two = try PictureKind.timeline.draw(PictureRequest(history, filter: filter), width: 100)
+        let two = try DiagramKind.timeline.draw(DiagramRequest(history, filter: filter), width: 100)
         #expect(two.canvas.dot.contains("lane-n2"))
         #expect(!two.canvas.dot.contains("lane-n1") && two.text.plain.contains("unselected events"))
         filter.members = ["n9"]
-        #expect(throws: PictureError.self) {
-            try PictureKind.election.draw(PictureRequest(history, filter: filter), width: 100)
+        #expect(throws: DiagramError.self) {
+            try DiagramKind.election.draw(DiagramRequest(history, filter: filter), width: 100)
         }
         filter = Filter()
         filter.indexes = 6...6
-        let entry = try EventList.draw(PictureRequest(history, filter: filter), width: 100)
+        let entry = try EventList.draw(DiagramRequest(history, filter: filter), width: 100)
         #expect(entry.text.plain.contains("Append 3/6") && !entry.text.plain.contains("Append 2/4"))
         filter.indexes = 99...99
-        #expect(throws: PictureError.self) {
-            try EventList.draw(PictureRequest(history, filter: filter), width: 100)
+        #expect(throws: DiagramError.self) {
+            try EventList.draw(DiagramRequest(history, filter: filter), width: 100)
         }
         filter = Filter()
         filter.window = 0...100
         #expect(
-            try !PictureKind.election.draw(PictureRequest(history, filter: filter), width: 100).text.plain.contains(
+            try !DiagramKind.election.draw(DiagramRequest(history, filter: filter), width: 100).text.plain.contains(
                 "n3 won"))
         filter.window = 90_000...90_001
-        #expect(throws: PictureError.self) {
-            try PictureKind.election.draw(PictureRequest(history, filter: filter), width: 100)
+        #expect(throws: DiagramError.self) {
+            try DiagramKind.election.draw(DiagramRequest(history, filter: filter), width: 100)
         }
         filter.window = nil
         filter.showsAll = true
-        let all = try PictureKind.timeline.draw(PictureRequest(history, filter: filter), width: 100)
-        let some = try PictureKind.timeline.draw(PictureRequest(history), width: 100)
+        let all = try DiagramKind.timeline.draw(DiagramRequest(history, filter: filter), width: 100)
+        let some = try DiagramKind.timeline.draw(DiagramRequest(history), width: 100)
         #expect(all.canvas.dot.count > 2 * some.canvas.dot.count && !all.text.plain.contains("heartbeats,"))
         #expect(some.text.plain.contains("heartbeats,"))
     }
@@ -149,19 +149,19 @@ struct LayoutTests {
         "a few folded events do not get a line of their own in a timeline", .needsOptimizer,
         arguments: KnownScenario.all.map(\.name))
     func folds(name: String) throws {
-        let lines = try Played.picture(name, .timeline, width: 160).text.plain.split(separator: "\n")
+        let lines = try Played.diagram(name, .timeline, width: 160).text.plain.split(separator: "\n")
         let folds = lines.filter { $0.contains("  ..  ") }
         #expect(lines.contains { $0.contains("(+ 1 minor event)") })
         #expect(!folds.contains { $0.contains("(1 minor event)") || $0.contains("(2 minor events)") })
         #expect(folds.count * 4 < lines.count, "\(folds.count) of \(lines.count)")
         // The legend explains the symbols.
-        let dot = try Played.picture(name, .timeline).canvas.dot
+        let dot = try Played.diagram(name, .timeline).canvas.dot
         #expect(dot.contains("class=\"legend\"") && dot.contains("follower"))
     }
 
     @Test("a leader's crash is drawn above the election that follows, although no message orders the two")
     func preferences() throws {
-        let about = try Played.picture("leader-dies", .election).text.plain
+        let about = try Played.diagram("leader-dies", .election).text.plain
         let crash = try #require(about.range(of: "n1 crashed", options: .backwards))
         let timeout = try #require(about.range(of: "n2 asked for pre-votes"))
         #expect(crash.lowerBound < timeout.lowerBound)
@@ -169,7 +169,7 @@ struct LayoutTests {
 
     @Test("the detailed logs have each append that was rejected, and the repair")
     func repair() throws {
-        let words = try Played.picture("follower-repair", .replication).text.plain
+        let words = try Played.diagram("follower-repair", .replication).text.plain
         for part in [
             "n1 rejects prevLogIndex 7, prevLogTerm 3", "n1 truncates its log from entry 6", "match 8, next 9",
             "t2× t2× t2×",
@@ -178,8 +178,8 @@ struct LayoutTests {
         }
     }
 
-    private func text(_ kind: PictureKind, _ history: CausalHistory, _ filter: Filter) throws -> String {
-        try kind.draw(PictureRequest(history, filter: filter), width: 120).text.plain
+    private func text(_ kind: DiagramKind, _ history: CausalHistory, _ filter: Filter) throws -> String {
+        try kind.draw(DiagramRequest(history, filter: filter), width: 120).text.plain
     }
 
     /// The column headers of the logs.
@@ -326,18 +326,18 @@ struct LayoutTests {
         filter.request = "204"
         let read = try text(.timeline, history, filter)
         #expect(read.contains("get x") && read.contains("replies to request 204") && !read.contains("appends entry"))
-        for kind in [PictureKind.replication, .election] {
-            #expect(throws: PictureError.self) { try text(kind, history, filter) }
+        for kind in [DiagramKind.replication, .election] {
+            #expect(throws: DiagramError.self) { try text(kind, history, filter) }
         }
         filter.keys = ["y"]
-        #expect(throws: PictureError.self, "request 204 is about x") { try text(.timeline, history, filter) }
+        #expect(throws: DiagramError.self, "request 204 is about x") { try text(.timeline, history, filter) }
     }
 
     @Test("a filter that does not apply to a picture is rejected, not ignored")
     func rejections() {
         var (all, terms, keys) = (Filter(), Filter(), Filter())
         (all.showsAll, terms.terms, keys.keys) = (true, 2...2, ["x"])
-        for kind in PictureKind.allCases {
+        for kind in DiagramKind.allCases {
             #expect((kind.rejection(of: all) != nil) == [.write, .read, .mvcc].contains(kind))
             #expect((kind.rejection(of: terms) != nil) == (kind == .read))
             #expect(kind.rejection(of: keys) == nil)

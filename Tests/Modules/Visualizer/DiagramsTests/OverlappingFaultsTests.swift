@@ -1,4 +1,4 @@
-// OverlappingFaultsTests.swift: if faults overlap, a picture names each of them, at the right member and time.
+// OverlappingFaultsTests.swift: if faults overlap, a diagram names each of them, at the right member and time.
 
 import Diagrams
 import Simulation
@@ -13,8 +13,8 @@ struct OverlappingFaultsTests {
     }
 
     /// What a prompt would draw, as one line.
-    private func words(_ kind: PictureKind, _ records: [TraceRecord], _ level: PictureLevel = .plain) throws -> String {
-        var request = PictureRequest(Played.history(records))
+    private func words(_ kind: DiagramKind, _ records: [TraceRecord], _ level: DiagramLevel = .plain) throws -> String {
+        var request = DiagramRequest(Played.history(records))
         request.level = level
         request.isAtPrompt = true
         return try kind.draw(request, width: 80).text.plain.split(whereSeparator: \.isWhitespace).joined(separator: " ")
@@ -22,30 +22,30 @@ struct OverlappingFaultsTests {
 
     @Test("a write that takes effect in a later term shows the quorum that committed it")
     func laterQuorum() throws {
-        let picture = try words(
+        let diagram = try words(
             .write, records("crash n2; crash n3; put n1 x=1; tick 25; restart n2; elect n1; tick 5"))
         #expect(
-            picture.contains(/no majority.*n2 started again and n1 won term 3.*n1 and n2 had it on disk. 2 of 3/),
-            "\(picture)")
+            diagram.contains(/no majority.*n2 started again and n1 won term 3.*n1 and n2 had it on disk. 2 of 3/),
+            "\(diagram)")
     }
 
     @Test("a member that returns in time for a read isn't drawn as paused when it replies")
     func resumedBeforeReply() throws {
-        let picture = try words(.read, records("crash n3; pause n2; run 5; read n1 x; tick 3; resume n2; tick 3"))
-        #expect(picture.contains(/paused.*do I lead.*follower.*yes.*During the wait, n2 resumed/), "\(picture)")
+        let diagram = try words(.read, records("crash n3; pause n2; run 5; read n1 x; tick 3; resume n2; tick 3"))
+        #expect(diagram.contains(/paused.*do I lead.*follower.*yes.*During the wait, n2 resumed/), "\(diagram)")
     }
 
     @Test("an election doesn't show a copy on a slow disk before that disk has it")
     func slowCopy() throws {
-        let picture = try words(.election, records("disk n3 slow 600; tick 4; put n1 x=1; tick 20"))
-        #expect(picture.ranges(of: "has a copy").count == 1, "\(picture)")
+        let diagram = try words(.election, records("disk n3 slow 600; tick 4; put n1 x=1; tick 20"))
+        #expect(diagram.ranges(of: "has a copy").count == 1, "\(diagram)")
     }
 
     @Test("a headline doesn't call a member the leader after it has stepped down, or claim that it lasted")
     func formerLeader() throws {
         let run = try records("crash n3; tick 20; crash n2; tick 30; crash n1; tick 3")
         #expect(try words(.election, run).hasPrefix("n3 was still down, n2 crashed, and n1 crashed."))
-        var request = PictureRequest(Played.history(run))
+        var request = DiagramRequest(Played.history(run))
         let kind = try request.choose(episode: 2, as: .election)
         #expect(try kind.draw(request, width: 80).canvas.title == "n3 crashed. n1 stayed leader for the next 2 s.")
     }
@@ -57,15 +57,15 @@ struct OverlappingFaultsTests {
         let lost = records[..<crash].indices.filter { records[$0].member == records[crash].member }.suffix(18)
         records[crash].sequence = records[lost[lost.startIndex]].sequence
         for index in lost.reversed() { records.remove(at: index) }
-        let picture = try words(.election, records)
-        #expect(picture.hasPrefix("n2 crashed.") && !picture.contains("`put x"))
+        let diagram = try words(.election, records)
+        #expect(diagram.hasPrefix("n2 crashed.") && !diagram.contains("`put x"))
     }
 
     @Test("a paused leader steps down in the picture, although another fault began during its pause")
     func followUp() throws {
         let run = try records("pause n1; tick 30; crash n5; tick 3; resume n1; tick 5", members: 5)
-        let picture = try words(.election, run)
-        #expect(picture.contains("n5 crashed") && picture.contains("n1 stepped down"))
+        let diagram = try words(.election, run)
+        #expect(diagram.contains("n5 crashed") && diagram.contains("n1 stepped down"))
     }
 
     @Test("two faults that end shortly after each other appear in their order")
@@ -83,14 +83,14 @@ struct OverlappingFaultsTests {
 
     @Test("a leader that survives a short partition could not commit during it")
     func shortPartition() throws {
-        let picture = try words(.election, records("partition n1 | n2 n3; tick 3; heal; tick 3"))
-        #expect(picture.contains("n1 reached too few of them to commit writes, but that ended"))
+        let diagram = try words(.election, records("partition n1 | n2 n3; tick 3; heal; tick 3"))
+        #expect(diagram.contains("n1 reached too few of them to commit writes, but that ended"))
     }
 
     @Test("the isolated member is called cut off, and not the majority")
     func isolated() throws {
-        let picture = try words(.write, records("partition n1 | n2 n3; run 5; put n1 x=1; tick 5"))
-        #expect(picture.contains("The network separated n1 from n2 and n3") && picture.ranges(of: "cut off").count == 1)
+        let diagram = try words(.write, records("partition n1 | n2 n3; run 5; put n1 x=1; tick 5"))
+        #expect(diagram.contains("The network separated n1 from n2 and n3") && diagram.ranges(of: "cut off").count == 1)
     }
 
     @Test("a missed write is blamed on the fault that lasted at its time")
@@ -102,37 +102,37 @@ struct OverlappingFaultsTests {
 
     @Test("a short lack of a majority appears with its length")
     func briefQuorumLoss() throws {
-        let picture = try words(.election, records("crash n2; tick 20; crash n3; run 100; restart n3; tick 20"))
-        #expect(picture.contains("For 100 ms, no 2 of them were both working and connected."))
+        let diagram = try words(.election, records("crash n2; tick 20; crash n3; run 100; restart n3; tick 20"))
+        #expect(diagram.contains("For 100 ms, no 2 of them were both working and connected."))
     }
 
     @Test("a fault that an election has overcome appears as a state")
     func earlierFault() throws {
-        let picture = try words(.election, records("crash n1; tick 30; crash n2; tick 30"))
-        #expect(picture.hasPrefix("n1 was still down, and "))
+        let diagram = try words(.election, records("crash n1; tick 30; crash n2; tick 30"))
+        #expect(diagram.hasPrefix("n1 was still down, and "))
     }
 
     @Test("a forwarded write is followed to its entry, although no member applies it")
     func forwarded() throws {
         let run = try records("partition n1 n2 | n3 n4 n5; run 5; put n2 x=1; tick 30; heal; tick 10", members: 5)
-        let picture = try words(.write, run)
-        #expect(picture.contains("It was discarded.") && picture.contains("a copy on 2 of 5 disks"))
+        let diagram = try words(.write, run)
+        #expect(diagram.contains("It was discarded.") && diagram.contains("a copy on 2 of 5 disks"))
     }
 
     @Test("an old leader that is still paused is introduced in the picture of a later election")
     func oldRival() throws {
-        let picture = try words(
+        let diagram = try words(
             .election,
             records(
                 "pause n1; tick 30; " + (2...5).map { "crash n\($0); restart n\($0); " }.joined() + "tick 30",
                 members: 5))
-        #expect(picture.contains("n1, the leader of term 2, still believed that it led"))
+        #expect(diagram.contains("n1, the leader of term 2, still believed that it led"))
     }
 
     @Test("a handover that does not reach the successor is reported as failed")
     func failedTransfer() throws {
-        let picture = try words(.election, records("partition n3 | n1 n2; run 5; transfer n1 -> n3; tick 30"))
-        #expect(picture.contains("began to hand over to n3. That failed."))
+        let diagram = try words(.election, records("partition n3 | n1 n2; run 5; transfer n1 -> n3; tick 30"))
+        #expect(diagram.contains("began to hand over to n3. That failed."))
     }
 
     @Test("a trace that lacks the end of a pause can be drawn")
@@ -144,8 +144,8 @@ struct OverlappingFaultsTests {
 
     @Test("a fault is measured against the members of its time")
     func laterChange() throws {
-        let picture = try words(.election, records("crash n4; tick 5; change n1 -n4; tick 5", members: 4))
-        #expect(picture.contains("3 of the 4 members"))
+        let diagram = try words(.election, records("crash n4; tick 5; change n1 -n4; tick 5", members: 4))
+        #expect(diagram.contains("3 of the 4 members"))
     }
 
     @Test("a change of members appears, although the trace of the leader lacks it")
@@ -174,8 +174,8 @@ struct OverlappingFaultsTests {
         // The winner must be n2, which has waited since the first cut.
         let run = try records(
             "cut n1 -> n2; cut n2 -> n1; tick 25; cut n1 -> n3; cut n3 -> n1; lose 9 prevote n3 -> n2; tick 40")
-        let picture = try words(.election, run)
-        #expect(picture.hasPrefix("The network cut the leader n1 off from n2 and n3. n2 was elected"))
+        let diagram = try words(.election, run)
+        #expect(diagram.hasPrefix("The network cut the leader n1 off from n2 and n3. n2 was elected"))
     }
 
     @Test("a disk that begins to hang during a pause is not dated at the end of that pause")
@@ -216,13 +216,13 @@ struct OverlappingFaultsTests {
 
     @Test(
         "a picture states that another member has caught up before its first table",
-        arguments: [PictureLevel.plain, .lecture])
-    func earlierRepair(level: PictureLevel) throws {
+        arguments: [DiagramLevel.plain, .lecture])
+    func earlierRepair(level: DiagramLevel) throws {
         let run = try records(
             "partition n4 n5 | n1 n2 n3; run 5; put n1 x=1; tick 1; crash n5; heal; tick 4; restart n5; tick 5",
             members: 5)
-        let picture = try words(.replication, run, level)
-        #expect(picture.contains("ended just before step 1: n4 was cut off"))
+        let diagram = try words(.replication, run, level)
+        #expect(diagram.contains("ended just before step 1: n4 was cut off"))
     }
 
     @Test("a request for a vote that is lost without a fault gets a sentence, and one that a fault explains gets none")
@@ -235,10 +235,10 @@ struct OverlappingFaultsTests {
     @Test("at least two spaces separate the headings of a table")
     func headings() throws {
         let run = try records("crash n3; put n1 color=1; put n1 shape=2; put n1 sound=3; tick 1; restart n3; tick 5")
-        var request = PictureRequest(Played.history(run))
+        var request = DiagramRequest(Played.history(run))
         request.level = .lecture
         for width in 76...90 {
-            let text = try PictureKind.replication.draw(request, width: width).text.plain
+            let text = try DiagramKind.replication.draw(request, width: width).text.plain
             #expect(text.contains("put shape") && !text.contains(/\S put shape/), "\(width) columns")
         }
     }
@@ -332,14 +332,14 @@ struct OverlappingFaultsTests {
 
     @Test("the reply of a slow follower is drawn after the client's, if it came later")
     func lateReply() throws {
-        let picture = try words(.write, records("disk n3 slow 50; put n1 x=1; tick 3"), .lecture)
-        #expect(picture.contains(/on disk only later.*OK, revision 2.*late success/))
+        let diagram = try words(.write, records("disk n3 slow 50; put n1 x=1; tick 3"), .lecture)
+        #expect(diagram.contains(/on disk only later.*OK, revision 2.*late success/))
     }
 
     @Test("a write that has waited for a majority is dated at its commit")
     func lateCommit() throws {
-        let picture = try words(
+        let diagram = try words(
             .election, records("crash n2; run 20; pause n3; run 20; put n1 x=1; run 300; resume n3; tick 3"))
-        #expect(picture.contains(/n3 resumed.*`put x 1` was committed/))
+        #expect(diagram.contains(/n3 resumed.*`put x 1` was committed/))
     }
 }

@@ -1,4 +1,4 @@
-// Pixels.swift: a small PNG decoder that finds out whether a picture is blank.
+// Pixels.swift: a small PNG decoder that finds out whether a diagram is blank.
 //
 // The size of a PNG file does not show whether anything was drawn, so the tests decode the pixels:
 //
@@ -6,12 +6,12 @@
 //     IDAT     the contents of all these chunks form one zlib stream                  (RFC 1950, 1951)
 //     row      the number of a filter, then differences to the row above and the pixel to the left
 //
-// A picture is not blank if its top, middle and bottom contain non-white pixels and some of them are coloured. Black
+// A diagram is not blank if its top, middle and bottom contain non-white pixels and some of them are coloured. Black
 // text alone could be a headline without a drawing.
 
 import Bytes
 
-/// Counts of pixels in a picture.
+/// Counts of pixels in a diagram.
 struct Pixels {
     var width = 0
     var height = 0
@@ -22,7 +22,7 @@ struct Pixels {
     /// Pixels that are not white, in eight stripes from top to bottom.
     var stripes = [Int](repeating: 0, count: 8)
 
-    /// Explains why the picture counts as blank, or nil if it does not.
+    /// Explains why the diagram counts as blank, or nil if it does not.
     var blankness: String? {
         let all = max(1, width * height)
         if width < 300 || height < 150 { return "\(width) x \(height) is too small for a drawing" }

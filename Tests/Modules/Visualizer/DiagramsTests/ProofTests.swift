@@ -1,14 +1,14 @@
-// ProofTests.swift: each picture must depend on exactly the events that it claims to show.
+// ProofTests.swift: each diagram must depend on exactly the events that it claims to show.
 //
-// There are four tests for every picture of a write, a read or the keys of a member:
+// There are four tests for every diagram of a write, a read or the keys of a member:
 //
-//     IN PLACE   Replace the events of one kind by events that no picture draws, and keep their numbers. The kinds
-//                for which the picture changes must be exactly those listed in `drawnFrom`.
-//     COMPLETE   Find all kinds of events that the source code of a picture mentions. They must all be listed, so no
+//     IN PLACE   Replace the events of one kind by events that no diagram draws, and keep their numbers. The kinds
+//                for which the diagram changes must be exactly those listed in `drawnFrom`.
+//     COMPLETE   Find all kinds of events that the source code of a diagram mentions. They must all be listed, so no
 //                code reads an event that the tests do not cover.
-//     GONE       Remove all events of one kind, including their numbers. The picture must report that events are
+//     GONE       Remove all events of one kind, including their numbers. The diagram must report that events are
 //                missing.
-//     TORN       Remove every fifth event. The picture must report it. It may fail only if the request itself is
+//     TORN       Remove every fifth event. The diagram must report it. It may fail only if the request itself is
 //                missing.
 
 import Bytes
@@ -22,7 +22,7 @@ import TraceModel
 
 @Suite("Events that pictures depend on")
 struct ProofTests {
-    typealias Kind = NodePicturesTests.Kind
+    typealias Kind = NodeDiagramsTests.Kind
 
     @Test(
         "a picture changes if events listed for it are replaced, and only then", .needsOptimizer,
@@ -43,7 +43,7 @@ struct ProofTests {
             "\(kind): new \(changed.subtracting(drawn).sorted()), gone \(drawn.subtracting(changed).sorted())")
     }
 
-    /// For each picture, the kinds of events that it depends on, among those in its trace.
+    /// For each diagram, the kinds of events that it depends on, among those in its trace.
     static let drawnFrom: [Kind: Set<String>] = [
         .writeOne: [
             "responses-sent", "commit-advanced", "entry-applied", "log-synced", "member-started", "pages-durable",
@@ -152,9 +152,9 @@ struct ProofTests {
 
     // MARK: - Complete
 
-    /// The source files of each picture that read events. Names of members come from `member-started`, in
+    /// The source files of each diagram that read events. Names of members come from `member-started`, in
     /// Episodes.swift.
-    static let sources: [(pictures: Set<PictureKind>, files: [String])] = [
+    static let sources: [(diagrams: Set<DiagramKind>, files: [String])] = [
         (
             [.write, .read],
             [
@@ -167,7 +167,7 @@ struct ProofTests {
 
     @Test("every kind of event that a picture's source mentions is covered by a test")
     func complete() throws {
-        for (pictures, files) in Self.sources {
+        for (diagrams, files) in Self.sources {
             var named: Set<String> = []
             for file in files {
                 let source = try String(
@@ -175,7 +175,7 @@ struct ProofTests {
                 named.formUnion(Self.kinds(namedIn: withoutComments(source)))
             }
             #expect(named.count >= 8, "\(files): this test reads nothing")
-            let proven = Kind.allCases.filter { pictures.contains($0.picture) }
+            let proven = Kind.allCases.filter { diagrams.contains($0.diagram) }
                 .reduce(into: Set<String>()) { $0.formUnion(Self.drawnFrom[$1] ?? []) }
             #expect(named.subtracting(proven).isEmpty, "\(files) name \(named.subtracting(proven).sorted())")
         }
@@ -185,9 +185,10 @@ struct ProofTests {
         "pictures, replays and prompts search no events, and the pictures of steps read only episodes",
         arguments: ["Drawing/Diagrams", "Page/Replay", "Page/Prompts"])
     func oneAccount(path: String) throws {
-        let folder = Self.visualizer.appendingPathComponent(path)
-        for file in try FileManager.default.subpathsOfDirectory(atPath: folder.path) where file.hasSuffix(".swift") {
-            let source = withoutComments(try String(contentsOf: folder.appendingPathComponent(file), encoding: .utf8))
+        let directory = Self.visualizer.appendingPathComponent(path)
+        for file in try FileManager.default.subpathsOfDirectory(atPath: directory.path) where file.hasSuffix(".swift") {
+            let source = withoutComments(
+                try String(contentsOf: directory.appendingPathComponent(file), encoding: .utf8))
             var readers = [".payload(", "EventKinds", ".shown()"]
             // A sentence needs the fields of the event that it is about.
             if !file.hasPrefix("Words/") { readers += [".record(at:", ".cause(", "switch step.record"] }
@@ -236,8 +237,8 @@ struct ProofTests {
             do {
                 let dot = try kind.draw(Played.history(rest)).canvas.dot
                 #expect(dot.contains("are missing"), "\(kind) without \(name)")
-            } catch let error as PictureError {
-                // A picture of a request needs the request.
+            } catch let error as DiagramError {
+                // A diagram of a request needs the request.
                 #expect(Self.mayReject(kind, name), "\(kind) without \(name): \(error)")
             }
         }
@@ -253,9 +254,9 @@ struct ProofTests {
         }
     }
 
-    /// Whether a picture has nothing to draw without this kind of event.
+    /// Whether a diagram has nothing to draw without this kind of event.
     private static func mayReject(_ kind: Kind, _ name: String) -> Bool {
-        switch kind.picture {
+        switch kind.diagram {
         case .write, .read: name == "request-received"
         // The revisions of one request are found by following it from its arrival to its effects.
         case .mvcc:
@@ -265,15 +266,15 @@ struct ProofTests {
         }
     }
 
-    @Test("a loss that the trace itself reports is shown", arguments: PictureKind.allCases)
-    func gap(picture: PictureKind) throws {
+    @Test("a loss that the trace itself reports is shown", arguments: DiagramKind.allCases)
+    func gap(diagram: DiagramKind) throws {
         let sample = SampleHistories.withGap()
         let records = (0..<sample.count).map { sample.record(at: $0) }
-        let dot = try picture.draw(PictureRequest(sample), width: 100).canvas.dot
+        let dot = try diagram.draw(DiagramRequest(sample), width: 100).canvas.dot
         #expect(dot.contains("are missing; the trace itself reports the loss"))
         // Without that report, the missing numbers still reveal the loss.
         let silent = Played.history(Removing.without("gap", records))
-        let other = try picture.draw(PictureRequest(silent), width: 100).canvas.dot
+        let other = try diagram.draw(DiagramRequest(silent), width: 100).canvas.dot
         #expect(other != dot && other.contains("are missing; a file may be missing"))
     }
 
@@ -290,7 +291,7 @@ struct ProofTests {
                 let torn = try kind.draw(Played.history(rest))
                 #expect(
                     torn.canvas.dot.contains("are missing") || !Self.isNoticed(rest), "\(kind), \(phase)")
-            } catch let error as PictureError {
+            } catch let error as DiagramError {
                 rejections[phase] = error.reason
             }
         }
@@ -301,7 +302,7 @@ struct ProofTests {
         for (phase, words) in expected { #expect(rejections[phase]?.hasPrefix(words) == true, "\(kind), \(phase)") }
     }
 
-    /// For each picture, the offsets at which removing every fifth event also removes the only suitable request, and
+    /// For each diagram, the offsets at which removing every fifth event also removes the only suitable request, and
     /// the resulting error.
     static let rejected: [Kind: [Int: String]] = {
         let none = "these traces contain no "

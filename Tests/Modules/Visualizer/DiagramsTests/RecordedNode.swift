@@ -1,6 +1,6 @@
 // RecordedNode.swift: a fake member that emits the same trace events as a real one, with a clock set by the test.
 //
-// The pictures of a write, a read and the keys need events with exact times. This fake has no log, store or sockets.
+// The diagrams of a write, a read and the keys need events with exact times. This fake has no log, store or sockets.
 // It emits the events of a real member in the same order and with the same causes, and each step takes as long as the
 // test wants. The traces of real members are drawn in test_cluster_pictures.py and in the simulator's scenarios.
 

@@ -1,7 +1,7 @@
-// Removing.swift: finding out which events a picture depends on.
+// Removing.swift: finding out which events a diagram depends on.
 //
-// To test one kind of event, each event of that kind is replaced by a `timeout-drawn`, which these pictures never draw.
-// Sequence numbers, message names and the order of all other events stay the same. If the picture changes, it
+// To test one kind of event, each event of that kind is replaced by a `timeout-drawn`, which these diagrams never draw.
+// Sequence numbers, message names and the order of all other events stay the same. If the diagram changes, it
 // depended on the content of the replaced events. Another test covers events that are missing completely, which are
 // reported as a gap in the numbers.
 

@@ -1,4 +1,4 @@
-// SampleHistories.swift: small traces for the tests of pictures. Each function returns the same trace every time.
+// SampleHistories.swift: small traces for the tests of diagrams. Each function returns the same trace every time.
 //
 // Most of them come from fake members (RecordedNode.swift), because the tests need events at exact times.
 

@@ -13,10 +13,10 @@ import TraceModel
 
 @Suite("The timeline of a whole run")
 struct TimelineTests {
-    private func timeline(_ records: [TraceRecord], time: String? = nil) throws -> Picture {
-        var request = PictureRequest(Played.history(records))
+    private func timeline(_ records: [TraceRecord], time: String? = nil) throws -> Diagram {
+        var request = DiagramRequest(Played.history(records))
         (request.level, request.filter.time) = (.plain, time.flatMap(Filter.timeRange))
-        return try PictureKind.timeline.draw(request, width: 80)
+        return try DiagramKind.timeline.draw(request, width: 80)
     }
 
     private static let story =
@@ -25,9 +25,9 @@ struct TimelineTests {
 
     @Test("a run with two faults matches the golden file")
     func golden() throws {
-        let picture = try timeline(Played.commands(Self.story))
-        try expectGolden(picture.text.plain, at: Played.golden("timeline.txt"))
-        try expectGolden(picture.canvas.dot, at: Played.golden("timeline.dot"))
+        let diagram = try timeline(Played.commands(Self.story))
+        try expectGolden(diagram.text.plain, at: Played.golden("timeline.txt"))
+        try expectGolden(diagram.canvas.dot, at: Played.golden("timeline.dot"))
     }
 
     @Test(
@@ -59,9 +59,9 @@ struct TimelineTests {
     }
 
     private func checkLayout(_ records: [TraceRecord]) throws {
-        let picture = try timeline(records)
-        #expect(PlainPicturesTests.excesses(of: picture) == [], "\(picture.text.plain)")
-        #expect(Crowding(picture.canvas.dot).onWords == [])
+        let diagram = try timeline(records)
+        #expect(PlainDiagramsTests.excesses(of: diagram) == [], "\(diagram.text.plain)")
+        #expect(Crowding(diagram.canvas.dot).onWords == [])
     }
 
     @Test("a run with a hundred episodes still fits one screen and one slide", .needsOptimizer)
@@ -79,7 +79,7 @@ struct TimelineTests {
         let all = episodes(.max)
         for count in stride(from: 300, to: records.count, by: 500) { #expect(all.starts(with: episodes(count))) }
         let titles = try (1...all.count).map { number in
-            var request = PictureRequest(Played.history(records))
+            var request = DiagramRequest(Played.history(records))
             request.level = .plain
             let kind = try request.choose(episode: number, as: .timeline)
             return try kind.draw(request, width: 80).canvas.title
@@ -119,7 +119,7 @@ struct TimelineTests {
         let records = try Played.commands(Self.story)
         let text = try timeline(records, time: "0.5-2.5s").text.plain
         #expect(text.contains("[3] n3 crashes") && !text.contains("put x 1") && !text.contains("isolated"))
-        #expect(throws: PictureError.self) { try timeline(records, time: "900-") }
+        #expect(throws: DiagramError.self) { try timeline(records, time: "900-") }
         #expect(["", "-", "3", "5-4", "1.2.3-9", "a-b", "-1-2", "1e9-"].compactMap(Filter.timeRange) == [])
     }
 }

@@ -4,7 +4,7 @@ import Bytes
 import Graphviz
 import Testing
 
-private func render(_ graph: String, _ format: PictureFormat) throws -> [UInt8] {
+private func render(_ graph: String, _ format: DiagramFormat) throws -> [UInt8] {
     var output = ByteBuffer()
     try Graphviz.render(graph, as: format, into: &output)
     let view = output.view

@@ -90,7 +90,7 @@ struct SandboxTests {
     }
 
     @Test("`draw` answers first, also with --details")
-    func pictures() throws {
+    func diagrams() throws {
         let kinds = ["election", "election --details", "replication", "write", "read", "key x"]
         let film = try ShownFilm(
             ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start"] + kinds.map { "draw \($0)" })
@@ -99,8 +99,8 @@ struct SandboxTests {
             "`get x` ",
             "is `2` now",
         ]
-        for (picture, answer) in zip(film.outputs.suffix(kinds.count), answers) {
-            #expect(picture.prefix { $0 != "\n" }.contains(answer) && !picture.contains("incomplete"), "\(picture)")
+        for (diagram, answer) in zip(film.outputs.suffix(kinds.count), answers) {
+            #expect(diagram.prefix { $0 != "\n" }.contains(answer) && !diagram.contains("incomplete"), "\(diagram)")
         }
         #expect(
             try ShownFilm(["put x 1", "put y 2", "get x", "draw read"]).outputs[4].hasPrefix("`get x` returned `1`"))

@@ -80,7 +80,7 @@ struct ShownFilm {
             .map { $0["term"] }
     }
 
-    /// The sentences that the picture contradicts at the beginning or at the end of the time for which they are shown.
+    /// The sentences that the diagram contradicts at the beginning or at the end of the time for which they are shown.
     var contradictions: [String] {
         let (steps, headlines) = (steps, tables["headlines", default: []])
         return headlines.indices.flatMap { number -> [String] in

@@ -1,7 +1,7 @@
 // TracedCluster.swift: simulated clusters for the tests of the TLA+ export.
 //
 // These clusters are small and use neither pre-votes nor CheckQuorum. Most scenarios of the simulator use both. The
-// tests of the pictures use traces without a cluster (DiagramsTests/SampleHistories.swift).
+// tests of the diagrams use traces without a cluster (DiagramsTests/SampleHistories.swift).
 
 import Bytes
 import Identifiers

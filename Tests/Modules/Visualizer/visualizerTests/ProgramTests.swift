@@ -12,8 +12,8 @@ private func visualizer(_ arguments: String...) throws -> CommandResult {
 
 /// Provides a file path, and deletes the file afterwards.
 private func withFile(_ name: String, _ body: (String) throws -> Void) throws {
-    let folder = try TemporaryDirectory()
-    try body(folder[name])
+    let directory = try TemporaryDirectory()
+    try body(directory[name])
 }
 
 @Suite("The visualizer", .serialized)
@@ -67,9 +67,9 @@ struct ProgramTests {
             let drawn = try visualizer("demo", "leader-dies", "--format", "dot")
             let read = try visualizer("election", "--from", file, "--format", "dot")
             #expect(read.output == drawn.output && !read.output.isEmpty)
-            let folder = URL(fileURLWithPath: file).deletingLastPathComponent().path
+            let directory = URL(fileURLWithPath: file).deletingLastPathComponent().path
             #expect(
-                try visualizer("election", "--from", folder, "--format=dot").output == drawn.output)
+                try visualizer("election", "--from", directory, "--format=dot").output == drawn.output)
             let again = try visualizer("export", "--from", file, "--format", "ndjson")
             #expect(
                 try again.text.split(separator: "\n").sorted()
@@ -107,13 +107,13 @@ struct ProgramTests {
         try withFile("all.ndjson") { file in
             #expect(try visualizer("demo", "leader-dies", "--format", "ndjson", "-o", file).status == 0)
             let whole = try String(contentsOfFile: file, encoding: .utf8)
-            let folder = URL(fileURLWithPath: file).deletingLastPathComponent()
+            let directory = URL(fileURLWithPath: file).deletingLastPathComponent()
             var parts: [String] = []
             for member in 1...3 {
                 // Each member has its own directory with two files, except the second one, which has a single file.
                 let lines = whole.split(separator: "\n").filter { $0.contains("\"member\":\"\(member)\",\"epoch\"") }
                 #expect(lines.count > 40)
-                let part = folder.appendingPathComponent("machine-\(member)")
+                let part = directory.appendingPathComponent("machine-\(member)")
                 try FileManager.default.createDirectory(at: part, withIntermediateDirectories: true)
                 for (number, half) in [lines.prefix(lines.count / 2), lines.suffix(lines.count - lines.count / 2)]
                     .enumerated()
@@ -124,8 +124,8 @@ struct ProgramTests {
                 }
                 parts.append(part.path)
             }
-            parts[1] = folder.appendingPathComponent("alone.ndjson").path
-            let second = folder.appendingPathComponent("machine-2")
+            parts[1] = directory.appendingPathComponent("alone.ndjson").path
+            let second = directory.appendingPathComponent("machine-2")
             let halves = try (0...1).map {
                 try String(contentsOf: second.appendingPathComponent("\($0).ndjson"), encoding: .utf8)
             }
@@ -142,7 +142,7 @@ struct ProgramTests {
             let two = try visualizer("export", "--from", parts[0], parts[2], "--format", "ndjson")
             #expect(
                 two.status == 0 && two.text.split(separator: "\n").count < expected.text.split(separator: "\n").count)
-            let gone = try visualizer("export", "--from", parts[0], folder.path + "/machine-9", "--format", "ndjson")
+            let gone = try visualizer("export", "--from", parts[0], directory.path + "/machine-9", "--format", "ndjson")
             #expect(gone.status == 1 && gone.output.isEmpty && gone.errors.contains("machine-9"))
         }
     }

@@ -26,25 +26,25 @@ enum Protoc {
             buffer.append(message)
             batch += buffer.view.array
         }
-        let folder = try TemporaryDirectory()
+        let directory = try TemporaryDirectory()
         let imports = try files().map { "import \"\($0)\";\n" }.joined()
         let text = "syntax = \"proto3\";\npackage batch;\n\(imports)message Batch { repeated .\(name) all = 1; }\n"
-        try Data(text.utf8).write(to: folder.url.appendingPathComponent("batch.proto"))
-        let decoded = try run("--decode=batch.Batch", Data(batch), also: folder.path)
-        let encoded = try run("--encode=batch.Batch", decoded, also: folder.path)
+        try Data(text.utf8).write(to: directory.url.appendingPathComponent("batch.proto"))
+        let decoded = try run("--decode=batch.Batch", Data(batch), also: directory.path)
+        let encoded = try run("--encode=batch.Batch", decoded, also: directory.path)
         #expect([UInt8](encoded) == batch, "protoc reads or writes \(name) in another way")
         return batch
     }
 
-    private static let folder = checkout.appendingPathComponent("Sources/Wire/EtcdAPI/Protos").path
+    private static let directory = checkout.appendingPathComponent("Sources/Wire/EtcdAPI/Protos").path
 
     private static func files() throws -> [String] {
-        try FileManager.default.contentsOfDirectory(atPath: folder).filter { $0.hasSuffix(".proto") }.sorted()
+        try FileManager.default.contentsOfDirectory(atPath: directory).filter { $0.hasSuffix(".proto") }.sorted()
     }
 
     private static func run(_ action: String, _ input: Data, also path: String? = nil) throws -> Data {
         let options = checkout.appendingPathComponent("Sources/Wire/Protobuf/Protos").path
-        var arguments = ["protoc", action, "-I", folder, "-I", options]
+        var arguments = ["protoc", action, "-I", directory, "-I", options]
         if let path { arguments += ["-I", path, "batch.proto"] } else { arguments += try files() }
         return try runCommand(arguments, input: input).checked().output
     }

@@ -9,14 +9,14 @@ import Testing
 
 /// The recorded files.
 enum Golden {
-    static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
+    static let directory = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appendingPathComponent("Golden")
 
     static func bytes(_ name: String) throws -> ByteSlice {
-        ByteSlice([UInt8](try Data(contentsOf: folder.appendingPathComponent(name))))
+        ByteSlice([UInt8](try Data(contentsOf: directory.appendingPathComponent(name))))
     }
 
     static func lines(_ name: String) throws -> [String] {
-        let text = String(decoding: try Data(contentsOf: folder.appendingPathComponent(name)), as: UTF8.self)
+        let text = String(decoding: try Data(contentsOf: directory.appendingPathComponent(name)), as: UTF8.self)
         return text.split(separator: "\n").map { String($0) }
     }
 

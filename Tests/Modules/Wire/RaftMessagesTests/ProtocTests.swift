@@ -67,15 +67,15 @@ private struct RandomMessages {
 
 @Suite("Raft messages and protoc", .needsOtherPrograms)
 struct ProtocTests {
-    private func protoc(_ action: String, _ input: Data, in folder: TemporaryDirectory) throws -> Data {
-        let includes = [folder.path, "Sources/Wire/Protobuf/Protos", "Sources/Wire/RaftMessages/Protos"]
+    private func protoc(_ action: String, _ input: Data, in directory: TemporaryDirectory) throws -> Data {
+        let includes = [directory.path, "Sources/Wire/Protobuf/Protos", "Sources/Wire/RaftMessages/Protos"]
         let command = ["protoc", action, "batch.proto"] + includes.flatMap { ["-I", $0] }
         return try runCommand(command, input: input, in: checkout).checked().output
     }
 
     @Test("40 random messages of each kind are encoded in the same way as by protoc")
     func roundTrip() throws {
-        let folder = try TemporaryDirectory()
+        let directory = try TemporaryDirectory()
         var proto = "syntax = \"proto2\";\npackage batch;\n"
         for name in ["raft", "snap", "wal"] { proto += "import \"\(name).proto\";\n" }
         proto += "message Batch {\n"
@@ -92,9 +92,9 @@ struct ProtocTests {
             }
         }
         #expect(RaftMessagesSchema.codecs.count == 13)
-        try Data((proto + "}\n").utf8).write(to: folder.url.appendingPathComponent("batch.proto"))
-        let text = try protoc("--decode=batch.Batch", Data(batch.view.array), in: folder)
-        let again = [UInt8](try protoc("--encode=batch.Batch", text, in: folder))
+        try Data((proto + "}\n").utf8).write(to: directory.url.appendingPathComponent("batch.proto"))
+        let text = try protoc("--decode=batch.Batch", Data(batch.view.array), in: directory)
+        let again = [UInt8](try protoc("--encode=batch.Batch", text, in: directory))
         #expect(again.count == batch.count && again == batch.view.array)
     }
 }

@@ -8,12 +8,12 @@
 //                        ^                                                                 |
 //                        +-----------------------------------------------------------------+
 //
-// GOLDEN BYTES are the test data in the folders named Golden, most of them recorded from etcd. The CORPUS is the set of
-// inputs that the fuzzer has kept.
+// GOLDEN BYTES are the test data in the directories named Golden, most of them recorded from etcd. The CORPUS is the
+// set of inputs that the fuzzer has kept.
 //
 //     fuzz list [planted]             prints the names of the decoders, or of those with planted bugs
-//     fuzz seeds FOLDER GOLDEN...     writes all golden byte strings below the folders GOLDEN to FOLDER
-//     fuzz run DECODER ARGUMENT...    runs libFuzzer with its own arguments: -max_total_time=3, a corpus folder
+//     fuzz seeds FOLDER GOLDEN...     writes all golden byte strings below the directories GOLDEN to FOLDER
+//     fuzz run DECODER ARGUMENT...    runs libFuzzer with its own arguments: -max_total_time=3, a corpus directory
 //     fuzz run DECODER FILE           runs one input again, to examine a failure
 //     fuzz replay DECODER SEEDS COPIES FILE   runs each seed, and COPIES damaged copies of it; FILE has the current one
 //

@@ -27,8 +27,8 @@ enum Seeds {
     /// Enough to include all types of pages and records.
     private static let pagesPerFile = 24
 
-    /// Writes the seeds from all files below the folders, named by their hashes. Returns their number.
-    static func write(from folders: [String], to target: String) throws -> Int {
+    /// Writes the seeds from all files below the directories, named by their hashes. Returns their number.
+    static func write(from directories: [String], to target: String) throws -> Int {
         let disk = FileSystem()
         try disk.createDirectories(target)
         var seen: Set<[UInt8]> = []
@@ -39,12 +39,12 @@ enum Seeds {
             try disk.open(joinPath(target, name), .replacing).write(bytes.view, at: 0)
         }
         for seed in traceLines() + [Array(scenario.utf8), Array(PlantedBugs.trigger.utf8)] { try keep(seed) }
-        var folders = folders
-        while let folder = folders.popLast() {
-            for name in try disk.list(folder) {
-                let path = joinPath(folder, name)
+        var directories = directories
+        while let directory = directories.popLast() {
+            for name in try disk.list(directory) {
+                let path = joinPath(directory, name)
                 if try disk.status(of: path)?.isDirectory ?? false {
-                    folders.append(path)
+                    directories.append(path)
                 } else {
                     for seed in seeds(in: try bytes(of: path)) { try keep(seed) }
                 }
@@ -59,8 +59,8 @@ enum Seeds {
     }
 
     /// Reads the seeds that `write` has written, always in the same order.
-    static func read(from folder: String) throws -> [[UInt8]] {
-        try FileSystem().list(folder).sorted().map { try bytes(of: joinPath(folder, $0)) }
+    static func read(from directory: String) throws -> [[UInt8]] {
+        try FileSystem().list(directory).sorted().map { try bytes(of: joinPath(directory, $0)) }
     }
 
     /// A scenario with all commands.

@@ -163,7 +163,7 @@ struct OwnStudent {
             let (value, revision) = (value(of: command, afterPuts: putIndex), JSONValue.number("\(putIndex + 2)"))
             emit("reply", ["id": command["id"]!, "ok": .bool(true), "value": value, "revision": revision])
         }
-        return Raft.Change(entry).map { [.appliedChange($0.meaning, at: entry.index)] } ?? []
+        return Raft.Change(entry).map { [.appliedChange($0.asV2, at: entry.index)] } ?? []
     }
 
     mutating func answer() -> JSONValue {
@@ -186,7 +186,7 @@ struct OwnStudent {
 extension Entry {
     var command: JSONValue {
         get throws {
-            let line = Raft.Change(self)?.meaning.context ?? data
+            let line = Raft.Change(self)?.asV2.context ?? data
             return line.isEmpty ? .null : try JSONValue(parsing: line.view)
         }
     }

@@ -98,17 +98,17 @@ extension Operator {
     private func corruptLog(_ server: Server) {
         guard server.isReady, !run.hasLyingDisks else { return }
         kernel.kill(server.process)
-        let (disk, folders) = (server.machine.disk, ["/data/member/wal", "/data/member/snap"])
+        let (disk, directories) = (server.machine.disk, ["/data/member/wal", "/data/member/snap"])
         let intactDisk = disk.afterCrash(.killed, random: &kernel.random)
-        guard try! server.log.lastSyncs.corrupt(logIn: folders[0], on: disk, random: &kernel.random) else { return }
-        let before = try! disk.files(in: folders)
+        guard try! server.log.lastSyncs.corrupt(logIn: directories[0], on: disk, random: &kernel.random) else { return }
+        let before = try! disk.files(in: directories)
         server.start()
         server.excusedExits = [1]
         let isDecided = kernel.poll(upTo: 30 * second) { !server.isRunning || server.has { _ in true } }
         require(isDecided, "\(server.name) neither starts nor refuses")
         guard !server.isRunning else { return server.excusedExits = [] }
         run.count("refused starts")
-        if try! server.machine.disk.files(in: folders) != before {
+        if try! server.machine.disk.files(in: directories) != before {
             fail(.refusedStartsChangeNothing, "\(server.name) has changed its files")
         }
         server.machine.disk = intactDisk

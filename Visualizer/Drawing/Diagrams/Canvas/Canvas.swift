@@ -1,6 +1,6 @@
 // Canvas.swift: boxes, text and arrows at fixed positions.
 //
-// Graphviz can lay out graphs by itself, but it does not know the order that these pictures need: time runs
+// Graphviz can lay out graphs by itself, but it does not know the order that these diagrams need: time runs
 // downwards, members are side by side, and columns are log indexes. Forcing that order on it with ranks and invisible
 // edges takes seconds for a thousand messages, and the result changes with the font. Instead, this module computes all
 // positions, and `layout=nop` makes Graphviz keep them. It only draws straight arrows and renders the result.
@@ -17,7 +17,7 @@
 // FONTS do not change the layout. Each text is a node of its own. If a font is wider than expected, the text
 // overflows, but no box grows and nothing moves.
 //
-// COST     Linear. For the time that a large picture takes, see LayoutTests.
+// COST     Linear.
 // READ NEXT  Palette.swift
 
 /// A position on the canvas, in points. y grows downwards.
@@ -110,9 +110,9 @@ package enum Mark: Hashable, Sendable {
 package struct Canvas: Sendable {
     /// Drawn at the top, and used as the `<title>` of the SVG.
     package let title: String
-    /// Explains how to read the picture. Drawn below the title.
+    /// Explains how to read the diagram. Drawn below the title.
     package let subtitle: String
-    /// Describes the picture in a few sentences for people who cannot see it. Becomes the `<desc>` of the SVG.
+    /// Describes the diagram in a few sentences for people who cannot see it. Becomes the `<desc>` of the SVG.
     package var about: String
 
     /// The layers, from bottom to top. Arrows are below all of them.

@@ -23,7 +23,7 @@ extension Canvas {
     /// The last name is a generic family that every SVG viewer supports.
     private static let font = "Helvetica,Arial,Liberation Sans,sans-serif"
 
-    /// The DOT source of the picture.
+    /// The DOT source of the diagram.
     package var dot: String {
         var text = """
             digraph "\(Self.quoted(title))" {

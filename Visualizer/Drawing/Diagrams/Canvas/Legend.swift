@@ -1,6 +1,6 @@
-// Legend.swift: what is written below a picture.
+// Legend.swift: what is written below a diagram.
 //
-// A picture must not hide anything silently, so code that filters or folds events counts them in `Footnotes`.
+// A diagram must not hide anything silently, so code that filters or folds events counts them in `Footnotes`.
 // The legend explains the symbols, and the footnotes list what was left out and which problems the traces have. The
 // text form ends with the same footnotes.
 //
@@ -8,7 +8,7 @@
 
 import TraceModel
 
-/// The notes below a picture: what it leaves out, and what its traces lack.
+/// The notes below a diagram: what it leaves out, and what its traces lack.
 struct Footnotes: Sendable {
     private var counts: [(what: String, count: Int)] = []
     private var hints: [String] = []
@@ -56,8 +56,8 @@ struct Footnotes: Sendable {
     }
 }
 
-extension Picture {
-    /// Ends both forms of a picture with the same footnotes.
+extension Diagram {
+    /// Ends both forms of a diagram with the same footnotes.
     init(
         _ canvas: Canvas, _ text: TextPage, _ footnotes: Footnotes, below bottom: Double, stating claims: [Claim] = []
     ) {

@@ -1,11 +1,11 @@
-// Palette.swift: the colours and line styles that the pictures share, by meaning.
+// Palette.swift: the colours and line styles that the diagrams share, by meaning.
 //
 // A leader has the colour of its term, and a dashed arrow is always a response, so readers have to learn the
 // signs only once. Pictures use the looks in this file, which combine colour and line style and are named by meaning.
-// Some pictures also define looks that no other picture needs.
+// Some diagrams also define looks that no other diagram needs.
 //
 // COLOUR IS NEVER THE ONLY SIGN. About one man in twelve cannot tell red from green reliably, and people print
-// pictures in black and white. The hues come from the palette of Masataka Okabe and Kei Ito, which colour-blind
+// diagrams in black and white. The hues come from the palette of Masataka Okabe and Kei Ito, which colour-blind
 // readers can tell apart. In addition, each meaning has a second sign that is visible without colour:
 //
 //     role            width and outline of the bar: leader 20 wide, candidate 15, follower 9, down dotted and empty

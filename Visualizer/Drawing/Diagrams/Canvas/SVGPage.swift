@@ -3,9 +3,9 @@
 //     role="img", <title>, <desc>    added, so that a screen reader reads a description instead of coordinates
 //     <title> of a group             browsers show it as a tooltip: our text replaces Graphviz's node names such as
 //                                    n17
-//     textLength                     the width for which the picture was laid out. With a wider font than ours, a
+//     textLength                     the width for which the diagram was laid out. With a wider font than ours, a
 //                                    browser compresses the text, so that it does not leave its box or cover its
-//                                    neighbours
+//                                    neighbors
 //     comments                       removed, because they contain the version of Graphviz and the output should not
 //                                    depend on it
 //

@@ -1,4 +1,4 @@
-// TextPage.swift: the text form of a picture, for a terminal of a given width.
+// TextPage.swift: the text form of a diagram, for a terminal of a given width.
 //
 // A line must be complete without colour, because screen readers and monochrome terminals do not show it. The colour is
 // stored next to the text, and is used only if the caller wants it when it prints (`--color`, or whether the output is
@@ -62,7 +62,7 @@ package struct TextPage: Hashable, Sendable {
     /// Widths below 40 columns are raised to 40.
     init(width: Int) { self.width = max(40, width) }
 
-    /// A page with the title and the explanation of a picture.
+    /// A page with the title and the explanation of a diagram.
     package init(_ title: String, _ subtitle: String, width: Int) {
         self.init(width: width)
         for piece in Self.wrapped(title, width: self.width) { line(piece, .bold) }

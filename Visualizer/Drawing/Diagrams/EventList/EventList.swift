@@ -23,20 +23,20 @@ import Trace
 import TraceModel
 
 package struct EventList {
-    package static func draw(_ request: PictureRequest, width: Int) throws(PictureError) -> Picture {
+    package static func draw(_ request: DiagramRequest, width: Int) throws(DiagramError) -> Diagram {
         var scene = try EventList(request)
         scene.walk()
         if scene.lines.isEmpty {
             let members = request.names.list(scene.members)
-            throw PictureError("no event of \(members) matches the filter; a message counts where it arrives")
+            throw DiagramError("no event of \(members) matches the filter; a message counts where it arrives")
         }
         let title = request.title ?? "Timeline of \(request.names.list(scene.members))"
-        return scene.picture(request.isFigureOnly ? "" : title, width: width)
+        return scene.diagram(request.isFigureOnly ? "" : title, width: width)
     }
 
-    func picture(_ title: String, width: Int) -> Picture {
+    func diagram(_ title: String, width: Int) -> Diagram {
         let (canvas, bottom) = canvas(title)
-        return Picture(canvas, text(title, width), excerpt.footnotes, below: bottom, stating: claims)
+        return Diagram(canvas, text(title, width), excerpt.footnotes, below: bottom, stating: claims)
     }
 
     struct Line {
@@ -74,7 +74,7 @@ package struct EventList {
     /// A selected event gets a line even if it is minor.
     private var showsMinor: Bool { excerpt.filter.showsAll || excerpt.selection != nil }
 
-    init(_ request: PictureRequest) throws(PictureError) {
+    init(_ request: DiagramRequest) throws(DiagramError) {
         excerpt = try Excerpt(request)
         if request.history.detailed.lowerBound > .min {
             excerpt.footnotes.hint("The traces are long, so this is only a part. Give a time range to see another.")

@@ -22,7 +22,7 @@ extension EventList {
             paintEvent(line, at: y(row), on: &canvas)
             let words = Words(line.words, size: line.lane == nil ? 8 : 9, color: line.ink.color)
             canvas.text(words, at: Point(left, y(row)), classes: "note")
-            // A separate text, because Graphviz draws a text in two styles slightly higher than its neighbours.
+            // A separate text, because Graphviz draws a text in two styles slightly higher than its neighbors.
             canvas.text(Words(line.aside, size: 8, color: Palette.faint), at: Point(left + words.width + 4, y(row)))
         }
         let bottom = canvas.legend(legend, at: Point(0, y(lines.count) + 4), width: left + 300)

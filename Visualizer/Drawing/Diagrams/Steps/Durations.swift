@@ -51,7 +51,7 @@ package struct Waterfall: Hashable, Sendable {
         }
     }
 
-    /// Adds the waterfall to both forms of a picture, on the canvas with its upper left corner at `corner`. Returns the
+    /// Adds the waterfall to both forms of a diagram, on the canvas with its upper left corner at `corner`. Returns the
     /// y of its lower edge.
     func add(to canvas: inout Canvas, _ page: inout TextPage, at corner: Point, width: Double) -> Double {
         if total == 0 { return corner.y }

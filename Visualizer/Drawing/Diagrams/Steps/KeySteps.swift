@@ -24,13 +24,13 @@ struct KeySteps {
     private let revisions: [Revision]
     private let keys: [ByteSlice]
     private let names: KeyNames
-    private var picture = StepPicture(hasLanes: false)
+    private var diagram = StepDiagram(hasLanes: false)
     private var space: Keyspace { lives.space }
 
     /// How many revisions fit next to each other.
     private static let blockSize = 6
 
-    static func draw(_ request: PictureRequest) throws(PictureError) -> StepPicture {
+    static func draw(_ request: DiagramRequest) throws(DiagramError) -> StepDiagram {
         let history = request.history
         let filter = request.filter
         let cut = filter.window.map { history.cut(prefix: min($0.upperBound, history.count) + 1) } ?? history.wholeCut
@@ -42,7 +42,7 @@ struct KeySteps {
         }
         let members = try filter.chosenMembers(request.names).filter { spaces[$0]?.records.isEmpty == false }
         guard let member = members.max(by: { rank($0) < rank($1) }) else {
-            throw PictureError("these traces contain no written key (no event `revision-written`)")
+            throw DiagramError("these traces contain no written key (no event `revision-written`)")
         }
         let lives = KeyLives(of: member, in: history, at: cut)
         let records = lives.space.records.filter { record in
@@ -52,11 +52,11 @@ struct KeySteps {
                 && filter.indexes?.contains(entry?.index.rawValue ?? 0) != false
                 && filter.terms?.contains(entry?.term.rawValue ?? 0) != false
         }
-        if records.isEmpty { throw PictureError("no revision in these traces matches the filter") }
-        return KeySteps(lives, records, request).picture
+        if records.isEmpty { throw DiagramError("no revision in these traces matches the filter") }
+        return KeySteps(lives, records, request).diagram
     }
 
-    private init(_ lives: KeyLives, _ records: [Keyspace.Record], _ request: PictureRequest) {
+    private init(_ lives: KeyLives, _ records: [Keyspace.Record], _ request: DiagramRequest) {
         let isLong = request.level == .details
         var revisions: Set<Revision> = []
         var keys: Set<ByteSlice> = []
@@ -77,8 +77,8 @@ struct KeySteps {
 
     private mutating func compose() {
         let subject = shown[shown.count - 1].key
-        picture.answer = answer(about: subject)
-        picture.summary = [
+        diagram.answer = answer(about: subject)
+        diagram.summary = [
             "A write does not overwrite. Each change gets a number, its revision, and the old values are kept."
         ]
         // Only a read that a client really made is marked: the last one of these keys at an old revision.
@@ -89,24 +89,24 @@ struct KeySteps {
         }
         let read = own?.revision
         for start in stride(from: 0, to: revisions.count, by: Self.blockSize) {
-            picture.table +=
+            diagram.table +=
                 (start > 0 ? [.init()] : []) + block(Array(revisions[start...].prefix(Self.blockSize)), read: read)
         }
         // The newest revision of each kind is explained.
         var kinds: Set<String> = []
         let examples = revisions.reversed().filter { kinds.insert(origin(of: $0).label).inserted }
-        for revision in examples.reversed() { picture.step("Revision \(revision): \(origin(of: revision).sentence).") }
+        for revision in examples.reversed() { diagram.step("Revision \(revision): \(origin(of: revision).sentence).") }
         if space.compacted > .zero {
             let rule = words.say("", or: " Each key keeps the value that it had then.")
-            picture.step(
+            diagram.step(
                 "A compaction has freed space, so revisions before \(space.compacted) cannot be read any more.\(rule)")
         }
         if let own {
-            picture.step("`\(RequestWords.spelled(own.request, limit: 48))` saw the values in the marked column.")
+            diagram.step("`\(RequestWords.spelled(own.request, limit: 48))` saw the values in the marked column.")
         } else if let old = readable.last(where: { lives.record(of: subject, at: $0)?.written.change == .put }),
             let record = lives.record(of: subject, at: old)
         {
-            picture.step(
+            diagram.step(
                 "Old values can still be read: `get \(name(subject)) --rev=\(old)` would return \(result(record)).")
         }
         if words.level == .details { listClients() }
@@ -180,8 +180,8 @@ struct KeySteps {
             let start = watcher.start == .zero ? "" : " --rev=\(watcher.start)"
             sentences.append("`watch \(keys)\(start)` was sent \(Lettering.counted(state.changes, "change")).")
         }
-        for sentence in sentences { picture.step(sentence) }
-        picture.notes.append(
+        for sentence in sentences { diagram.step(sentence) }
+        diagram.notes.append(
             "This is the store of \(words.names[lives.member]). At most the last 8 reads and watchers are listed.")
     }
 
@@ -199,25 +199,25 @@ struct KeySteps {
         let omitted = [(older, "older revision"), (others, "other key")].filter { $0.0 > 0 }.map {
             Lettering.counted($0.0, $0.1)
         }
-        if !names.prefix.isEmpty { picture.notes.append("All keys begin with \(names.prefix).") }
+        if !names.prefix.isEmpty { diagram.notes.append("All keys begin with \(names.prefix).") }
         if words.level != .plain {
-            picture.notes.append(
+            diagram.notes.append(
                 "v1, v2: the versions of a key since its creation. A record such as 5.0 is the first change of revision 5."
             )
         }
         if shown.contains(where: \.isRemoved) {
-            picture.notes.append("(In parentheses): removed by the compaction, the double line.")
+            diagram.notes.append("(In parentheses): removed by the compaction, the double line.")
         }
-        if !omitted.isEmpty { picture.notes.append("Not shown: \(PlainWords.list(omitted)).") }
+        if !omitted.isEmpty { diagram.notes.append("Not shown: \(PlainWords.list(omitted)).") }
         if filter.keys.isEmpty, space.records.contains(where: { !filter.allows(key: $0.written.key) }) {
-            picture.notes.append("Keys that begin with \(PlainWords.list(filter.hiddenKeys)) are left out.")
+            diagram.notes.append("Keys that begin with \(PlainWords.list(filter.hiddenKeys)) are left out.")
         }
         // An excerpt lacks the hidden keys on purpose.
         if space.unknownKeys > 0, !words.history.isExcerpt {
-            picture.notes.append("The traces lack \(Lettering.counted(space.unknownKeys, "earlier key")).")
+            diagram.notes.append("The traces lack \(Lettering.counted(space.unknownKeys, "earlier key")).")
         }
         for range in space.untraced.suffix(2) {
-            picture.notes.append(
+            diagram.notes.append(
                 "The traces\(words.history.isExcerpt ? " that were read" : "") lack the revisions \(range.lowerBound) to \(range.upperBound)."
             )
         }
@@ -225,8 +225,8 @@ struct KeySteps {
 
     // MARK: The table
 
-    private func block(_ columns: [Revision], read: Revision?) -> [StepPicture.Row] {
-        func row(_ label: String, _ tile: (Revision) -> StepPicture.Tile) -> StepPicture.Row {
+    private func block(_ columns: [Revision], read: Revision?) -> [StepDiagram.Row] {
+        func row(_ label: String, _ tile: (Revision) -> StepDiagram.Tile) -> StepDiagram.Row {
             .init(label: label, tiles: Dictionary(uniqueKeysWithValues: columns.enumerated().map { ($0, tile($1)) }))
         }
         var rows = [row("revision") { .init(text: "\($0)", isBold: true) }, row("") { .quiet(origin(of: $0).label) }]
@@ -238,7 +238,7 @@ struct KeySteps {
         return rows.map { .init(label: $0.label, tiles: $0.tiles, walls: wall.map { [$0] } ?? [], marked: marked) }
     }
 
-    private func stored(at revision: Revision) -> StepPicture.Tile {
+    private func stored(at revision: Revision) -> StepDiagram.Tile {
         let records = space.records.filter { $0.written.main == revision && !$0.isRemoved }.map {
             "\(revision).\($0.written.sub)"
         }
@@ -246,8 +246,8 @@ struct KeySteps {
             records.count > 2 ? "\(records[0]) to \(records[records.count - 1])" : records.joined(separator: " "))
     }
 
-    private func bars(of key: ByteSlice, in columns: [Revision]) -> StepPicture.Row {
-        var row = StepPicture.Row(label: names.name(key, limit: 20))
+    private func bars(of key: ByteSlice, in columns: [Revision]) -> StepDiagram.Row {
+        var row = StepDiagram.Row(label: names.name(key, limit: 20))
         let records = columns.map { lives.record(of: key, at: $0) }
         for (column, record) in records.enumerated() where records.firstIndex(of: record) == column {
             guard let record else { continue }

@@ -1,4 +1,4 @@
-// PlainWords.swift: members, times, commands and faults in the words of the pictures of steps.
+// PlainWords.swift: members, times, commands and faults in the words of the diagrams of steps.
 //
 // READ NEXT  StepText.swift
 
@@ -10,9 +10,9 @@ package import TraceModel
 struct PlainWords {
     let history: CausalHistory
     let names: MemberNames
-    let level: PictureLevel
+    let level: DiagramLevel
 
-    init(_ request: PictureRequest) {
+    init(_ request: DiagramRequest) {
         history = request.history
         names = request.names
         level = request.level

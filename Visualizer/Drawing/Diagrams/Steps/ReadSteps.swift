@@ -11,18 +11,18 @@ struct ReadSteps {
     private let read: ReadEpisode
     private var figure: RequestFigure
     private var columns: Columns { figure.columns }
-    private var picture = StepPicture()
+    private var diagram = StepDiagram()
     private var path: ReadPath { read.path }
     private var asked: MemberID { read.members.asked }
     private var leader: MemberID { read.members.leader }
     private let term: Term
     private var look: ArrowLook { Palette.message(ofTerm: term) }
 
-    static func draw(_ request: PictureRequest) throws(PictureError) -> StepPicture {
+    static func draw(_ request: DiagramRequest) throws(DiagramError) -> StepDiagram {
         let words = PlainWords(request)
         let history = request.history
         return try request.drawRequest(.read) { arrival in
-            history.readPath(from: arrival).map { ReadSteps(ReadEpisode($0, in: history), words).picture }
+            history.readPath(from: arrival).map { ReadSteps(ReadEpisode($0, in: history), words).diagram }
         }
     }
 
@@ -62,10 +62,10 @@ struct ReadSteps {
         }
         self.words = words
         self.read = read
-        picture = StepPicture(
+        diagram = StepDiagram(
             answer: Self.answer(read, words), heads: figure.heads, claims: read.claims)
         arrive()
-        picture.steps[0].rows.insert(contentsOf: figure.opening.tiles.isEmpty ? [] : [figure.opening], at: 0)
+        diagram.steps[0].rows.insert(contentsOf: figure.opening.tiles.isEmpty ? [] : [figure.opening], at: 0)
         if !read.isAbandoned {
             addChanges(until: start)
             askLeader()
@@ -75,11 +75,11 @@ struct ReadSteps {
         }
         if read.client.reply == .success, read.client.isReplyRecorded {
             if path.request.revision != .zero {
-                picture.summary = ["The client asked for the data of an earlier time."]
+                diagram.summary = ["The client asked for the data of an earlier time."]
             }
             let source = words.say(
                 "copy of the data", or: "state machine" + (read.range.map { ", at revision \($0.revision)" } ?? ""))
-            picture.step(
+            diagram.step(
                 "\(words.names[asked]) answered from its own \(source). A read adds nothing to the log.",
                 RequestFigure.response("result"))
         } else {
@@ -90,45 +90,45 @@ struct ReadSteps {
                 read.members.obstacles[asked] == .paused
                 ? "\(name) did not answer in time."
                 : "\(name) could not make sure that its data was the newest, so it returned none."
-            picture.summary = isUnsure ? [reason] : []
-            picture.end(with: read.client.reply, isRecorded: read.client.isReplyRecorded)
+            diagram.summary = isUnsure ? [reason] : []
+            diagram.end(with: read.client.reply, isRecorded: read.client.isReplyRecorded)
         }
-        if let warning = words.warning { picture.summary = [warning] }
-        picture.summary += figure.troubles
+        if let warning = words.warning { diagram.summary = [warning] }
+        diagram.summary += figure.troubles
         guard words.level == .details else { return }
-        picture.notes.append("This is request \(read.client.number) of \(words.names[asked]).")
-        picture.waterfall = Waterfall(path, in: words.history)
+        diagram.notes.append("This is request \(read.client.number) of \(words.names[asked]).")
+        diagram.waterfall = Waterfall(path, in: words.history)
     }
 
     private mutating func arrive() {
         let name = words.names[asked]
         let row = RequestFigure.request("read")
         if path.request.serializable {
-            picture.summary = ["\(name) asked no other member, so the result may be out of date."]
-            if read.wasUpToDate { picture.summary.append("This time it was not: no member had a newer write.") }
-            picture.step("The client asked \(name) for a serializable read, which accepts old data.", row)
+            diagram.summary = ["\(name) asked no other member, so the result may be out of date."]
+            if read.wasUpToDate { diagram.summary.append("This time it was not: no member had a newer write.") }
+            diagram.step("The client asked \(name) for a serializable read, which accepts old data.", row)
         } else if read.members.voters == [asked] {
-            picture.summary = ["\(name) is the only voting member, so no other can have newer data."]
-            picture.step("The client asked \(name).", row)
+            diagram.summary = ["\(name) is the only voting member, so no other can have newer data."]
+            diagram.step("The client asked \(name).", row)
         } else {
             let promise = words.say("The result is up to date", or: "The read is linearizable")
-            picture.summary = ["\(promise): \(name) first made sure that it had every committed (final) write."]
+            diagram.summary = ["\(promise): \(name) first made sure that it had every committed (final) write."]
             if !read.isConfirmed {
-                picture.summary = [
+                diagram.summary = [
                     "The traces do not show that a majority confirmed the leader. Without that, a result can be stale."
                 ]
             }
-            picture.step("The client asked \(name), which cannot know alone whether its data is the newest.", row)
+            diagram.step("The client asked \(name), which cannot know alone whether its data is the newest.", row)
         }
     }
 
     private mutating func addChanges(until event: Int?) {
-        if let (sentence, row) = figure.changes(until: event) { picture.continueStep(sentence, row) }
+        if let (sentence, row) = figure.changes(until: event) { diagram.continueStep(sentence, row) }
     }
 
     private mutating func askLeader() {
         guard let fate = read.fates(of: .readIndex)[leader] else { return }
-        picture.step(
+        diagram.step(
             words.say(
                 "It asked the leader how far the log, the list of all writes, is committed.",
                 or: "It asked the leader for its commitIndex."),
@@ -139,7 +139,7 @@ struct ReadSteps {
         guard let round = read.round, read.members.voters != [leader] else { return }
         let name = words.names[leader]
         let share = "\(read.agreeing.count) of \(read.members.voters.count)"
-        picture.step(
+        diagram.step(
             words.say(
                 "The others might have elected a new leader, so \(name) asked them.",
                 or:
@@ -152,11 +152,11 @@ struct ReadSteps {
         guard read.isConfirmed else {
             let sentence =
                 "With itself, \(name) counted \(share) members. It needed a majority, \(read.members.majority)."
-            return picture.step(sentence, replies, columns.row([leader: .fault(share)]))
+            return diagram.step(sentence, replies, columns.row([leader: .fault(share)]))
         }
         let conclusion = words.warning == nil ? ", so no newer leader had committed any write" : ""
         let sentence = "With itself, \(name) counted \(share), a majority\(conclusion)."
-        picture.step(sentence, replies, columns.row([leader: .filled("still leader", term)]))
+        diagram.step(sentence, replies, columns.row([leader: .filled("still leader", term)]))
     }
 
     private mutating func wait() {
@@ -166,7 +166,7 @@ struct ReadSteps {
         let plain = isReady ? "had that much already" : "waited until it had that much"
         let paper = isReady ? "so it did not wait" : "so it waited for entry \(known.index)"
         let label = words.say("entry \(known.index)", or: "read index \(known.index)")
-        picture.step(
+        diagram.step(
             words.say(
                 "The leader replied: up to entry \(known.index). \(name) \(plain).",
                 or: "lastApplied must reach the read index. At \(name) it was \(known.applied), \(paper)."),

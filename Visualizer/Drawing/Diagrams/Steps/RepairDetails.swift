@@ -10,17 +10,17 @@ import TraceModel
 
 extension RepairSteps {
     /// Replaces the steps of the episode.
-    mutating func tellEveryChange(_ excerpt: Excerpt) throws(PictureError) {
+    mutating func tellEveryChange(_ excerpt: Excerpt) throws(DiagramError) {
         try excerpt.requireEntries(for: .replication)
         let state = history.state(at: history.cut(prefix: excerpt.range.upperBound)).replicas
         let final = excerpt.members.compactMap { state[$0] }
         guard let longest = final.max(by: { $0.last < $1.last }) else {
-            throw PictureError("no log in these traces matches the filter")
+            throw DiagramError("no log in these traces matches the filter")
         }
-        picture = StepPicture(answer: picture.answer, summary: picture.summary, hasLanes: false, isLong: true)
-        if indexes.isEmpty || PictureKind.replication.needsDetails(for: excerpt.filter) {
+        diagram = StepDiagram(answer: diagram.answer, summary: diagram.summary, hasLanes: false, isLong: true)
+        if indexes.isEmpty || DiagramKind.replication.needsDetails(for: excerpt.filter) {
             indexes = columns(for: excerpt, upTo: longest.last)
-            picture.answer = "The logs of \(words.list(excerpt.members))."
+            diagram.answer = "The logs of \(words.list(excerpt.members))."
         }
         show(indexes, of: state.values.leader ?? longest)
         let selected = excerpt.events
@@ -32,13 +32,13 @@ extension RepairSteps {
         }
         let leader = state.values.leader
         let rows = final.map { row(words.names[$0.member], $0, leader: leader ?? $0) }
-        picture.step("At the end: " + final.map { standing(of: $0, leader: leader) }.joined(separator: " "), rows)
-        picture.notes = [
+        diagram.step("At the end: " + final.map { standing(of: $0, leader: leader) }.joined(separator: " "), rows)
+        diagram.notes = [
             "A column is an index; --indexes shows others. t2: an entry of term 2. t2?: the entry that the follower must have.",
             "×: differs from the leader's. snap: in a snapshot. ?: not recorded.",
         ]
         let omitted = changes.count - excerpt.stepLimit
-        if omitted > 0 { picture.notes.append("Left out: \(Lettering.counted(omitted, "earlier step")).") }
+        if omitted > 0 { diagram.notes.append("Left out: \(Lettering.counted(omitted, "earlier step")).") }
     }
 
     /// The last of the selected indexes.
@@ -54,15 +54,15 @@ extension RepairSteps {
         let name = words.names[log.member]
         let messages = attempts.map { row(of: $0, moment.state[$0.from] ?? log) }
         for (append, message) in zip(attempts, messages).dropLast() {
-            picture.step("\(name) rejects \(PlainWords.previous(append)).", message)
+            diagram.step("\(name) rejects \(PlainWords.previous(append)).", message)
         }
         let event = EventWords(names: words.names).sentence(at: moment.event, in: history)
         let sentence = "\(name) \(event.words)."
-        if logs.isFault(moment) { return picture.step(sentence) }
+        if logs.isFault(moment) { return diagram.step(sentence) }
         // A new leader decides which entries of the others will survive.
         let shown = event.sign == .leadership ? members.compactMap { moment.state[$0] } : [log]
         let rows = shown.map { row(words.names[$0.member], $0, leader: moment.state.values.leader ?? $0) }
-        picture.step(sentence, messages.suffix(1) + rows)
+        diagram.step(sentence, messages.suffix(1) + rows)
     }
 
     private func standing(of log: Replica, leader: Replica?) -> String {

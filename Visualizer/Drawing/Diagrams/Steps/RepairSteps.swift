@@ -1,7 +1,7 @@
 // RepairSteps.swift: what did a member miss, and how did it catch up?
 //
 // Each row is a log, and each column an index. At the second level, a cell has the term of its entry, as in figure 7 of the
-// Raft paper, and an append is a row of its own. If no log was ever repaired, the picture follows the last write.
+// Raft paper, and an append is a row of its own. If no log was ever repaired, the diagram follows the last write.
 //
 // READ NEXT  RepairDetails.swift
 
@@ -12,21 +12,21 @@ import TraceModel
 struct RepairSteps {
     let words: PlainWords
     let logs: LogStates
-    var picture = StepPicture(hasLanes: false)
+    var diagram = StepDiagram(hasLanes: false)
     var indexes: [LogIndex] = []
     var history: CausalHistory { words.history }
     private var isPlain: Bool { words.level == .plain }
     var columnLimit: UInt64 { [.plain: 4, .lecture: 5][words.level] ?? 8 }
 
-    static func draw(_ request: PictureRequest) throws(PictureError) -> StepPicture {
+    static func draw(_ request: DiagramRequest) throws(DiagramError) -> StepDiagram {
         var drawing = RepairSteps(words: PlainWords(request), logs: LogStates(request.history))
         let repairs = drawing.logs.repairs
-        drawing.picture.summary = [
+        drawing.diagram.summary = [
             drawing.words.say(
                 "Each member keeps a log, a numbered list of all writes. All logs must become the same.",
                 or: "A follower accepts entries only if it has the one before them, with the same term (§5.3).")
         ]
-        if let warning = drawing.words.warning { drawing.picture.summary = [warning] }
+        if let warning = drawing.words.warning { drawing.diagram.summary = [warning] }
         let members = request.episode?.members ?? request.subjects
         if let repair = request.chosen(among: repairs) {
             drawing.tell(repair, besides: repairs.last { $0.obstacle != nil && repair.isSimultaneous(with: $0) })
@@ -36,13 +36,13 @@ struct RepairSteps {
             drawing.tell(spread, request.filter)
         }
         if request.level == .details { try drawing.tellEveryChange(Excerpt(request)) }
-        if drawing.picture.steps.isEmpty { throw PictureError("these traces contain no log entry") }
-        drawing.picture.notes.append(
+        if drawing.diagram.steps.isEmpty { throw DiagramError("these traces contain no log entry") }
+        drawing.diagram.notes.append(
             drawing.words.say(
                 "Committed (final): the member knows that a majority has the entry on disk.",
                 or: "In brackets: the member knows that the entry is committed."))
-        if drawing.picture.hasUnsavedEntries { drawing.picture.notes.append("*: only in memory, not on this disk.") }
-        return drawing.picture
+        if drawing.diagram.hasUnsavedEntries { drawing.diagram.notes.append("*: only in memory, not on this disk.") }
+        return drawing.diagram
     }
 
     // MARK: A log that differs
@@ -96,15 +96,15 @@ struct RepairSteps {
     private mutating func tell(_ repair: RepairEpisode, besides other: RepairEpisode?) {
         let members = repair.members
         let ends = members.compactMap(repair.catchingUp)
-        picture.answer = trouble(repair) + " " + outcome(of: repair, ends)
+        diagram.answer = trouble(repair) + " " + outcome(of: repair, ends)
         if let (creator, obstacles) = repair.originOfConflict {
             let clauses = PlainWords.list(words.clauses(obstacles, towards: creator))
-            picture.summary.append("When \(words.names[creator]) led and added its entry \(repair.first), \(clauses).")
+            diagram.summary.append("When \(words.names[creator]) led and added its entry \(repair.first), \(clauses).")
         } else if repair.hasOwnConflict {
-            picture.summary.append(
+            diagram.summary.append(
                 "\(words.names[repair.log.member]) still believed that it led when it added its entry \(repair.first).")
         } else if repair.isDiscarded, words.warning == nil {
-            picture.summary.append(
+            diagram.summary.append(
                 "An earlier leader had added the entries that differ, but was replaced before it could commit them.")
         }
         // Before the first member catches up, all of them still lack the entries.
@@ -116,7 +116,7 @@ struct RepairSteps {
         {
             if let other { mention(other, inTableOf: before) }
             showEntries(around: repair.first, of: log, leader)
-            picture.step(situation(repair, end, leader), rows(before.state, leader: leader, labels: [:]))
+            diagram.step(situation(repair, end, leader), rows(before.state, leader: leader, labels: [:]))
             return tellAttempts(end, log, leader)
         }
         if let other { mention(other, inTableOf: repair.moment) }
@@ -126,7 +126,7 @@ struct RepairSteps {
         for (member, obstacle) in repair.endedObstacles where visible[member] != nil {
             labels[member] = "earlier: " + words.names.label(obstacle)
         }
-        picture.step(
+        diagram.step(
             situation(repair),
             rows(repair.moment.state, leader: repair.leader, labels: labels, former: repair.formerHolders))
         guard let end = ends.first else { return }
@@ -135,7 +135,7 @@ struct RepairSteps {
 
     private mutating func mention(_ other: RepairEpisode, inTableOf moment: LogStates.Moment) {
         let start = other.isOver(at: moment) ? "Another repair ended just before step 1" : "Another case at that time"
-        picture.summary.append("\(start): \(trouble(other))")
+        diagram.summary.append("\(start): \(trouble(other))")
     }
 
     /// Just before the first append. `leader` is its sender.
@@ -201,7 +201,7 @@ struct RepairSteps {
         if end.isDespiteCut { back = "The link to \(words.names[repair.leader.member]) stayed cut. " }
         if repair.hasConflict, let log = end.deletion?.state[end.member] {
             let comfort = repair.isDiscarded && words.warning == nil ? " It had never been committed." : ""
-            picture.step(
+            diagram.step(
                 "\(back)The leader's log wins, so \(name) deleted what differed.\(comfort)",
                 row(name, log, leader: repair.leader))
             back = ""
@@ -224,7 +224,7 @@ struct RepairSteps {
         }
         if !others.isEmpty { sentence += " \(words.list(others)) caught up, too." }
         guard let log = end.settled.state[end.member] else { return }
-        picture.step(back + sentence, row(name, log, leader: log))
+        diagram.step(back + sentence, row(name, log, leader: log))
     }
 
     private mutating func tellAttempts(_ end: RepairEpisode.CatchingUp, _ log: Replica, _ leader: Replica) {
@@ -232,11 +232,11 @@ struct RepairSteps {
         let back = "\(name) → \(words.names[leader.member])"
         let rejected = end.attempts.dropLast()
         if rejected.count > 1 {
-            picture.notes.append("Left out: \(Lettering.counted(rejected.count - 1, "rejection")).")
+            diagram.notes.append("Left out: \(Lettering.counted(rejected.count - 1, "rejection")).")
         }
         if let append = rejected.last {
             let found = log.term(at: append.index).map { "has term \($0) there" } ?? "has no such entry"
-            picture.step(
+            diagram.step(
                 "\(PlainWords.previous(append)): \(name) \(found), and rejects. The leader lowers its nextIndex.",
                 row(of: append, leader), row("\(back) rejected", log, leader: leader))
         }
@@ -250,7 +250,7 @@ struct RepairSteps {
                 "The leader has compacted its log, so it sends a snapshot up to entry \(accepted.snapshotIndex) (§7)."
         }
         let isLast = end.lastMessage == accepted
-        picture.step(
+        diagram.step(
             sentence + (isLast ? "" : " Later messages bring the rest."), row(of: accepted, leader),
             row(isLast ? "\(back) success" : "\(name) in the end", stored, leader: stored))
     }
@@ -263,9 +263,9 @@ struct RepairSteps {
             let leader = state.values.leader ?? state.values.max(by: { ($0.last, $0.member) < ($1.last, $1.member) }),
             leader.last > .zero
         else { return }
-        picture.answer = "The traces show no catch-up by \(words.list(members))\(time == .max ? "" : " at this point")."
+        diagram.answer = "The traces show no catch-up by \(words.list(members))\(time == .max ? "" : " at this point")."
         showEntries(around: leader.last, of: leader, leader)
-        picture.step(
+        diagram.step(
             "The logs at \(time == .max ? "the end" : "that moment").", rows(state, leader: leader, labels: [:]))
     }
 
@@ -278,21 +278,21 @@ struct RepairSteps {
         showEntries(around: index, of: leader, leader)
         var subject = content.isWrite ? "`\(command(content))`" : "Entry \(index)"
         if case .changes(let changes, _) = content, changes.isEmpty { subject = "A write that changed no key" }
-        picture.answer = "\(subject) was copied to \(share)."
+        diagram.answer = "\(subject) was copied to \(share)."
         if filter.keys.isEmpty, content.isHidden(by: filter) {
-            picture.summary.append(
+            diagram.summary.append(
                 "This is a write of `load`. Your own writes are not among the recent entries.")
         }
         if spread.holders.contains(where: { $0.newestChange > index }), content.isWrite {
-            picture.summary.append("The members have changed since then.")
+            diagram.summary.append("The members have changed since then.")
         }
-        picture.step(
+        diagram.step(
             "\(name) added entry \(index) to its log first.",
             rows(spread.appended.state, leader: leader, labels: spread.obstacles.mapValues(words.names.label)))
         if !isPlain, let append = spread.appends.first {
             let sentence =
                 "It sent the entry to \(words.list(spread.appends.map(\.to))). This message has \(PlainWords.previous(append))."
-            picture.step(sentence, row(of: append, leader))
+            diagram.step(sentence, row(of: append, leader))
         }
         guard let commit = spread.committed else { return }
         let time = words.time(" ", from: spread.appended.event, to: commit.event, " later")
@@ -304,12 +304,12 @@ struct RepairSteps {
         if 2 * copies <= voters.count {
             sentence = "It was committed\(time), when the traces show it on \(copies) of \(voters.count) disks."
         }
-        picture.step(
+        diagram.step(
             sentence,
             rows(commit.state, leader: leader, labels: spread.obstacles.mapValues(words.names.label)))
         let informed = spread.holders.filter { $0.member != leader.member && min($0.commit, $0.durable) >= index }
         guard let log = informed.first else { return }
-        picture.step(
+        diagram.step(
             "\(words.list(informed.map(\.member))) stored it, and learned of the commit from \(words.say("", or: "leaderCommit in "))a later message.",
             row(words.names.sortedList(informed.map(\.member)), log, leader: leader))
     }
@@ -355,16 +355,16 @@ struct RepairSteps {
         show((first...end).map { LogIndex(rawValue: $0) }, of: leader)
         let span = { (low: UInt64, high: UInt64) in low == high ? "entry \(low)" : "entries \(low) to \(high)" }
         let hidden = (first > 1 ? [span(1, first - 1)] : []) + (end < last ? [span(end + 1, last)] : [])
-        if !hidden.isEmpty { picture.notes = ["Not shown: \(PlainWords.list(hidden))."] }
+        if !hidden.isEmpty { diagram.notes = ["Not shown: \(PlainWords.list(hidden))."] }
         if let index = indexes.last(where: { logs.isIdleTransaction(at: $0, in: leader) }) {
-            picture.notes.append("The transaction in entry \(index) changed no key, but needed an entry.")
+            diagram.notes.append("The transaction in entry \(index) changed no key, but needed an entry.")
         }
     }
 
     mutating func show(_ columns: [LogIndex], of leader: Replica) {
         indexes = columns
-        picture.heads = columns.map { index in
-            let noun = picture.isLong ? "" : words.say("entry ", or: "index ")
+        diagram.heads = columns.map { index in
+            let noun = diagram.isLong ? "" : words.say("entry ", or: "index ")
             return .init(
                 text: "\(noun)\(index)\n\(index <= leader.last ? heading(logs.content(at: index, in: leader)) : "")")
         }
@@ -391,20 +391,20 @@ struct RepairSteps {
     }
 
     /// The columns of the third level are narrow.
-    private func cell(_ term: Term) -> String { picture.isLong ? "t\(term)" : "term \(term)" }
-    private var snapshot: StepPicture.Tile {
-        .neutral(picture.isLong ? "snap" : words.say("in snapshot", or: "snapshot"))
+    private func cell(_ term: Term) -> String { diagram.isLong ? "t\(term)" : "term \(term)" }
+    private var snapshot: StepDiagram.Tile {
+        .neutral(diagram.isLong ? "snap" : words.say("in snapshot", or: "snapshot"))
     }
-    private var unknown: StepPicture.Tile { .quiet(picture.isLong ? "?" : "not recorded") }
+    private var unknown: StepDiagram.Tile { .quiet(diagram.isLong ? "?" : "not recorded") }
 
     /// Members whose logs look alike share a row.
     private mutating func rows(
         _ state: [MemberID: Replica], leader: Replica, labels: [MemberID: String], former: [MemberID] = []
     )
-        -> [StepPicture.Row]
+        -> [StepDiagram.Row]
     {
         let known = history.voters(of: leader) + leader.configuration.learners + former
-        var groups: [(members: [MemberID], row: StepPicture.Row)] = []
+        var groups: [(members: [MemberID], row: StepDiagram.Row)] = []
         for member in [leader.member] + words.names.members.filter({ $0 != leader.member && known.contains($0) }) {
             guard let log = state[member] else { continue }
             let leads = member == leader.member && leader.role == .leader
@@ -423,37 +423,37 @@ struct RepairSteps {
         return groups.map { .init(label: words.names.list($0.members) + $0.row.label, tiles: $0.row.tiles) }
     }
 
-    mutating func row(_ label: String, _ log: Replica, leader: Replica) -> StepPicture.Row {
-        var row = StepPicture.Row(label: label)
+    mutating func row(_ label: String, _ log: Replica, leader: Replica) -> StepDiagram.Row {
+        var row = StepDiagram.Row(label: label)
         for (column, index) in indexes.enumerated() { row.tiles[column] = tile(index, log, leader: leader) }
         return row
     }
 
-    private mutating func tile(_ index: LogIndex, _ log: Replica, leader: Replica) -> StepPicture.Tile? {
+    private mutating func tile(_ index: LogIndex, _ log: Replica, leader: Replica) -> StepDiagram.Tile? {
         if isPlain, !log.isWhole, index < log.first, index <= log.commit { return .neutral("committed") }
         if index < log.first { return log.isWhole ? snapshot : unknown }
         guard let term = log.term(at: index) else {
             if log.activity == .down, index <= history.lastEntry(acknowledgedBy: log.member) {
-                return picture.isLong ? unknown : .neutral("on disk")
+                return diagram.isLong ? unknown : .neutral("on disk")
             }
             let isUnknown = !log.isWhole && log.entries.isEmpty
-            if index > leader.last, !picture.isLong { return nil }
+            if index > leader.last, !diagram.isLong { return nil }
             return isUnknown ? unknown : .quiet(words.say("missing", or: "·"))
         }
         let isDurable = index <= log.durable || log.durable == .zero
-        let unsaved = isDurable || picture.isLong ? "" : "*"
+        let unsaved = isDurable || diagram.isLong ? "" : "*"
         let isOtherCommit =
             index <= log.commit && index >= leader.first && leader.term(at: index) ?? term != term
         if isPlain, isOtherCommit { return .fault("committed another entry") }
         if log.conflicts(at: index, with: leader) {
             let command = command(logs.content(at: index, in: log))
-            if picture.isLong { return .fault(cell(term) + "×") }
+            if diagram.isLong { return .fault(cell(term) + "×") }
             guard isPlain else { return .outlined(cell(term), term, isDurable: isDurable) }
             return .fault(command.isEmpty ? "differs" : "differs:\n" + command)
         }
-        if !isDurable, log.activity == .down, !picture.isLong { return .quiet("maybe lost") }
+        if !isDurable, log.activity == .down, !diagram.isLong { return .quiet("maybe lost") }
         if index <= log.commit {
-            picture.claims.append(.known(index, term, by: log.member))
+            diagram.claims.append(.known(index, term, by: log.member))
             if isDurable { return .filled(words.say("committed", or: "[\(cell(term))]"), term) }
             return .outlined(
                 words.say("committed,\nin memory", or: "[\(cell(term))]" + unsaved), term, isDurable: false)
@@ -464,9 +464,9 @@ struct RepairSteps {
     }
 
     /// An append: the entry that the follower must have, and the entries that follow it.
-    func row(of message: TraceMessage, _ leader: Replica) -> StepPicture.Row {
+    func row(of message: TraceMessage, _ leader: Replica) -> StepDiagram.Row {
         let name = message.type == .snap ? "InstallSnapshot" : "AppendEntries"
-        var row = StepPicture.Row(label: "\(words.names[message.from]) → \(words.names[message.to])\n\(name)")
+        var row = StepDiagram.Row(label: "\(words.names[message.from]) → \(words.names[message.to])\n\(name)")
         for (column, index) in indexes.enumerated() {
             if message.type == .snap {
                 if index <= message.snapshotIndex { row.tiles[column] = snapshot }
@@ -478,7 +478,7 @@ struct RepairSteps {
                 row.tiles[column] = .outlined(cell(term), term, isDurable: false)
             }
         }
-        if row.tiles.isEmpty, let last = indexes.indices.last, message.index > indexes[last], !picture.isLong {
+        if row.tiles.isEmpty, let last = indexes.indices.last, message.index > indexes[last], !diagram.isLong {
             row.tiles[last] = .quiet("→ index \(message.index)")
         }
         return row

@@ -1,4 +1,4 @@
-// RequestFigure.swift: what the pictures of a write and of a read share: the subject, the columns and the client.
+// RequestFigure.swift: what the diagrams of a write and of a read share: the subject, the columns and the client.
 //
 //     client   [the member that received the request]   leader   members that counted   others
 //
@@ -15,12 +15,12 @@ import TraceModel
 
 struct RequestFigure {
     private(set) var columns = Columns(groups: [[]])
-    private(set) var heads = [StepPicture.Tile(text: "client", isBold: true)]
+    private(set) var heads = [StepDiagram.Tile(text: "client", isBold: true)]
     /// What was wrong with members when the request arrived, as sentences.
     private(set) var troubles: [String] = []
 
     /// The state at the arrival, for the members whose headings don't show it.
-    private(set) var opening = StepPicture.Row()
+    private(set) var opening = StepDiagram.Row()
     /// The members as the steps so far have shown them.
     private var shown: Participants
     private let words: PlainWords
@@ -67,7 +67,7 @@ struct RequestFigure {
     }
 
     private static func tile(of group: [MemberID], named: Bool, in members: Participants, _ words: PlainWords)
-        -> StepPicture.Tile
+        -> StepDiagram.Tile
     {
         let name = named ? words.names.list(group) : ""
         let lines = { (parts: [String?]) in parts.compactMap(\.self).filter { !$0.isEmpty }.joined(separator: "\n") }
@@ -84,11 +84,11 @@ struct RequestFigure {
     }
 
     /// What has changed for the members between the last step and an event. Nil if nothing has.
-    mutating func changes(until event: Int?) -> (sentence: String, row: StepPicture.Row)? {
+    mutating func changes(until event: Int?) -> (sentence: String, row: StepDiagram.Row)? {
         guard let event, !words.history.isSuspended(event) else { return nil }
         let (old, new) = (shown, shown.later(at: event, in: words.history))
         shown = new
-        var tiles: [MemberID: StepPicture.Tile] = [:]
+        var tiles: [MemberID: StepDiagram.Tile] = [:]
         var (ended, begun): ([Obstacle: [MemberID]], [Obstacle: [MemberID]]) = ([:], [:])
         // Each clause is dated by the first change after which it held. In a tie, faults come before roles.
         let between = old.changes(until: event, in: words.history)
@@ -120,11 +120,11 @@ struct RequestFigure {
         return clauses.isEmpty ? nil : ("During the wait, \(list).", columns.row(tiles))
     }
 
-    static func request(_ label: String) -> StepPicture.Row {
+    static func request(_ label: String) -> StepDiagram.Row {
         .init(messages: .init(label: label, hub: 0, fates: [1: .received]))
     }
 
-    static func response(_ label: String) -> StepPicture.Row {
+    static func response(_ label: String) -> StepDiagram.Row {
         .init(messages: .init(label: label, hub: 1, fates: [0: .received], look: Palette.message.reply))
     }
 }
@@ -143,7 +143,7 @@ extension ClientRequest {
     var time: String { nanoseconds.map { (reply == .success ? " in " : " after ") + PlainWords.duration($0) } ?? "" }
 }
 
-extension StepPicture {
+extension StepDiagram {
     /// The last step of a request, unless the trace shows its success.
     mutating func end(with reply: ClientReply, isRecorded: Bool) {
         switch reply {
@@ -191,22 +191,22 @@ extension StepPicture {
     }
 }
 
-extension PictureRequest {
+extension DiagramRequest {
     /// Passes the arrival of the chosen write or read to `draw`.
-    func drawRequest(_ kind: PictureKind, draw: (Int) -> StepPicture?) throws(PictureError) -> StepPicture {
+    func drawRequest(_ kind: DiagramKind, draw: (Int) -> StepDiagram?) throws(DiagramError) -> StepDiagram {
         let (arrival, typed) = chosenRequest(kind)
-        guard let arrival, var picture = draw(arrival) else {
-            if let typed { return StepPicture(unrecorded: typed, PlainWords(self)) }
+        guard let arrival, var diagram = draw(arrival) else {
+            if let typed { return StepDiagram(unrecorded: typed, PlainWords(self)) }
             let isNone = history.requests(kind == .read ? [.range] : WriteEpisode.methods).isEmpty
-            throw PictureError(
+            throw DiagramError(
                 isNone
                     ? "these traces contain no \(kind.rawValue)"
                     : "no \(kind.rawValue) in these traces matches the filter")
         }
         if let typed, history.typedRequest(at: arrival) == nil {
-            picture.summary.append(
+            diagram.summary.append(
                 "Another client sent this \(kind.rawValue), after your `\(PlainWords.command(typed))`.")
         }
-        return picture
+        return diagram
     }
 }

@@ -8,7 +8,7 @@
 
 import TraceModel
 
-extension StepPicture {
+extension StepDiagram {
     /// Nil if the columns aren't members.
     var mermaid: String? {
         guard hasLanes, !heads.isEmpty else { return nil }

@@ -1,4 +1,4 @@
-// StepSlide.swift: a picture of steps on one slide. The sentence of each step is next to its rows.
+// StepSlide.swift: a diagram of steps on one slide. The sentence of each step is next to its rows.
 //
 // A PNG has two pixels per point, and Graphviz adds a border of 18 points, so 604 x 324 points become 1280 x 720 pixels.
 // The letters are as large as the slide allows. If even the smallest do not fit, the slide grows downwards.
@@ -7,7 +7,7 @@
 
 import TraceModel
 
-extension StepPicture {
+extension StepDiagram {
     /// What only a slide shows.
     fileprivate var signs: [String] {
         let looks = table.isEmpty ? rows.flatMap { $0.tiles.values }.compactMap(\.look) : []
@@ -33,60 +33,60 @@ struct Slide {
     private let right: Double
     private let hasLanes: Bool
 
-    init(fitting picture: StepPicture) {
+    init(fitting diagram: StepDiagram) {
         var size = 12.0
-        while size > 8, Slide(picture, size: size, spacing: 0).bottom > Self.height { size -= 0.5 }
-        let spare = Self.height - Slide(picture, size: size, spacing: 0).bottom
-        let gaps = Double(2 * picture.steps.count + picture.rows.count + 2)
-        self.init(picture, size: size, spacing: max(0, min(12, spare / gaps)))
+        while size > 8, Slide(diagram, size: size, spacing: 0).bottom > Self.height { size -= 0.5 }
+        let spare = Self.height - Slide(diagram, size: size, spacing: 0).bottom
+        let gaps = Double(2 * diagram.steps.count + diagram.rows.count + 2)
+        self.init(diagram, size: size, spacing: max(0, min(12, spare / gaps)))
         _ = canvas.pin(at: Point(0.35, 0.35))
         _ = canvas.pin(at: Point(Self.width - 0.35, max(Self.height, bottom) - 0.35))
     }
 
     /// `spacing` is added to the height of each row, and twice more to that of each step.
-    init(_ picture: StepPicture, size: Double, spacing: Double) {
-        let sentences = picture.summary + picture.steps.map(\.sentence)
-        canvas = Canvas(title: picture.answer, about: sentences.joined(separator: " "))
-        let labels = picture.rows.map { Words($0.label, size: size - 1).width + 8 }
-        let count = Double(picture.columnCount)
+    init(_ diagram: StepDiagram, size: Double, spacing: Double) {
+        let sentences = diagram.summary + diagram.steps.map(\.sentence)
+        canvas = Canvas(title: diagram.answer, about: sentences.joined(separator: " "))
+        let labels = diagram.rows.map { Words($0.label, size: size - 1).width + 8 }
+        let count = Double(diagram.columnCount)
         self.size = size
         self.spacing = spacing
-        hasLanes = picture.hasLanes
-        left = 24 + min(picture.table.isEmpty ? 90 : 130, labels.max() ?? 0)
-        let end = picture.answer.isEmpty ? Self.width - 4 : count > 4 ? 400.0 : 376
+        hasLanes = diagram.hasLanes
+        left = 24 + min(diagram.table.isEmpty ? 90 : 130, labels.max() ?? 0)
+        let end = diagram.answer.isEmpty ? Self.width - 4 : count > 4 ? 400.0 : 376
         pitch =
-            picture.table.isEmpty
-            ? min(picture.answer.isEmpty ? 190 : 110, (end - left) / count) : min(150, (Self.width - 4 - left) / count)
-        right = picture.table.isEmpty ? left + pitch * count + 10 : 25
+            diagram.table.isEmpty
+            ? min(diagram.answer.isEmpty ? 190 : 110, (end - left) / count) : min(150, (Self.width - 4 - left) / count)
+        right = diagram.table.isEmpty ? left + pitch * count + 10 : 25
         // The longest word of a tile is `committed`, except in narrow columns.
-        small = max(4, min(size - 1, (pitch - 7) / (picture.isNarrow ? 3.6 : 5)))
+        small = max(4, min(size - 1, (pitch - 7) / (diagram.isNarrow ? 3.6 : 5)))
         let large = min(17, size + 5)
-        let answer = picture.answerLines { Lettering.width($0, size: large, isBold: true) <= Self.width - 36 }
+        let answer = diagram.answerLines { Lettering.width($0, size: large, isBold: true) <= Self.width - 36 }
         paragraph(answer.joined(separator: "\n"), size: large, Palette.headline, isBold: true)
-        paragraph(picture.summary.joined(separator: " "), size: size, Palette.text)
+        paragraph(diagram.summary.joined(separator: " "), size: size, Palette.text)
         bottom += 3 + spacing
-        for row in picture.table.isEmpty ? [picture.rows[0]] : picture.table + [.init()] {
+        for row in diagram.table.isEmpty ? [diagram.rows[0]] : diagram.table + [.init()] {
             let top = bottom
             bottom += draw(row, at: top)
             drawWalls(of: row, from: top)
         }
         let top = bottom
-        for (number, step) in picture.steps.enumerated() {
-            // The heads of a long picture would scroll out of sight.
-            if picture.isLong, number > 0, number.isMultiple(of: 10) { bottom += draw(picture.rows[0], at: bottom) }
+        for (number, step) in diagram.steps.enumerated() {
+            // The heads of a long diagram would scroll out of sight.
+            if diagram.isLong, number > 0, number.isMultiple(of: 10) { bottom += draw(diagram.rows[0], at: bottom) }
             draw(step, number: number + 1)
         }
-        for column in picture.heads.indices where picture.hasLanes {
+        for column in diagram.heads.indices where diagram.hasLanes {
             canvas.arrow(from: Point(x(column), top), to: Point(x(column), bottom), Palette.lane)
         }
         bottom += 4
-        if picture.answer.isEmpty { return }
-        paragraph((picture.notes + picture.signs).joined(separator: " "), size: 8, Palette.quiet)
+        if diagram.answer.isEmpty { return }
+        paragraph((diagram.notes + diagram.signs).joined(separator: " "), size: 8, Palette.quiet)
     }
 
     private func x(_ column: Int) -> Double { left + (Double(column) + 0.5) * pitch }
 
-    private func words(_ tile: StepPicture.Tile) -> Words {
+    private func words(_ tile: StepDiagram.Tile) -> Words {
         let width = pitch * Double(tile.span ?? 1) - 7
         let joined = tile.text.split(separator: "\n").joined(separator: ", ")
         let isShort = hasLanes && Lettering.width(joined, size: small, isBold: tile.isBold) <= width - 8
@@ -95,7 +95,7 @@ struct Slide {
             margin: 4)
     }
 
-    private func label(_ row: StepPicture.Row) -> Words {
+    private func label(_ row: StepDiagram.Row) -> Words {
         Words(wrapping: row.label, width: left - 29, size: size - 1, Palette.text)
     }
 
@@ -106,7 +106,7 @@ struct Slide {
         bottom += words.height + 3
     }
 
-    private mutating func draw(_ step: StepPicture.Step, number: Int) {
+    private mutating func draw(_ step: StepDiagram.Step, number: Int) {
         let sentence = Words(wrapping: step.sentence, width: (Self.width - right - 6) / 1.04, size: size, Palette.text)
         let rows = step.rows.reduce(0) { $0 + height(of: $1) }
         let top = bottom
@@ -121,7 +121,7 @@ struct Slide {
         if let first = step.rows.first { drawWalls(of: first, from: top) }
     }
 
-    private mutating func drawWalls(of row: StepPicture.Row, from top: Double) {
+    private mutating func drawWalls(of row: StepDiagram.Row, from top: Double) {
         for wall in row.walls {
             for shift in [-1.1, 1.1] {
                 let center = Point(x(wall) + pitch / 2 + shift, (top + bottom) / 2)
@@ -133,14 +133,14 @@ struct Slide {
     /// The distance between two arrows with the same label.
     private static let tierHeight = 6.5
 
-    private func height(of row: StepPicture.Row) -> Double {
+    private func height(of row: StepDiagram.Row) -> Double {
         if let messages = row.messages { return small * 1.2 + Double(messages.tiers.count) * Self.tierHeight + spacing }
         let tiles = row.tiles.values.map { words($0).height }
         return max(row.label.isEmpty ? 0 : label(row).height, tiles.max() ?? 0) + 6 + spacing
     }
 
     /// Returns the height of the row.
-    private mutating func draw(_ row: StepPicture.Row, at top: Double) -> Double {
+    private mutating func draw(_ row: StepDiagram.Row, at top: Double) -> Double {
         let height = height(of: row)
         let middle = top + height / 2
         if let messages = row.messages { draw(messages, in: row, at: top + spacing / 2 + small * 1.2 + 2) }
@@ -162,7 +162,7 @@ struct Slide {
         return height
     }
 
-    private mutating func draw(_ messages: StepPicture.Messages, in row: StepPicture.Row, at top: Double) {
+    private mutating func draw(_ messages: StepDiagram.Messages, in row: StepDiagram.Row, at top: Double) {
         var sides: [Double] = []
         for (tier, arrows) in messages.tiers.enumerated() {
             let y = top + Double(tier) * Self.tierHeight
@@ -195,7 +195,7 @@ extension Words {
     /// Breaks a text into lines of at most `width` points, and turns backticks into quotes.
     init(wrapping text: String, width: Double, size: Double, _ color: Color, isBold: Bool = false, margin: Double = 0) {
         let quoted = String(text.map { $0 == "`" ? "\"" : $0 })
-        let lines = StepPicture.lines(quoted) { line in
+        let lines = StepDiagram.lines(quoted) { line in
             // Only a word that cannot be broken may touch the edges.
             Lettering.width(line, size: size, isBold: isBold) <= width - (line.contains(" ") ? margin : 0)
         }

@@ -1,10 +1,10 @@
-// StepText.swift: a picture of steps in a terminal. The sentences follow the figure, unless the picture is long.
+// StepText.swift: a diagram of steps in a terminal. The sentences follow the figure, unless the diagram is long.
 //
 // READ NEXT  StepSlide.swift
 
 import TraceModel
 
-extension StepPicture {
+extension StepDiagram {
     func text(width: Int) -> TextPage {
         var page = TextPage(width: width)
         if !answer.isEmpty {
@@ -13,7 +13,7 @@ extension StepPicture {
             page.line()
         }
         let figure = TextFigure(self, width: page.width)
-        // Sentences interrupt the lanes of a long picture, so each step has the heads.
+        // Sentences interrupt the lanes of a long diagram, so each step has the heads.
         let repeatsHeads = isLong && hasLanes
         for row in table.isEmpty ? [Row(tiles: headTiles)] : table where !repeatsHeads {
             for line in figure.lines(of: row, number: nil, hasLanes: false) { page.line(line) }
@@ -51,14 +51,14 @@ private struct TextFigure {
     /// The spaces between two columns. Without a lane between them, one space would look like that between two words.
     private let gap: Int
 
-    init(_ picture: StepPicture, width: Int) {
-        let labels = picture.rows.flatMap { $0.label.split(separator: "\n") }
+    init(_ diagram: StepDiagram, width: Int) {
+        let labels = diagram.rows.flatMap { $0.label.split(separator: "\n") }
         let label = min(width / 4, labels.map { TextPage.columns($0) }.max() ?? 0)
-        isTable = !picture.table.isEmpty
-        gap = picture.hasLanes || picture.isNarrow || isTable ? 1 : 2
+        isTable = !diagram.table.isEmpty
+        gap = diagram.hasLanes || diagram.isNarrow || isTable ? 1 : 2
         margin = 3 + (label > 0 ? label + 1 : 0)
-        count = picture.columnCount
-        pitch = max(3, min(picture.isNarrow ? 9 : 25, (width - margin) / count))
+        count = diagram.columnCount
+        pitch = max(3, min(diagram.isNarrow ? 9 : 25, (width - margin) / count))
     }
 
     private func center(_ column: Int) -> Int { margin + column * pitch + (pitch - 1) / 2 }
@@ -74,20 +74,20 @@ private struct TextFigure {
         }
     }
 
-    func lines(of row: StepPicture.Row, number: Int?, hasLanes: Bool) -> [[TextSpan]] {
+    func lines(of row: StepDiagram.Row, number: Int?, hasLanes: Bool) -> [[TextSpan]] {
         var empty = Line(spans: Array(repeating: TextSpan(" "), count: margin + count * pitch))
         for column in 0..<count where hasLanes && row.tiles[column] == nil {
             empty.put("│", at: center(column), .quiet)
         }
         for wall in row.walls { empty.put("║", at: margin + (wall + 1) * pitch - 1, .failure) }
-        let labels = StepPicture.lines(row.label) { TextPage.columns($0) <= margin - 4 }
+        let labels = StepDiagram.lines(row.label) { TextPage.columns($0) <= margin - 4 }
         let texts = row.tiles.mapValues { tile in
             let joined = tile.text.split(separator: "\n").joined(separator: ", ")
             // A narrow gap is better than a broken word.
             let fit = { (line: String) in
                 TextPage.columns(line) + (line.contains(" ") ? gap : 1) <= pitch * (tile.span ?? 1)
             }
-            return hasLanes && TextPage.columns(joined) < pitch - 2 ? [joined] : StepPicture.lines(tile.text, fit: fit)
+            return hasLanes && TextPage.columns(joined) < pitch - 2 ? [joined] : StepDiagram.lines(tile.text, fit: fit)
         }
         var lines = Array(repeating: empty, count: max(1, labels.count, texts.values.map(\.count).max() ?? 0))
         for (index, label) in labels.enumerated() { lines[index].put(label, at: isTable ? 0 : 3) }
@@ -107,7 +107,7 @@ private struct TextFigure {
     }
 
     /// A label that fits into none of its arrows gets a line of its own.
-    private func lines(of messages: StepPicture.Messages, in row: StepPicture.Row, on empty: Line) -> [Line] {
+    private func lines(of messages: StepDiagram.Messages, in row: StepDiagram.Row, on empty: Line) -> [Line] {
         let length = TextPage.columns(messages.label)
         var lines = messages.tiers.map { _ in empty }
         var hasLabel = false

@@ -9,45 +9,45 @@ import Trace
 import TraceModel
 
 extension VotingSteps {
-    static func drawDetails(of episodes: [ElectionEpisode], _ request: PictureRequest) throws(PictureError)
-        -> StepPicture
+    static func drawDetails(of episodes: [ElectionEpisode], _ request: DiagramRequest) throws(DiagramError)
+        -> StepDiagram
     {
         let excerpt = try Excerpt(request)
         try excerpt.requireEntries(for: .election)
         let isOne = request.episode != nil || !request.subjects.isEmpty || request.isAtPrompt
         let selected = select(from: isOne ? [try choose(among: episodes, request)] : episodes, excerpt)
         let shown = selected.suffix(excerpt.stepLimit)
-        guard let first = shown.first else { throw PictureError("no step of an election matches the filter") }
+        guard let first = shown.first else { throw DiagramError("no step of an election matches the filter") }
         // The answer is that of the latest episode. With a filter for terms, its election must be shown.
         let candidates = shown.reversed().filter { request.filter.terms == nil || $0.step.isElection }
         let main = candidates.map(\.episode).first { !$0.isShutdown } ?? first.episode
         var drawing = VotingSteps(words: PlainWords(request), episode: main)
         let involved = drawing.members.filter(excerpt.members.contains)
         drawing.columns.groups = (involved + excerpt.members.filter { !involved.contains($0) }).map { [$0] }
-        var picture = drawing.frame
-        picture.isLong = true
-        picture.summary += drawing.outage
+        var diagram = drawing.frame
+        diagram.isLong = true
+        diagram.summary += drawing.outage
         if shown.last?.episode.start != main.start {
-            picture.summary.append("The picture continues with later episodes.")
+            diagram.summary.append("The picture continues with later episodes.")
         }
         var parts = [drawing.opening(before: first.step)]
         for (episode, step) in shown {
             drawing.episode = episode
             parts += drawing.parts(of: step, since: first.step)
         }
-        drawing.fill(&picture, with: parts)
+        drawing.fill(&diagram, with: parts)
         let tallies = request.history.tallies(in: shown.map(\.step)).filter(\.isWhole)
-        picture.notes = tallies.map(drawing.sentence)
+        diagram.notes = tallies.map(drawing.sentence)
         if tallies.contains(where: { $0.replies.count < $0.halves[0].count }) {
-            picture.notes.append("–: the candidate counted no reply.")
+            diagram.notes.append("–: the candidate counted no reply.")
         }
-        picture.claims += tallies.flatMap(\.claims)
+        diagram.claims += tallies.flatMap(\.claims)
         if shown.count < selected.count {
-            picture.notes.append(
+            diagram.notes.append(
                 "Left out: \(Lettering.counted(selected.count - shown.count, "earlier step")); see --all.")
         }
-        picture.notes.append("Heartbeats and repeated pre-votes are in the picture `timeline`, with --all.")
-        return picture
+        diagram.notes.append("Heartbeats and repeated pre-votes are in the picture `timeline`, with --all.")
+        return diagram
     }
 
     private static func select(from episodes: [ElectionEpisode], _ excerpt: Excerpt)
@@ -59,7 +59,7 @@ extension VotingSteps {
             let own = episode.steps(withWritesAmong: writes.reversed(), all: excerpt.selection != nil)
             return (own + (episodes.count == 1 ? episode.followUp : [])).map { (episode: episode, step: $0) }
         }
-        // The steps in between belong to the picture, too. A filter uses the causal order, which is not that of time.
+        // The steps in between belong to the diagram, too. A filter uses the causal order, which is not that of time.
         let lastTerm = excerpt.filter.terms?.upperBound ?? .max
         let indices = all.prefix { $0.step.term?.rawValue ?? 0 <= lastTerm }.indices.filter {
             all[$0].step.events.contains(where: events.contains)

@@ -67,7 +67,7 @@ extension VotingSteps {
         }
     }
 
-    /// The step in a few words, if a picture has no space for it and later rows show its effect.
+    /// The step in a few words, if a diagram has no space for it and later rows show its effect.
     func mention(of step: ElectionStep) -> String? {
         switch step.kind {
         case .fault, .cut: sentence(ofDisturbance: step) + sentence(duringPauseOf: step)
@@ -114,7 +114,7 @@ extension VotingSteps {
         let leader = write.members.leader
         let command = "`\(words.command(write))`"
         let share = PlainWords.share(write.holders.count, of: write.members.voters.count)
-        var marks: [MemberID: StepPicture.Tile] = [:]
+        var marks: [MemberID: StepDiagram.Tile] = [:]
         for member in write.copies(at: step.events[0]) { marks[member] = .outlined("has a copy", path.term) }
         if write.isCommitted {
             marks[leader] = .filled("committed", path.term)

@@ -19,14 +19,14 @@ struct VotingSteps {
     var election: ElectionStep? { episode.election }
     var voters: [MemberID] { episode.voters }
 
-    static func draw(_ request: PictureRequest) throws(PictureError) -> StepPicture {
+    static func draw(_ request: DiagramRequest) throws(DiagramError) -> StepDiagram {
         let episodes = request.history.elections
         if episodes.isEmpty { return withoutEpisode(request) }
         if request.level == .details { return try drawDetails(of: episodes, request) }
         let episode = try choose(among: episodes, request)
         var drawing = VotingSteps(words: PlainWords(request), episode: episode)
         drawing.columns.groups = drawing.members.map { [$0] }
-        var picture = drawing.frame
+        var diagram = drawing.frame
         let steps = episode.steps(withWritesAmong: request.newest([.put, .deleteRange]).reversed()) + episode.followUp
         let first = steps.first { drawing.importance(of: $0) != nil } ?? steps[0]
         let parts = [drawing.opening(before: steps[0])] + steps.flatMap { drawing.parts(of: $0, since: first) }
@@ -35,13 +35,13 @@ struct VotingSteps {
         for (mentions, counts) in [(true, 4...7), (false, 1...7)] {
             for shown in counts.reversed().map({ ranking.prefix($0) }) {
                 let (kept, omitted) = shorten(parts, to: Set(shown), withMentions: mentions)
-                picture.notes = omitted > 0 ? ["Left out: \(Lettering.counted(omitted, "smaller step"))."] : []
-                drawing.fill(&picture, with: kept)
+                diagram.notes = omitted > 0 ? ["Left out: \(Lettering.counted(omitted, "smaller step"))."] : []
+                drawing.fill(&diagram, with: kept)
                 // A minor step is not worth small letters.
-                if picture.fits(request, size: kept.allSatisfy { $0.importance > 1 } ? 8 : 9.5) { return picture }
+                if diagram.fits(request, size: kept.allSatisfy { $0.importance > 1 } ? 8 : 9.5) { return diagram }
             }
         }
-        return picture
+        return diagram
     }
 
     /// `shown` must contain the first part.
@@ -61,48 +61,48 @@ struct VotingSteps {
         return (kept, omitted)
     }
 
-    static func choose(among episodes: [ElectionEpisode], _ request: PictureRequest) throws(PictureError)
+    static func choose(among episodes: [ElectionEpisode], _ request: DiagramRequest) throws(DiagramError)
         -> ElectionEpisode
     {
         guard let episode = request.chosen(among: episodes) else {
-            throw PictureError(
+            throw DiagramError(
                 "\(request.names.list(request.subjects)) won no election and had no fault in these traces")
         }
         return episode
     }
 
-    private static func withoutEpisode(_ request: PictureRequest) -> StepPicture {
+    private static func withoutEpisode(_ request: DiagramRequest) -> StepDiagram {
         let state = request.history.state(at: request.history.wholeCut).replicas
         let names = request.names
-        var picture = StepPicture(answer: "The traces show no election and no fault.")
-        picture.heads = names.members.map { .init(text: names[$0], isBold: true) }
-        picture.step(
+        var diagram = StepDiagram(answer: "The traces show no election and no fault.")
+        diagram.heads = names.members.map { .init(text: names[$0], isBold: true) }
+        diagram.step(
             state.values.leader.map { "\(names[$0.member]) led in term \($0.term)." } ?? "No member asked for votes.",
             Columns(groups: names.members.map { [$0] }).row(roles(state, [], PlainWords(request))))
-        return picture
+        return diagram
     }
 
-    /// The picture without its steps.
-    var frame: StepPicture {
-        var picture = StepPicture(answer: answer, summary: summary, claims: episode.claims)
+    /// The diagram without its steps.
+    var frame: StepDiagram {
+        var diagram = StepDiagram(answer: answer, summary: summary, claims: episode.claims)
         if episode.failedTerms > 1 {
-            picture.summary.append("In \(episode.failedTerms) terms, no candidate got enough votes.")
+            diagram.summary.append("In \(episode.failedTerms) terms, no candidate got enough votes.")
         }
-        picture.heads = columns.groups.map { .init(text: names[$0[0]], isBold: true) }
-        return picture
+        diagram.heads = columns.groups.map { .init(text: names[$0[0]], isBold: true) }
+        return diagram
     }
 
-    /// A step of the picture. Its roles are drawn between the messages that cause them and those that follow.
+    /// A step of the diagram. Its roles are drawn between the messages that cause them and those that follow.
     struct Part {
         var sentence: String
-        var causes: [StepPicture.Row] = []
+        var causes: [StepDiagram.Row] = []
         /// Tiles that replace the roles of some members.
-        var marks: [MemberID: StepPicture.Tile] = [:]
-        var effects: [StepPicture.Row] = []
+        var marks: [MemberID: StepDiagram.Tile] = [:]
+        var effects: [StepDiagram.Row] = []
         var importance = 0
         var mention: String?
         var time = ""
-        var roles: [MemberID: StepPicture.Tile] = [:]
+        var roles: [MemberID: StepDiagram.Tile] = [:]
         var walls: [Int] = []
     }
 
@@ -158,9 +158,9 @@ struct VotingSteps {
     }
 
     /// A member appears when its role changes. Leaders and faults stay in sight.
-    func fill(_ picture: inout StepPicture, with parts: [Part]) {
-        var shown: [MemberID: StepPicture.Tile] = [:]
-        picture.steps = []
+    func fill(_ diagram: inout StepDiagram, with parts: [Part]) {
+        var shown: [MemberID: StepDiagram.Tile] = [:]
+        diagram.steps = []
         for part in parts {
             var news = part.roles.filter { $0.value != shown[$0.key] || $0.value.look != nil }
             for (member, mark) in part.marks { news[member] = mark }
@@ -168,7 +168,7 @@ struct VotingSteps {
             state.label = part.time
             var rows = part.causes + [state] + part.effects
             for index in rows.indices { rows[index].walls = part.walls }
-            picture.step(part.sentence, rows)
+            diagram.step(part.sentence, rows)
             for (member, role) in part.roles { shown[member] = role }
         }
     }
@@ -211,7 +211,7 @@ struct VotingSteps {
     }
 
     private static func roles(_ state: [MemberID: Replica], _ faults: [Fault], _ words: PlainWords) -> [MemberID:
-        StepPicture.Tile]
+        StepDiagram.Tile]
     {
         let configuration = state.values.configuration
         return state.mapValues { replica in

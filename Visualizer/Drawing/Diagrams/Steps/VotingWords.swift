@@ -59,13 +59,13 @@ extension VotingSteps {
         }
     }
 
-    private func requests(_ round: Broadcast?) -> [StepPicture.Row] {
+    private func requests(_ round: Broadcast?) -> [StepDiagram.Row] {
         guard let round else { return [] }
         let labels = labels(round.request)
         return [columns.send(labels.request, from: round.request.from, round.fates, labels.look)]
     }
 
-    private func replies(_ round: Broadcast?) -> [StepPicture.Row] {
+    private func replies(_ round: Broadcast?) -> [StepDiagram.Row] {
         guard let round else { return [] }
         let labels = labels(round.request)
         return [
@@ -155,7 +155,7 @@ extension VotingSteps {
         // The voters compare the ends of the logs.
         let isDecisive = words.level != .plain && election?.kind == .elected(term)
         let ends = (isDecisive ? episode.logEnds(at: step) : [:]).mapValues {
-            StepPicture.Tile.quiet("log to \($0.index)\nterm \($0.term)")
+            StepDiagram.Tile.quiet("log to \($0.index)\nterm \($0.term)")
         }
         return Part(sentence: sentence, causes: [columns.row(ends)], effects: rounds.flatMap { requests($0) })
     }

@@ -12,16 +12,16 @@ struct WriteSteps {
     private let lateCommit: (event: Int, copies: [MemberID])?
     private var figure: RequestFigure
     private var columns: Columns { figure.columns }
-    private var picture = StepPicture()
+    private var diagram = StepDiagram()
     private var led: WritePath { write.led }
     private var leader: MemberID { write.members.leader }
     private var look: ArrowLook { Palette.message(ofTerm: led.term) }
 
-    static func draw(_ request: PictureRequest) throws(PictureError) -> StepPicture {
+    static func draw(_ request: DiagramRequest) throws(DiagramError) -> StepDiagram {
         let words = PlainWords(request)
         let history = request.history
         return try request.drawRequest(.write) { arrival in
-            history.writePath(from: arrival).map { WriteSteps(WriteEpisode($0, in: history), words).picture }
+            history.writePath(from: arrival).map { WriteSteps(WriteEpisode($0, in: history), words).diagram }
         }
     }
 
@@ -58,10 +58,10 @@ struct WriteSteps {
         self.words = words
         self.write = write
         lateCommit = late
-        picture = StepPicture(
+        diagram = StepDiagram(
             answer: Self.answer(write, words), heads: figure.heads, claims: write.claims)
         arrive()
-        picture.steps[0].rows.insert(contentsOf: figure.opening.tiles.isEmpty ? [] : [figure.opening], at: 0)
+        diagram.steps[0].rows.insert(contentsOf: figure.opening.tiles.isEmpty ? [] : [figure.opening], at: 0)
         // A leader that is killed right after its reply may not have recorded the commit.
         let isCutShort = write.client.reply == .success && !write.client.isReplyRecorded && !write.isCommitted
         if led.index != .zero {
@@ -75,15 +75,15 @@ struct WriteSteps {
             count()
             commitLate()
         }
-        if let (sentence, row) = figure.changes(until: reply) { picture.continueStep(sentence, row) }
+        if let (sentence, row) = figure.changes(until: reply) { diagram.continueStep(sentence, row) }
         if let decision = write.decision, !decision.comparisons.isEmpty {
             // Evaluation stops at the first comparison that fails, so the last ones tell the most.
             let comparisons = decision.comparisons.suffix(words.level == .details ? 20 : 1)
-            picture.summary = comparisons.map { "It checked \(RequestWords.comparison($0))." }
-            picture.summary.append("It ran the branch \(RequestWords.branch(decision.branch)).")
+            diagram.summary = comparisons.map { "It checked \(RequestWords.comparison($0))." }
+            diagram.summary.append("It ran the branch \(RequestWords.branch(decision.branch)).")
         }
-        picture.summary += figure.troubles
-        if let warning = words.warning { picture.summary.append(warning) }
+        diagram.summary += figure.troubles
+        if let warning = words.warning { diagram.summary.append(warning) }
         if words.level == .details, write.client.reply == .success { listRecords() }
         if write.client.reply == .success, write.client.isReplyRecorded { succeed() } else { fail() }
         if words.level == .details { addDetails() }
@@ -93,32 +93,33 @@ struct WriteSteps {
         let asked = write.members.asked
         let sentence = "The client sent its write to \(words.names[asked])."
         guard let fate = write.forwarding else {
-            if write.effect == .notProposed { picture.summary = ["The traces show no log entry for it."] }
+            if write.effect == .notProposed { diagram.summary = ["The traces show no log entry for it."] }
             if write.effect == .notProposed, write.members.lacksLeader {
-                picture.summary.append("\(words.names[asked]) knew no leader to pass it on to.")
+                diagram.summary.append("\(words.names[asked]) knew no leader to pass it on to.")
             }
-            return picture.step(sentence, RequestFigure.request("write"))
+            return diagram.step(sentence, RequestFigure.request("write"))
         }
-        picture.summary = [
+        diagram.summary = [
             fate == .lost
                 ? "It was lost on its way to the leader." : "The traces do not show what a leader did with it."
         ]
-        picture.step(sentence, RequestFigure.request("write"))
-        if let (change, row) = figure.changes(until: write.path.proposed) { picture.continueStep(change, row) }
-        picture.continueStep(
+        diagram.step(sentence, RequestFigure.request("write"))
+        if let (change, row) = figure.changes(until: write.path.proposed) { diagram.continueStep(change, row) }
+        diagram.continueStep(
             "A follower passes writes on to the leader.",
             columns.send(words.say("write", or: "proposal"), from: asked, [leader: fate], Palette.message))
     }
 
-    /// While a write waits, its client may give up, and members may change. Both share a step, so that the picture fits a slide.
+    /// While a write waits, its client may give up, and members may change. Both share a step, so that the diagram fits
+    /// a slide.
     private mutating func wait(_ wait: WriteEpisode.Wait) {
         let drawsError = write.failedWait == wait
-        if drawsError { picture.end(with: write.client.reply, isRecorded: write.client.isReplyRecorded) }
+        if drawsError { diagram.end(with: write.client.reply, isRecorded: write.client.isReplyRecorded) }
         let event =
             wait == .forAppend
             ? led.appended : wait == .forLateCommit ? lateCommit?.event : write.isCommitted ? led.committed : nil
         guard let (sentence, row) = figure.changes(until: event) else { return }
-        if drawsError { picture.continueStep(sentence, row) } else { picture.step(sentence, row) }
+        if drawsError { diagram.continueStep(sentence, row) } else { diagram.step(sentence, row) }
     }
 
     private mutating func send() {
@@ -131,22 +132,22 @@ struct WriteSteps {
                 ", and sent out copies",
                 or: ", and sent it with \(PlainWords.previous(append)), leaderCommit \(append.commit)")
         }
-        picture.step(
+        diagram.step(
             sentence + ".", columns.row([leader: .outlined(entry, led.term, isDurable: false)]),
             columns.send(
                 words.say(entry, or: "AppendEntries"), from: leader,
                 write.appends.filter { !write.resent.contains($0.key) }, look))
     }
 
-    private func replies(from members: [MemberID]) -> StepPicture.Row {
+    private func replies(from members: [MemberID]) -> StepDiagram.Row {
         columns.replies(words.say("I have it", or: "success"), from: members, to: leader, look)
     }
 
     private mutating func storeEarly() {
         let early = write.earlyHolders
         if early.isEmpty { return }
-        let tiles = Dictionary(uniqueKeysWithValues: early.map { ($0, StepPicture.Tile.outlined("on disk", led.term)) })
-        picture.continueStep("At first, only \(words.list(early)) stored it.", columns.row(tiles), replies(from: early))
+        let tiles = Dictionary(uniqueKeysWithValues: early.map { ($0, StepDiagram.Tile.outlined("on disk", led.term)) })
+        diagram.continueStep("At first, only \(words.list(early)) stored it.", columns.row(tiles), replies(from: early))
     }
 
     private mutating func store() {
@@ -154,7 +155,7 @@ struct WriteSteps {
             words.level == .details ? write.diskTime(of: member).map { "\n" + Waterfall.spelled($0) } ?? "" : ""
         }
         let holders = write.holders.filter { !write.earlyHolders.contains($0) }
-        var tiles: [MemberID: StepPicture.Tile] = [:]
+        var tiles: [MemberID: StepDiagram.Tile] = [:]
         if !write.holders.contains(leader) {
             tiles[leader] = .quiet(led.synced == nil ? "not on disk" : "on disk only later" + time(leader))
         }
@@ -170,7 +171,7 @@ struct WriteSteps {
             sentence += " The leader did not wait for \(write.holders.contains(leader) ? "more" : "its own disk")."
         }
         let resent = write.appends.filter { write.resent.contains($0.key) }
-        picture.step(
+        diagram.step(
             sentence, columns.send(words.say("entry \(led.index)", or: "AppendEntries"), from: leader, resent, look),
             columns.row(tiles))
     }
@@ -180,26 +181,26 @@ struct WriteSteps {
         let share = "\(write.holders.count) of \(members.voters.count)"
         let replies = replies(from: write.holders.filter { !write.earlyHolders.contains($0) })
         guard write.isCommitted else {
-            picture.summary = ["The leader knew of a copy on \(share) disks, and needed \(members.majority)."]
+            diagram.summary = ["The leader knew of a copy on \(share) disks, and needed \(members.majority)."]
             let sentence = "A write is committed (final) only when a majority of the members has it on disk."
             let row = columns.row([leader: .fault("\(share) copies")])
             return lateCommit == nil
-                ? picture.step(sentence, replies, row) : picture.continueStep("That is no majority.", replies, row)
+                ? diagram.step(sentence, replies, row) : diagram.continueStep("That is no majority.", replies, row)
         }
         let commit = columns.row([leader: .filled(words.say("committed", or: "committed to \(led.index)"), led.term)])
         guard write.holders.count >= members.majority else {
             guard members.knowsVoters else {
-                picture.summary = ["The traces do not show which members were voters."]
-                return picture.step("The leader committed the entry.", replies, commit)
+                diagram.summary = ["The traces do not show which members were voters."]
+                return diagram.step("The leader committed the entry.", replies, commit)
             }
-            picture.summary = ["The leader committed it when the traces show it on only \(share) disks."]
-            return picture.step("A commit is safe only with a majority, which is \(members.majority).", replies, commit)
+            diagram.summary = ["The leader committed it when the traces show it on only \(share) disks."]
+            return diagram.step("A commit is safe only with a majority, which is \(members.majority).", replies, commit)
         }
         guard members.voters.count > 1 else {
-            picture.summary = ["It was committed (final) when the only member had it on disk."]
-            return picture.step("One member is its own majority, so the entry was committed.", commit)
+            diagram.summary = ["It was committed (final) when the only member had it on disk."]
+            return diagram.step("One member is its own majority, so the entry was committed.", commit)
         }
-        picture.summary = ["It was committed (final) when \(share) members, a majority, had it on disk."]
+        diagram.summary = ["It was committed (final) when \(share) members, a majority, had it on disk."]
         let sentence = words.say(
             "\(share) is a majority, so the entry was committed: every later leader \(write.isLost ? "should" : "will") have it.",
             or:
@@ -208,7 +209,7 @@ struct WriteSteps {
         let isTold = write.forwarding != nil && write.path.applied != nil && members.obstacles[members.asked] == nil
         let news = columns.send(
             words.say("committed", or: "leaderCommit"), from: leader, isTold ? [members.asked: .received] : [:], look)
-        picture.step(sentence, replies, commit, news, lateReplies(beforeResponse: true))
+        diagram.step(sentence, replies, commit, news, lateReplies(beforeResponse: true))
     }
 
     /// Without this step, it would look as if the entry took effect without a quorum.
@@ -217,21 +218,21 @@ struct WriteSteps {
         wait(.forLateCommit)
         let share = "\(copies.count) of \(write.members.voters.count)"
         var tiles = Dictionary(
-            uniqueKeysWithValues: copies.map { ($0, StepPicture.Tile.outlined("on disk", led.term)) })
+            uniqueKeysWithValues: copies.map { ($0, StepDiagram.Tile.outlined("on disk", led.term)) })
         tiles[words.history.member(at: event)] = .filled("committed", led.term)
         guard copies.count >= write.members.majority else {
-            return picture.step(
+            return diagram.step(
                 "It was committed later. The traces don't show which disks had it by then.", columns.row(tiles))
         }
-        picture.summary = [
+        diagram.summary = [
             "It had no majority at first, and was committed (final) later, once \(share) members had it on disk."
         ]
-        picture.step(
+        diagram.step(
             "Now \(words.list(copies)) had it on disk. \(share) is a majority, so it could be committed.",
             columns.row(tiles))
     }
 
-    private func lateReplies(beforeResponse: Bool) -> StepPicture.Row {
+    private func lateReplies(beforeResponse: Bool) -> StepDiagram.Row {
         let senders = words.level == .plain ? [] : write.lateReplies(beforeResponse: beforeResponse)
         return columns.replies("late success", from: senders, to: leader, look)
     }
@@ -246,14 +247,14 @@ struct WriteSteps {
                 case .lease: "No key changed. Leases are in the log so that every member knows them."
                 default: "The request changed no key."
                 }
-            return picture.step(
+            return diagram.step(
                 nothing + " The client got its reply.", RequestFigure.response(isFailure ? "FAILURE" : "OK"),
                 late)
         }
         let sentence = words.say(
             "Only then did the data change. Changes are numbered:",
             or: "\(words.names[write.members.asked]) applied the entry to its state machine:")
-        picture.step(
+        diagram.step(
             "\(sentence) this is revision \(revision).",
             RequestFigure.response(isFailure ? "FAILURE" : "OK, revision \(revision)"), late)
     }
@@ -262,29 +263,29 @@ struct WriteSteps {
         // If the commit came first, the effect is drawn before the error.
         let isEffectFirst = (write.isCommitted || lateCommit != nil) && write.effect == .applied
         if write.client.reply != .success, isEffectFirst { conclude() }
-        if write.failedWait == nil { picture.end(with: write.client.reply, isRecorded: write.client.isReplyRecorded) }
+        if write.failedWait == nil { diagram.end(with: write.client.reply, isRecorded: write.client.isReplyRecorded) }
         if write.client.reply != .success, !isEffectFirst { conclude() }
     }
 
     private mutating func conclude() {
         switch write.effect {
         case .discarded:
-            picture.step(
+            diagram.step(
                 "A new leader committed other entries, so this write never takes effect.",
                 columns.row([leader: .fault(write.isOverwritten ? "discarded" : "never committed")]))
         case .applied:
             let asked = write.members.asked
             let isStuck = asked != leader && write.members.obstacles[asked] != nil
             let reason = isStuck ? " \(words.names[asked]) replies only when it has applied the entry itself." : ""
-            picture.step(
+            diagram.step(
                 "The entry took effect, although the client got no confirmation." + reason,
                 columns.row([lateCommit.map { words.history.member(at: $0.event) } ?? leader: .neutral("took effect")]))
         case .undecided:
-            picture.step(
+            diagram.step(
                 "The client cannot know whether its write will still take effect.",
                 .init(tiles: [0: .neutral("undecided")]))
         case .refused:
-            picture.summary.append("The error came only when the members applied the entry, so it changed nothing.")
+            diagram.summary.append("The error came only when the members applied the entry, so it changed nothing.")
         case .notProposed: break
         }
     }
@@ -298,7 +299,7 @@ struct WriteSteps {
         if changes.count > 8 { records.append("\(changes.count - 8) more") }
         let watchers = Lettering.counted(write.path.watched.count, "watcher")
         let sentence = "The store added \(PlainWords.list(records)) in memory, and notified \(watchers)."
-        picture.step(sentence, columns.row([write.members.asked: .neutral("store")]))
+        diagram.step(sentence, columns.row([write.members.asked: .neutral("store")]))
     }
 
     private mutating func addDetails() {
@@ -306,9 +307,9 @@ struct WriteSteps {
         if path.pagesIssued != nil {
             let time = words.time(", in ", from: path.pagesIssued, to: path.pagesDurable)
             let sentence = "The database file was written later\(time). The client did not wait for that."
-            picture.step(sentence, columns.row([write.members.asked: .neutral("B+tree file")]))
+            diagram.step(sentence, columns.row([write.members.asked: .neutral("B+tree file")]))
         }
-        picture.notes.append("This is request \(write.client.number) of \(words.names[write.members.asked]).")
-        picture.waterfall = Waterfall(path, in: words.history, words.names)
+        diagram.notes.append("This is request \(write.client.number) of \(words.names[write.members.asked]).")
+        diagram.waterfall = Waterfall(path, in: words.history, words.names)
     }
 }

@@ -10,7 +10,7 @@ import Trace
 import TraceModel
 
 extension Timeline {
-    init(_ request: PictureRequest) throws(PictureError) {
+    init(_ request: DiagramRequest) throws(DiagramError) {
         try request.requireKeys()
         let run = RunSummary(request.history)
         let words = PlainWords(request)
@@ -49,7 +49,7 @@ extension Timeline {
         if count > 0 { title += load.isEmpty ? " \(requests) failed." : " The members saw \(requests) fail." }
     }
 
-    private mutating func finishTexts(for request: PictureRequest) {
+    private mutating func finishTexts(for request: DiagramRequest) {
         let words = PlainWords(request)
         if let own = request.title { (title, summary) = (own, title) }
         if let warning = words.warning { summary = warning }

@@ -68,7 +68,7 @@ package struct Timeline {
 
     /// `midnight` is only given for logs. It's the start of their first day.
     package init(_ all: [Interval<Phase>], _ names: MemberNames, _ filter: Filter, midnight: Int64? = nil)
-        throws(PictureError)
+        throws(DiagramError)
     {
         let whole = (all.first?.start ?? 0)...(all.last?.end ?? 0)
         let origin = midnight ?? whole.lowerBound
@@ -78,7 +78,7 @@ package struct Timeline {
         phases = all.compactMap { $0.clipped(to: wanted) }
         members = try filter.chosenMembers(names)
         guard wanted.overlaps(whole) else {
-            throw PictureError(
+            throw DiagramError(
                 "that time range is outside the run, which lasts from \(clock(whole.lowerBound)) to \(clock(whole.upperBound))"
             )
         }
@@ -87,7 +87,7 @@ package struct Timeline {
         title = headline
     }
 
-    package func picture(width: Int, isFigureOnly: Bool = false) -> Picture {
+    package func diagram(width: Int, isFigureOnly: Bool = false) -> Diagram {
         var shown = self
         // Sorting is stable, so notes with the same time stay in the order they were added.
         shown.notes = notes.filter { range.contains($0.time) }.sorted { $0.time < $1.time }
@@ -96,7 +96,7 @@ package struct Timeline {
             shown.footnotes.append(
                 "Unknown: that part of the trace is missing, along with any faults and requests in it.")
         }
-        return Picture(
+        return Diagram(
             canvas: TimelineSlide(fitting: shown, isFigureOnly: isFigureOnly).canvas,
             text: shown.text(width: width, isFigureOnly: isFigureOnly))
     }

@@ -42,7 +42,7 @@ package struct TimelineStrip: Sendable {
     package private(set) var items: [Item] = []
 
     /// `omissions` are the stretches for which the page has no messages.
-    package init(_ request: PictureRequest, omissions: [ClosedRange<Int64>]) {
+    package init(_ request: DiagramRequest, omissions: [ClosedRange<Int64>]) {
         var request = request
         request.filter = Filter()
         guard let timeline = try? Timeline(request) else { return }

@@ -1,6 +1,6 @@
 // KeyNames.swift: short names for long keys.
 //
-// Real keys are paths that begin alike and differ near the end. A picture writes their common prefix once, and
+// Real keys are paths that begin alike and differ near the end. A diagram writes their common prefix once, and
 // shortens the rest so that each name still fits only one key:
 //
 //     /registry/pods/default/web-7d4b9c-1              pods/…/web-7d4b9c-1
@@ -13,7 +13,7 @@
 
 package import Bytes
 
-/// The names of the keys in one picture.
+/// The names of the keys in one diagram.
 package struct KeyNames: Sendable {
     /// What all keys begin with, up to a `/`. Empty unless there are several keys, and one of them is long.
     package private(set) var prefix = ""

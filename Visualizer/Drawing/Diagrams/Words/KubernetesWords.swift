@@ -5,7 +5,7 @@
 //     k8s\0 0A 15 0A 07 apps/v1 12 0A Deployment ...       Deployment
 //     k8s:enc:aescbc:v1:key1: ...                          aescbc, key key1
 //
-// To see what has changed, a picture needs whole values, from a snapshot or an endpoint.
+// To see what has changed, a diagram needs whole values, from a snapshot or an endpoint.
 //
 // READ NEXT  KeyNames.swift
 

@@ -2,7 +2,7 @@
 //
 // Labels begin with a short form of the name in the Raft paper (Vote for RequestVote, Append for AppendEntries),
 // followed by the most important fields. "t3" is term 3, and "2/5" is the entry of term 2 at index 5, as in all
-// pictures.
+// diagrams.
 //
 // READ NEXT  EventWords.swift
 

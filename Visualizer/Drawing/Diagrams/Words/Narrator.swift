@@ -26,7 +26,7 @@ package struct Narrator: Sendable {
     private let history: CausalHistory
     private let names: MemberNames
 
-    package init(_ request: PictureRequest) {
+    package init(_ request: DiagramRequest) {
         history = request.history
         names = request.names
     }
@@ -36,7 +36,7 @@ package struct Narrator: Sendable {
         ReasonWords(history: history, names: names).reason(for: event)
     }
 
-    /// What the pictures print below themselves: missing traces, and members that are inferred.
+    /// What the diagrams print below themselves: missing traces, and members that are inferred.
     package var remarks: [String] { Footnotes(history, names).lines.map(\.text) }
 
     /// Describes the last occurrence of a chronicle.

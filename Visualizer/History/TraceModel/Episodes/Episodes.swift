@@ -1,4 +1,4 @@
-// Episodes.swift: the account of what happened, which pictures only put into words.
+// Episodes.swift: the account of what happened, which diagrams only put into words.
 //
 //     ElectionEpisode   a disturbance, the campaigns after it, and who led in the end
 //     WriteEpisode      one write: the reply to the client, and what became of the entry
@@ -27,8 +27,8 @@ package enum Obstacle: Hashable, Comparable {
     package var isOfLink: Bool { if case .noLink = self { true } else { self == .partitioned } }
 }
 
-/// Proof that the members broke a rule of Raft, as those of a disaster or of a student do. A picture of such traces must not
-/// conclude anything from Raft's guarantees.
+/// Proof that the members broke a rule of Raft, as those of a disaster or of a student do. A diagram of such traces
+/// must not conclude anything from Raft's guarantees.
 package enum Breach {
     case twoLeaders([MemberID], Term)
     case twoEntries([MemberID], LogIndex)

@@ -1,6 +1,6 @@
 // Coverage.swift: the times for which a member's trace is missing.
 //
-// A picture may conclude something from the absence of an event: a message that is not in the receiver's trace was
+// A diagram may conclude something from the absence of an event: a message that is not in the receiver's trace was
 // lost. This is wrong if the event was merely not recorded:
 //
 //     n1   |<- deleted ->|--------------------|<- file missing ->|------------|<- not written yet

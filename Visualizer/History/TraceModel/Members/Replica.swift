@@ -1,7 +1,7 @@
 // Replica.swift: the Raft state of one member, replayed from its events.
 //
 // Each event carries the values after the change, so replaying only copies them. Nothing is decided or computed here,
-// and a picture shows only what was recorded.
+// and a diagram shows only what was recorded.
 //
 //     raft-started            everything that the member recovered from disk
 //     role-changed, ...       role, term, vote, leader, commit

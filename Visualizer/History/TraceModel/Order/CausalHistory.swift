@@ -12,7 +12,7 @@
 //
 // A message is sent before it is received. To match the two events, each end counts the messages on their connection.
 // The order that follows from these arrows is certain (Lamport, "Time, Clocks, and the Ordering of Events in a
-// Distributed System"). Two events that no chain of arrows connects are concurrent, and a picture may show them in
+// Distributed System"). Two events that no chain of arrows connects are concurrent, and a diagram may show them in
 // either order.
 //
 // LAMPORT NUMBERS. The Lamport number of an event is the length of the longest chain of arrows that ends at it. `order`
@@ -27,7 +27,7 @@ import Bytes
 package import Identifiers
 package import Trace
 
-/// One boot of one member. A picture usually draws it as one horizontal line.
+/// One boot of one member. A diagram usually draws it as one horizontal line.
 package struct Lane: Hashable, Sendable {
     package let member: MemberID
     /// The first boot is 1.
@@ -63,7 +63,7 @@ package struct CausalHistory: Sendable {
     /// The positions of all events, causes before effects. What a member did during a pause comes after it, because
     /// nothing of it left the member earlier.
     package internal(set) var order: [Int32]
-    /// Problems found while loading. A picture should mention them.
+    /// Problems found while loading. A diagram should mention them.
     package let problems: Problems
     /// Members whose traces end before those of the others, who received later messages from them. A killed member
     /// could not write its last events, and a running one writes them a moment later.

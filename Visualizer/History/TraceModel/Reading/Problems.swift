@@ -1,7 +1,7 @@
 // Problems.swift: problems found in traces.
 //
 // Traces can be damaged. Lines may be missing, two files may contradict each other, and a file edited by hand may
-// contain anything. A picture of such a history is still useful, as long as it states what is missing, so loading
+// contain anything. A diagram of such a history is still useful, as long as it states what is missing, so loading
 // reports each problem and continues.
 //
 // COST     Only the first 1000 problems are stored; the rest are counted. A damaged file of 1 GB therefore cannot

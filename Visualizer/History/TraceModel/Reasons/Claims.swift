@@ -1,6 +1,6 @@
-// Claims.swift: what a picture can state about a cluster that could be wrong.
+// Claims.swift: what a diagram can state about a cluster that could be wrong.
 //
-// A learner cannot notice that a picture shows something that did not happen. That is why pictures do not decide what
+// A learner cannot notice that a diagram shows something that did not happen. That is why diagrams do not decide what
 // was lost, committed or elected. They ask this module, draw the answer, and list it. A test compares the lists of
 // random simulated runs with what the simulator knows.
 //
@@ -10,7 +10,7 @@
 package import Identifiers
 import Trace
 
-/// A statement of a picture. `at` is the position of the event at which it holds.
+/// A statement of a diagram. `at` is the position of the event at which it holds.
 package enum Claim: Hashable, Sendable {
     /// What became of the message that was sent.
     case message(Fate, at: Int)

@@ -237,7 +237,7 @@ extension CausalHistory {
             {
                 if reply.reject, reply.index == content(known.sent)?.index { rejecting.insert(reply.from) }
                 guard !reply.reject, reply.index >= path.index, reply.term >= path.term else { continue }
-                // After the response, the picture no longer follows the repetitions of a lost append.
+                // After the response, the diagram no longer follows the repetitions of a lost append.
                 if event >= end, message(sentAt: known.sent)?.fate == .lost { continue }
                 found[reply.from]?.replyReceived = event
                 found[reply.from]?.acknowledged = partner(of: event)

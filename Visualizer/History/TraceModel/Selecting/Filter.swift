@@ -2,10 +2,10 @@
 //
 // A filter selects a contiguous part of the causal order, from the first matching event to the last. Events in
 // between are included, because an arrow without its surroundings explains little. Events before this part are not
-// drawn, but they are replayed, so that the picture begins with the correct state.
+// drawn, but they are replayed, so that the diagram begins with the correct state.
 //
 // Filters for keys and requests also select events within that part (Selection.swift), because thousands of other
-// writes may come between two writes of one key. Each picture decides what to do with this selection. An election,
+// writes may come between two writes of one key. Each diagram decides what to do with this selection. An election,
 // for example, still shows all roles, but only the selected writes.
 //
 // READ NEXT  Selection.swift

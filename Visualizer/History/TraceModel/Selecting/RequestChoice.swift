@@ -1,12 +1,12 @@
 // RequestChoice.swift: choosing one request out of a million.
 //
-// Some pictures show a single request. Following one request means reading thousands of events after it, so not all
+// Some diagrams show a single request. Following one request means reading thousands of events after it, so not all
 // of them can be followed. The search starts with the newest request, applies the filter before following anything,
 // and returns a limited number of candidates.
 //
 // COST     One pass over the kinds of all events. If the filter names keys, indexes or terms, one more pass over
 //          the requests.
-// This is the last file of the module. The pictures begin in Diagrams/Diagrams.swift.
+// This is the last file of the module. The diagrams begin in Diagrams/Diagrams.swift.
 
 package import Identifiers
 package import Trace

@@ -55,5 +55,5 @@ private func demo(_ demo: KnownScenario, seed: UInt64, asReplay: Bool) -> String
     var loader = HistoryLoader()
     loader.isComplete = true
     for record in trace.records { loader.add(record) }
-    return Replay(PictureRequest(loader.finish(), title: demo.title)).json
+    return Replay(DiagramRequest(loader.finish(), title: demo.title)).json
 }

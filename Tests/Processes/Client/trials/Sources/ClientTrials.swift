@@ -139,14 +139,15 @@ func silence(_ silent: String, nothingAt closed: String) async throws {
     say("only the write that was sent may have happened")
 }
 
-func secure(_ endpoint: String, folder: String) async throws {
+func secure(_ endpoint: String, directory: String) async throws {
     func client(_ password: String, ca: String = "ca", seconds: Int = 120, observer: EtcdClient.Observer? = nil) throws
         -> EtcdClient
     {
         try EtcdClient(
             endpoints: [endpoint],
             certificates: .init(
-                trustedCA: "\(folder)/\(ca).pem", certificate: "\(folder)/alice.pem", key: "\(folder)/alice.key"),
+                trustedCA: "\(directory)/\(ca).pem", certificate: "\(directory)/alice.pem",
+                key: "\(directory)/alice.key"),
             login: ("root", password), timeout: .seconds(seconds), observer: observer)
     }
     let etcd = try client("secret")

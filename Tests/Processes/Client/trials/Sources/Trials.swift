@@ -19,7 +19,7 @@ enum Trials {
         case "outage": try await outage(arguments[0])
         case "rejections": try await rejections(arguments[0])
         case "silence": try await silence(arguments[0], nothingAt: arguments[1])
-        case "secure": try await secure(arguments[0], folder: arguments[1])
+        case "secure": try await secure(arguments[0], directory: arguments[1])
         case "crowd": try await crowd(arguments)
         case "speed":
             try await speed(arguments[0], of: arguments[1], tasks: Int(arguments[2])!, each: Int(arguments[3])!)

@@ -15,7 +15,7 @@ enum Election {
             return print("usage: election ID FOLDER PORT PORT PORT")
         }
         try FileManager.default.createDirectory(atPath: arguments[2], withIntermediateDirectories: true)
-        var storage = try Storage(folder: arguments[2], name: "\(id).records")
+        var storage = try Storage(directory: arguments[2], name: "\(id).records")
         let network = try Network(port: ports[Int(id) - 1])
         let trace = try openFile("\(arguments[2])/\(id)-\(UUID()).ndjson", O_WRONLY | O_CREAT)
         var node = try RaftNode(id: id, founders: [1, 2, 3], records: storage.records, traces: true)
@@ -44,12 +44,12 @@ enum Election {
 
 /// Rewrites all records at each save. That is safe and short, but too slow for a node with many commands.
 struct Storage {
-    private let folder: String
+    private let directory: String
     private let path: String
     private(set) var records: [[UInt8]] = []
 
-    init(folder: String, name: String) throws {
-        (self.folder, path) = (folder, "\(folder)/\(name)")
+    init(directory: String, name: String) throws {
+        (self.directory, path) = (directory, "\(directory)/\(name)")
         guard FileManager.default.fileExists(atPath: path) else { return }
         records = try JSONDecoder().decode([[UInt8]].self, from: Data(contentsOf: URL(filePath: path)))
     }
@@ -60,7 +60,7 @@ struct Storage {
         try file.write(contentsOf: JSONEncoder().encode(records))
         try file.synchronize()
         try checked(rename(path + ".new", path))
-        try openFile(folder, O_RDONLY).synchronize()
+        try openFile(directory, O_RDONLY).synchronize()
     }
 }
 

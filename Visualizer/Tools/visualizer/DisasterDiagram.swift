@@ -1,4 +1,4 @@
-// DisasterPicture.swift: a disaster next to the same steps with the rule.
+// DisasterDiagram.swift: a disaster next to the same steps with the rule.
 //
 //     what the client believed, and what is true
 //          WITHOUT THE RULE                                   WITH THE RULE
@@ -17,7 +17,7 @@
 import Diagrams
 import Disasters
 
-struct DisasterPicture {
+struct DisasterDiagram {
     private let disaster: Disaster
     private let story: Story
     private(set) var canvas: Canvas

@@ -1,4 +1,4 @@
-// Pictures.swift: draws what has just happened, from the traces of the members.
+// DrawCommands.swift: draws what has just happened, from the traces of the members.
 //
 // Prompts.swift parses the command. If the traces are long, we choose the episode in their outline, and then read only the events
 // around it (RunReader.swift).
@@ -19,7 +19,7 @@ extension Cluster {
 
     /// The keys of `load` are hidden, because they would crowd out all the others.
     func replay(of history: CausalHistory, outline: CausalHistory, isRingOnly: Bool) -> Replay {
-        var (request, outline) = (PictureRequest(history, title: "The playground \(name)"), outline)
+        var (request, outline) = (DiagramRequest(history, title: "The playground \(name)"), outline)
         (request.filter.hiddenKeys, outline.typedRequests) = ([LoadRequest.prefix], typedRequests)
         return Replay(request, outline: outline, isRingOnly: isRingOnly)
     }
@@ -34,17 +34,17 @@ extension Session {
         var command = try checking { () throws(Mistake) in try DrawCommand(arguments) }
         do {
             let request = try request(for: &command)
-            let picture = try command.kind.draw(request, width: StandardStream.output.columns ?? 80)
-            guard let file = command.file else { return try show(picture.canvas, picture.text) }
+            let diagram = try command.kind.draw(request, width: StandardStream.output.columns ?? 80)
+            guard let file = command.file else { return try show(diagram.canvas, diagram.text) }
             let isMermaid = OutputFormat(ofFile: file) == .mermaid
-            try save(picture.canvas, text: isMermaid ? picture.mermaidSource() : picture.text.plain, as: file)
-        } catch let error as PictureError {
+            try save(diagram.canvas, text: isMermaid ? diagram.mermaidSource() : diagram.text.plain, as: file)
+        } catch let error as DiagramError {
             let mayBeFile = command.file == nil && command.subject?.contains(".") == true
             throw Problem(error.reason + (mayBeFile ? ". A file must end in \(OutputFormat.diagramExtensions)" : ""))
         } catch { throw error as? Problem ?? Problem("cannot read the traces: \(error)") }
     }
 
-    private func request(for command: inout DrawCommand) throws -> PictureRequest {
+    private func request(for command: inout DrawCommand) throws -> DiagramRequest {
         let (reader, overview) = try readTraces()
         // On the page, a number means what it does on the page's timeline, which still has the episodes of deleted files.
         var request = try command.request(in: command.number == nil ? overview : page?.outline ?? overview)
@@ -120,7 +120,7 @@ extension Session {
         say("The diagram is \(path).")
     }
 
-    static func rendered(_ canvas: Canvas, as format: PictureFormat) throws(Problem) -> ByteBuffer {
+    static func rendered(_ canvas: Canvas, as format: DiagramFormat) throws(Problem) -> ByteBuffer {
         var output = ByteBuffer()
         do { try Graphviz.render(canvas.dot, as: format, into: &output) } catch { throw Problem("\(error)") }
         if format == .svg {

@@ -1,25 +1,25 @@
-// Picture.swift: the input and the output of every picture.
+// Diagram.swift: the input and the output of every diagram.
 //
-//     CausalHistory + names + filter  -->  a picture  -->  a canvas (svg, png, pdf, dot)  and lines of text (txt)
+//     CausalHistory + names + filter  -->  a diagram  -->  a canvas (svg, png, pdf, dot)  and lines of text (txt)
 //
 // The text is not a translation of the canvas. It is written for terminals and screen readers.
 //
-// RULES    A picture shows only what an event in the trace reports, and it states what it leaves out. Below it are
+// RULES    A diagram shows only what an event in the trace reports, and it states what it leaves out. Below it are
 //          counted the events that a filter hides, FOLDED events that are not drawn, such as repeated heartbeats, and
 //          the problems found in the traces.
-// READ NEXT  PictureKind.swift
+// READ NEXT  DiagramKind.swift
 
 package import Identifiers
 package import TraceModel
 
-/// The input of a picture.
-package struct PictureRequest: Sendable {
+/// The input of a diagram.
+package struct DiagramRequest: Sendable {
     package var history: CausalHistory
     package var names: MemberNames
     package var filter: Filter
-    /// Replaces the picture's own headline. Scenarios of the simulator have a title.
+    /// Replaces the diagram's own headline. Scenarios of the simulator have a title.
     package var title: String?
-    package var level = PictureLevel.details
+    package var level = DiagramLevel.details
     /// The episode or the members that the user chose (Choosing.swift).
     package internal(set) var episode: Episode?
     var subjects: [MemberID] = []
@@ -36,19 +36,19 @@ package struct PictureRequest: Sendable {
     }
 }
 
-/// A picture in both forms.
-package struct Picture: Sendable {
+/// A diagram in both forms.
+package struct Diagram: Sendable {
     /// For svg, png, pdf and dot.
     package var canvas: Canvas
     /// For a terminal.
     package var text: TextPage
-    /// What the picture states. The tests compare it with what the simulator knows.
+    /// What the diagram states. The tests compare it with what the simulator knows.
     package var claims: [Claim] = []
     var mermaid: String?
 
-    package func mermaidSource() throws(PictureError) -> String {
+    package func mermaidSource() throws(DiagramError) -> String {
         guard let mermaid else {
-            throw PictureError("only elections, reads and writes can be Mermaid sequence diagrams")
+            throw DiagramError("only elections, reads and writes can be Mermaid sequence diagrams")
         }
         return mermaid
     }
@@ -60,8 +60,8 @@ package enum OutputFormat: String, CaseIterable, Sendable {
 
     package static let diagramExtensions = ".svg, .png, .pdf, .dot, .txt or .mmd (Mermaid)"
 
-    /// Whether the format is a picture and not a trace.
-    package var isPicture: Bool { self != .ndjson && self != .tla }
+    /// Whether the format is a diagram and not a trace.
+    package var isDiagram: Bool { self != .ndjson && self != .tla }
 
     /// The format that a file's extension stands for.
     package init?(ofFile path: String) {
@@ -73,7 +73,7 @@ package enum OutputFormat: String, CaseIterable, Sendable {
 }
 
 /// Explains why there is nothing to draw, and what the user can do.
-package struct PictureError: Error, Hashable, Sendable, CustomStringConvertible {
+package struct DiagramError: Error, Hashable, Sendable, CustomStringConvertible {
     package let reason: String
     package var description: String { reason }
     package init(_ reason: String) { self.reason = reason }
@@ -101,7 +101,7 @@ package struct MemberNames: Sendable {
         members = history.members.sorted { (known[$0] ?? "", $0) < (known[$1] ?? "", $1) }
     }
 
-    /// The name to show in a picture, such as `n3`. If several members have this name, `n3:52db`, with the beginning of
+    /// The name to show in a diagram, such as `n3`. If several members have this name, `n3:52db`, with the beginning of
     /// the ID.
     package subscript(member: MemberID) -> String {
         if member == .none { return "no member" }

@@ -1,4 +1,4 @@
-// PlainPicturesTests.swift: the pictures of the first two levels are true, and fit one screen and one slide.
+// PlainDiagramsTests.swift: the diagrams of the first two levels are true, and fit one screen and one slide.
 //
 // All episodes of random simulated runs are drawn, and compared with what the simulator knows, as in ClaimTests.swift.
 // test_true_pictures.py does the same for real playgrounds, and measures the rendered slides.
@@ -12,43 +12,43 @@ import Trace
 import TraceModel
 
 @Suite("Plain pictures")
-struct PlainPicturesTests {
+struct PlainDiagramsTests {
     private static let seeds = UInt64(ProcessInfo.processInfo.environment["ETCD_TEST_SEEDS"] ?? "") ?? 3
 
-    @Test("the scenarios match the golden files", arguments: [PictureLevel.plain, .lecture])
-    func scenarios(level: PictureLevel) throws {
+    @Test("the scenarios match the golden files", arguments: [DiagramLevel.plain, .lecture])
+    func scenarios(level: DiagramLevel) throws {
         var all = ""
-        let extras: [(String, PictureKind?)] = [
+        let extras: [(String, DiagramKind?)] = [
             ("replication", .write), ("minority-leader", .write), ("replication", .mvcc),
         ]
-        for (name, kind) in KnownScenario.all.map({ ($0.name, PictureKind(rawValue: $0.picture)) }) + extras {
-            var request = PictureRequest(Played.history(try Played.records(name)))
+        for (name, kind) in KnownScenario.all.map({ ($0.name, DiagramKind(rawValue: $0.diagram)) }) + extras {
+            var request = DiagramRequest(Played.history(try Played.records(name)))
             request.level = level
-            let picture = try #require(kind).draw(request, width: 100)
-            #expect(Self.excesses(of: picture) == [], "\(name)")
-            all += "==== \(name)\n\(picture.text.plain)\n"
+            let diagram = try #require(kind).draw(request, width: 100)
+            #expect(Self.excesses(of: diagram) == [], "\(name)")
+            all += "==== \(name)\n\(diagram.text.plain)\n"
         }
         try expectGolden(all, at: Played.golden("\(level)-pictures.txt"))
     }
 
     @Test(
         "the episodes of a random run are true, and within the limits", .needsOptimizer, arguments: 1...seeds,
-        [PictureLevel.plain, .lecture])
-    func random(seed: UInt64, level: PictureLevel) throws {
+        [DiagramLevel.plain, .lecture])
+    func random(seed: UInt64, level: DiagramLevel) throws {
         let run = ObservedRun(seed: seed)
         var stated: Set<String> = []
         for records in [run.records, run.cutTraces(seed: seed)] {
-            var request = PictureRequest(Played.history(records, isComplete: false))
+            var request = DiagramRequest(Played.history(records, isComplete: false))
             request.level = level
             let checker = ClaimChecker(run: run, history: request.history)
-            var choices = [PictureKind.election, .replication, .write, .read, .mvcc].map { ($0, request) }
+            var choices = [DiagramKind.election, .replication, .write, .read, .mvcc].map { ($0, request) }
             for episode in RunSummary(request.history).episodes.prefix(8) {
                 var chosen = request
                 let kind = try chosen.choose(episode: episode.number, as: .timeline)
                 choices.append((kind, chosen))
             }
             // These runs are one long load, whose requests have no episode numbers.
-            for (kind, method) in [(PictureKind.write, TraceMethod.put), (.read, .range)] {
+            for (kind, method) in [(DiagramKind.write, TraceMethod.put), (.read, .range)] {
                 let arrivals = request.history.requests([method])
                 for index in stride(from: 9, to: arrivals.count, by: 40) {
                     var chosen = request
@@ -57,10 +57,10 @@ struct PlainPicturesTests {
                 }
             }
             for (kind, request) in choices {
-                guard let picture = try? kind.draw(request, width: 80) else { continue }
-                let wrong = picture.claims.filter { !checker.isTrue($0) }.map { "\($0)" } + Self.excesses(of: picture)
-                if !wrong.isEmpty { Issue.record("\(wrong) in\n\(picture.text.plain)") }
-                stated.formUnion(picture.claims.map(ClaimChecker.name))
+                guard let diagram = try? kind.draw(request, width: 80) else { continue }
+                let wrong = diagram.claims.filter { !checker.isTrue($0) }.map { "\($0)" } + Self.excesses(of: diagram)
+                if !wrong.isEmpty { Issue.record("\(wrong) in\n\(diagram.text.plain)") }
+                stated.formUnion(diagram.claims.map(ClaimChecker.name))
             }
         }
         // These seeds show that the check is not empty. In other runs, the episodes may have no committed entry.
@@ -75,9 +75,9 @@ struct PlainPicturesTests {
             "restart n3", "elect n2", "tick 5",
         ]
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
-        var request = PictureRequest(Played.history(trace.records))
+        var request = DiagramRequest(Played.history(trace.records))
         request.level = .plain
-        let answer = try PictureKind.replication.draw(request, width: 80).canvas.title
+        let answer = try DiagramKind.replication.draw(request, width: 80).canvas.title
         #expect(answer == "n1 kept `put x`, which the new leader n2 lacks. The repair discarded it.")
         #expect(LogStates(request.history).repairs.count == 1)
     }
@@ -90,10 +90,10 @@ struct PlainPicturesTests {
             "tick 40",
         ]
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
-        var request = PictureRequest(Played.history(trace.records))
+        var request = DiagramRequest(Played.history(trace.records))
         request.level = .plain
         #expect(
-            try PictureKind.election.draw(request, width: 80).canvas.title.hasPrefix(
+            try DiagramKind.election.draw(request, width: 80).canvas.title.hasPrefix(
                 "The network was still cut, and the leader n1 crashed."))
     }
 
@@ -106,9 +106,9 @@ struct PlainPicturesTests {
             "crash n2", "tick 30",
         ]
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
-        var request = PictureRequest(Played.history(trace.records))
+        var request = DiagramRequest(Played.history(trace.records))
         request.level = .plain
-        let answer = try PictureKind.election.draw(request, width: 80).canvas.title
+        let answer = try DiagramKind.election.draw(request, width: 80).canvas.title
         #expect(answer == "n1 crashed, and the leader n2 crashed. No leader was elected.")
     }
 
@@ -120,16 +120,16 @@ struct PlainPicturesTests {
             "elect n1", "tick 5",
         ]
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
-        let picture = try PictureKind.write.draw(PictureRequest(Played.history(trace.records)), width: 200)
-        #expect(picture.text.plain.contains("1 of 3 copies"))
+        let diagram = try DiagramKind.write.draw(DiagramRequest(Played.history(trace.records)), width: 200)
+        #expect(diagram.text.plain.contains("1 of 3 copies"))
     }
 
     @Test("a detailed picture exceeds the limits")
-    func planted() throws { #expect(Self.excesses(of: try Played.picture("minority-leader")).count >= 3) }
+    func planted() throws { #expect(Self.excesses(of: try Played.diagram("minority-leader")).count >= 3) }
 
-    static func excesses(of picture: Picture) -> [String] {
-        let lines = picture.text.plain.split(separator: "\n", omittingEmptySubsequences: false).dropLast()
-        let size = extent(of: picture.canvas.dot)
+    static func excesses(of diagram: Diagram) -> [String] {
+        let lines = diagram.text.plain.split(separator: "\n", omittingEmptySubsequences: false).dropLast()
+        let size = extent(of: diagram.canvas.dot)
         let limits = [
             ("columns", lines.map { TextPage.columns($0) }.max() ?? 0, 80), ("lines", lines.count, 46),
             ("pixels wide", size.width, 1280), ("pixels high", size.height, 720),

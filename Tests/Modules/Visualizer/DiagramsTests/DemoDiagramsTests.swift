@@ -1,6 +1,6 @@
-// DemoPicturesTests.swift: the pictures of all scenarios must match their golden files.
+// DemoDiagramsTests.swift: the diagrams of all scenarios must match their golden files.
 //
-// Golden files contain the DOT text and the text form of each picture. After an intended change, run
+// Golden files contain the DOT text and the text form of each diagram. After an intended change, run
 // `bash Tests/run.sh refresh`, look at the diagrams and review the diff.
 
 import Bytes
@@ -39,14 +39,14 @@ enum Played {
         return loader.finish()
     }
 
-    static func picture(_ name: String, _ kind: PictureKind? = nil, width: Int = 100) throws -> Picture {
+    static func diagram(_ name: String, _ kind: DiagramKind? = nil, width: Int = 100) throws -> Diagram {
         let scenario = try #require(KnownScenario.named(name))
-        let own = try #require(PictureKind(rawValue: scenario.picture))
-        let request = PictureRequest(history(try records(name)), title: scenario.title)
+        let own = try #require(DiagramKind(rawValue: scenario.diagram))
+        let request = DiagramRequest(history(try records(name)), title: scenario.title)
         return try (kind ?? own).draw(request, width: width)
     }
 
-    static func rendered(_ canvas: Canvas, _ format: PictureFormat) throws -> ByteBuffer {
+    static func rendered(_ canvas: Canvas, _ format: DiagramFormat) throws -> ByteBuffer {
         var output = ByteBuffer()
         try Graphviz.render(canvas.dot, as: format, into: &output)
         return output
@@ -63,7 +63,7 @@ enum Played {
 }
 
 @Suite("Pictures of scenarios", .serialized)
-struct DemoPicturesTests {
+struct DemoDiagramsTests {
     static let names = KnownScenario.all.map(\.name)
 
     @Test("there are scenarios for everything important that can happen to a cluster, with unique names")
@@ -79,13 +79,13 @@ struct DemoPicturesTests {
 
     @Test("every picture matches its golden files, also when drawn twice", arguments: names)
     func goldens(name: String) throws {
-        let picture = try Played.picture(name)
-        try expectGolden(picture.canvas.dot, at: Played.golden("\(name).dot"))
-        try expectGolden(picture.text.plain, at: Played.golden("\(name).txt"))
+        let diagram = try Played.diagram(name)
+        try expectGolden(diagram.canvas.dot, at: Played.golden("\(name).dot"))
+        try expectGolden(diagram.text.plain, at: Played.golden("\(name).txt"))
         // Drawing is slow in a debug build, so only the release build checks that it's repeatable.
         guard isOptimized else { return }
-        let again = try Played.picture(name)
-        #expect(again.canvas.dot == picture.canvas.dot && again.text == picture.text)
+        let again = try Played.diagram(name)
+        #expect(again.canvas.dot == diagram.canvas.dot && again.text == diagram.text)
     }
 
     @Test("members that were killed before they wrote their last events are named in one line")
@@ -101,8 +101,8 @@ struct DemoPicturesTests {
         rest[crash].sequence = records[lost[lost.startIndex]].sequence
         for index in lost.reversed() { rest.remove(at: index) }
         let history = Played.history(rest)
-        for kind in [PictureKind.election, .replication, .timeline] {
-            let text = try kind.draw(PictureRequest(history), width: 200).text.plain
+        for kind in [DiagramKind.election, .replication, .timeline] {
+            let text = try kind.draw(DiagramRequest(history), width: 200).text.plain
             #expect(text.contains("\nThe trace of n1 ends early: it was killed"), "\(text.suffix(600))")
             #expect(!text.contains("incomplete") && !text.contains("no trace has as sent"), "\(text.suffix(600))")
         }
@@ -113,7 +113,7 @@ struct DemoPicturesTests {
         let records = try Played.records("leader-dies").filter {
             if case .faultInjected = $0.event { false } else { true }
         }
-        let text = try PictureKind.timeline.draw(PictureRequest(Played.history(records)), width: 100).text.plain
+        let text = try DiagramKind.timeline.draw(DiagramRequest(Played.history(records)), width: 100).text.plain
         let lines = text.split(separator: "\n")
         let crash = try #require(lines.firstIndex { $0.contains("n1 crashes") }, "\(text)")
         let restart = try #require(lines.lastIndex { $0.contains("n1 starts") }, "\(text)")
@@ -122,20 +122,20 @@ struct DemoPicturesTests {
 
     @Test("a picture that begins in the middle of an election also counts the earlier votes")
     func earlierVotes() throws {
-        var request = PictureRequest(Played.history(try Played.records("leader-dies")))
+        var request = DiagramRequest(Played.history(try Played.records("leader-dies")))
         let history = request.history
         let last = try #require(
             history.order.lastIndex { history.payload(VoteCounted.self, at: Int($0))?.pre == false })
         request.filter.window = last...history.count - 1
-        let text = try PictureKind.election.draw(request, width: 100).text.plain
+        let text = try DiagramKind.election.draw(request, width: 100).text.plain
         #expect(text.contains("Votes for n3 in term 3: n1 –, n2 yes, n3 yes: a majority."), "\(text.suffix(600))")
         #expect(!text.contains("Votes for n1"))
     }
 
     @Test("a timeline shows a crash before the timeouts that it causes, and the restart when it happened")
     func crashInTimeline() throws {
-        let picture = try Played.picture("leader-dies", .timeline)
-        let lines = picture.text.plain.split(separator: "\n")
+        let diagram = try Played.diagram("leader-dies", .timeline)
+        let lines = diagram.text.plain.split(separator: "\n")
         /// The first line with these words.
         func line(_ words: String) throws -> Int {
             try #require(lines.firstIndex { $0.contains(words) }, "no line says \(words)")
@@ -155,10 +155,10 @@ struct DemoPicturesTests {
         "every picture of every scenario can be drawn in every width, and no line is too long", .needsOptimizer,
         arguments: names)
     func widths(name: String) throws {
-        for kind in [PictureKind.election, .replication, .timeline] {
+        for kind in [DiagramKind.election, .replication, .timeline] {
             for width in [60, 100, 160] {
-                let picture = try Played.picture(name, kind, width: width)
-                for line in picture.text.plain.split(separator: "\n") {
+                let diagram = try Played.diagram(name, kind, width: width)
+                for line in diagram.text.plain.split(separator: "\n") {
                     #expect(TextPage.columns(line) <= width, "\(kind): \(line)")
                 }
             }
@@ -169,7 +169,7 @@ struct DemoPicturesTests {
         "an SVG is well-formed, has a role, a title and a description, and one title per group", .needsOptimizer,
         arguments: names)
     func svg(name: String) throws {
-        let page = try Played.svg(try Played.picture(name).canvas)
+        let page = try Played.svg(try Played.diagram(name).canvas)
         let parser = XMLParser(data: Data(page.utf8))
         let reader = SVGReader()
         parser.delegate = reader
@@ -180,15 +180,15 @@ struct DemoPicturesTests {
         #expect(!reader.titles.contains { $0.hasPrefix("n") && $0.count > 2 && Int($0.dropFirst()) != nil })
         #expect(reader.classes.contains { $0.contains("note") })
         #expect(!page.contains("<!--"))
-        #expect(try Played.svg(try Played.picture(name).canvas) == page)
+        #expect(try Played.svg(try Played.diagram(name).canvas) == page)
     }
 
     @Test("the PNG of every scenario is not blank", .needsOptimizer, arguments: names)
     func pixels(name: String) throws {
-        for kind in [PictureKind.election, .replication, .timeline] + (name == "read-index" ? [.read, .write] : []) {
+        for kind in [DiagramKind.election, .replication, .timeline] + (name == "read-index" ? [.read, .write] : []) {
             // No leader is elected, so the logs have only the grey entries of term 1.
             if name == "vote-survives-crash", kind == .replication { continue }
-            let canvas = try Played.picture(name, kind).canvas
+            let canvas = try Played.diagram(name, kind).canvas
             let png = try Played.rendered(canvas, .png)
             let pixels = try Pixels(png: png.view)
             #expect(pixels.blankness == nil, "\(name), \(kind): \(pixels)")
@@ -214,11 +214,11 @@ struct DemoPicturesTests {
 
     @Test("a PDF can be rendered")
     func pages() throws {
-        let pdf = try Played.rendered(try Played.picture("leader-dies").canvas, .pdf)
+        let pdf = try Played.rendered(try Played.diagram("leader-dies").canvas, .pdf)
         #expect(pdf.view.prefix(4) == ByteView(stringLiteral: "%PDF"))
     }
 
-    // MARK: - Events that a picture depends on
+    // MARK: - Events that a diagram depends on
 
     @Test("if a kind of event is removed, the missing numbers are reported", .needsOptimizer)
     func gaps() throws {
@@ -235,9 +235,9 @@ struct DemoPicturesTests {
             }
             #expect(history.problems.count > 0 || isLastOnly, "\(kind)")
             guard !isLastOnly else { continue }
-            for picture in [PictureKind.election, .replication, .timeline] {
-                let dot = try picture.draw(PictureRequest(history), width: 100).canvas.dot
-                #expect(dot.contains("The traces are incomplete"), "\(picture) without \(kind)")
+            for diagram in [DiagramKind.election, .replication, .timeline] {
+                let dot = try diagram.draw(DiagramRequest(history), width: 100).canvas.dot
+                #expect(dot.contains("The traces are incomplete"), "\(diagram) without \(kind)")
             }
         }
     }
@@ -253,12 +253,12 @@ struct DemoPicturesTests {
             add(try #require(row.event(row.blank)))
         }
         add(.timeoutDrawn(TimeoutDrawn(ticks: 7)))
-        var request = PictureRequest(Played.history(records))
+        var request = DiagramRequest(Played.history(records))
         request.filter.showsAll = true
-        let whole = try PictureKind.timeline.draw(request, width: 100).canvas.dot
+        let whole = try DiagramKind.timeline.draw(request, width: 100).canvas.dot
         for kind in Set(records.map(Removing.kind)) {
             request.history = Played.history(Removing.without(kind, records))
-            #expect(try PictureKind.timeline.draw(request, width: 100).canvas.dot != whole, "\(kind)")
+            #expect(try DiagramKind.timeline.draw(request, width: 100).canvas.dot != whole, "\(kind)")
         }
     }
 

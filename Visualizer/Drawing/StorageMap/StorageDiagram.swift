@@ -1,4 +1,4 @@
-// StoragePicture.swift: the map of a member's files, as text and as a picture.
+// StorageDiagram.swift: the map of a member's files, as text and as a diagram.
 //
 // Both forms have the same parts: the end of the log, the two meta pages with the tree, what takes the space, and the keys.
 // A few keys are listed with their revisions, and more than that by prefix. Values never appear.
@@ -140,9 +140,9 @@ extension StorageMap {
         for child in shape.children { write(child, depth: depth + 1, to: &page) }
     }
 
-    // MARK: The picture
+    // MARK: The diagram
 
-    package var picture: Canvas {
+    package var diagram: Canvas {
         let space = tree.map { SpaceUse($0) }
         let headline = headline(space)
         var sheet = StorageSheet(

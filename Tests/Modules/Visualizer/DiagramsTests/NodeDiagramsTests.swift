@@ -1,6 +1,6 @@
-// NodePicturesTests.swift: the pictures of a write, a read and the keys of one member.
+// NodeDiagramsTests.swift: the diagrams of a write, a read and the keys of one member.
 //
-// Their golden files work as described in DemoPicturesTests.swift.
+// Their golden files work as described in DemoDiagramsTests.swift.
 
 import Bytes
 import Diagrams
@@ -14,14 +14,14 @@ import Trace
 import TraceModel
 
 @Suite("Pictures of a node")
-struct NodePicturesTests {
+struct NodeDiagramsTests {
     enum Kind: String, CaseIterable, Sendable {
         case writeOne, writeThree, writeWatched, writeRefused, writeTxn, writeCompact, writeSlowDisk, writeOverwritten
         case readOne, readSerializable, readBehind, readThree, readFollower, readUnconfirmed, readRefused, readLost
         case readRestarted
         case keys, keysWatched, keysEarlier, keysExpired, keysOfRequest, realWrite, realRead, realKeys, realLog
 
-        var picture: PictureKind {
+        var diagram: DiagramKind {
             switch self {
             case .writeOne, .writeThree, .writeWatched, .writeRefused, .writeTxn, .writeCompact, .writeSlowDisk,
                 .writeOverwritten, .realWrite:
@@ -34,7 +34,7 @@ struct NodePicturesTests {
             }
         }
 
-        /// The number of the request to draw, or nil if the picture chooses the right one by itself.
+        /// The number of the request to draw, or nil if the diagram chooses the right one by itself.
         private func chosen(in history: CausalHistory) -> String? {
             let (methods, isLast): (Set<TraceMethod>, Bool)
             switch self {
@@ -46,15 +46,15 @@ struct NodePicturesTests {
             }
             let requests = history.requests(methods)
             let event = isLast ? requests.last : requests.first
-            // With missing events, the request may be lost too. Then the picture must not show another one.
+            // With missing events, the request may be lost too. Then the diagram must not show another one.
             return event.map { "\(history.record(at: $0).sequence.rawValue)" } ?? "lost"
         }
 
-        func draw(_ history: CausalHistory? = nil, width: Int = 100) throws -> Picture {
+        func draw(_ history: CausalHistory? = nil, width: Int = 100) throws -> Diagram {
             let history = try history ?? sample()
-            var request = PictureRequest(history)
+            var request = DiagramRequest(history)
             request.filter.request = chosen(in: history)
-            return try picture.draw(request, width: width)
+            return try diagram.draw(request, width: width)
         }
 
         func sample() throws -> CausalHistory {
@@ -84,10 +84,10 @@ struct NodePicturesTests {
 
     @Test("DOT and text of every picture match the golden files", arguments: Kind.allCases)
     func goldens(kind: Kind) throws {
-        let picture = try kind.draw()
-        try expectGolden(picture.canvas.dot, at: Played.golden("node-\(kind.rawValue).dot"))
-        try expectGolden(picture.text.plain, at: Played.golden("node-\(kind.rawValue).txt"))
-        #expect(try kind.draw().canvas.dot == picture.canvas.dot, "the same history, the same picture")
+        let diagram = try kind.draw()
+        try expectGolden(diagram.canvas.dot, at: Played.golden("node-\(kind.rawValue).dot"))
+        try expectGolden(diagram.text.plain, at: Played.golden("node-\(kind.rawValue).txt"))
+        #expect(try kind.draw().canvas.dot == diagram.canvas.dot, "the same history, the same picture")
     }
 
     @Test("no line of text is wider than the page", arguments: [40, 60, 80, 132])
@@ -114,7 +114,7 @@ struct NodePicturesTests {
         for (history, expected) in [
             (SampleHistories.oneWrite(), Int64(1_473_000)), (SampleHistories.threeNodes(), 1_972_000),
         ] {
-            let request = PictureRequest(history)
+            let request = DiagramRequest(history)
             let path = try #require(history.requests([.put]).last.flatMap(history.writePath))
             let (start, end) = (try #require(history.time(of: path.received)), try #require(path.flushed))
             let whole = Int64(try #require(history.time(of: end)).monotonic) - Int64(start.monotonic)
@@ -132,7 +132,7 @@ struct NodePicturesTests {
     }
 
     // A leader without a majority proposed entry 7. The next leader wrote another entry 7, which was committed. The
-    // picture must not show that commit as part of this write.
+    // diagram must not show that commit as part of this write.
     @Test("an entry that another leader overwrote is not shown as committed, applied or answered")
     func overwritten() throws {
         let history = try Kind.writeOverwritten.sample()
@@ -148,12 +148,12 @@ struct NodePicturesTests {
     func together() throws {
         let node = RecordedNode(7, name: "n1", clock: .init())
         node.writeTogether(txn: [("x", "1")], put: [("y", "2")])
-        var request = PictureRequest(CausalHistory.of([node]))
+        var request = DiagramRequest(CausalHistory.of([node]))
         request.filter.keys = ["x"]
-        let txn = try PictureKind.write.draw(request, width: 200).text.plain
+        let txn = try DiagramKind.write.draw(request, width: 200).text.plain
         #expect(txn.contains("comparisons held") && txn.contains("2.0 x") && !txn.contains("3.0 y"), "\(txn)")
         request.filter.keys = ["y"]
-        let put = try PictureKind.write.draw(request, width: 200).text.plain
+        let put = try DiagramKind.write.draw(request, width: 200).text.plain
         #expect(!put.contains("comparisons") && !put.contains("2.0 x") && put.contains("3.0 y"), "\(put)")
     }
 
@@ -180,9 +180,9 @@ struct NodePicturesTests {
             put n1 y=1
             run 30
             """)
-        var request = PictureRequest(Played.history(trace.records))
+        var request = DiagramRequest(Played.history(trace.records))
         request.filter.keys = ["y"]
-        let text = try PictureKind.timeline.draw(request, width: 200).text.plain
+        let text = try DiagramKind.timeline.draw(request, width: 200).text.plain
         for follower in 2...5 { #expect(text.contains("n\(follower) -> n1 ok · match"), "\(text)") }
     }
 
@@ -193,7 +193,7 @@ struct NodePicturesTests {
         node.read("x", at: 4)
         for value in 2...5 { node.write(.put, [("x", "\(value)")]) }
         node.compact(5)
-        let text = try PictureKind.mvcc.draw(PictureRequest(CausalHistory.of([node])), width: 200).text.plain
+        let text = try DiagramKind.mvcc.draw(DiagramRequest(CausalHistory.of([node])), width: 200).text.plain
         #expect(text.contains("`get x --rev=4` failed: revision 4 did not exist yet"), "\(text)")
     }
 
@@ -211,7 +211,7 @@ struct NodePicturesTests {
 
     @Test("text in pictures of writes and reads does not cover arrows or other text", arguments: Kind.allCases)
     func crowding(kind: Kind) throws {
-        guard kind.picture == .write || kind.picture == .read else { return }
+        guard kind.diagram == .write || kind.diagram == .read else { return }
         let crowding = Crowding(try kind.draw().canvas.dot)
         #expect(crowding.arrows.count >= 2 && crowding.words.count >= 3)
         #expect(crowding.onArrows == [], "\(kind)")
@@ -225,44 +225,44 @@ struct NodePicturesTests {
         node.write(.put, [(key, "\u{7f}</td>")])
         node.read(key)
         let history = CausalHistory.of([node])
-        for picture in [
-            try PictureKind.write.draw(PictureRequest(history), width: 80),
-            try PictureKind.read.draw(PictureRequest(history), width: 80),
-            try PictureKind.mvcc.draw(PictureRequest(history), width: 80),
+        for diagram in [
+            try DiagramKind.write.draw(DiagramRequest(history), width: 80),
+            try DiagramKind.read.draw(DiagramRequest(history), width: 80),
+            try DiagramKind.mvcc.draw(DiagramRequest(history), width: 80),
         ] {
-            #expect(!picture.canvas.dot.contains("\u{0}"))
+            #expect(!diagram.canvas.dot.contains("\u{0}"))
             // In a quoted label, a bracket is harmless. In an HTML label, it would be a syntax error or an element.
-            let markup = picture.canvas.dot.split(separator: "\n").filter { $0.contains("label=<") }
+            let markup = diagram.canvas.dot.split(separator: "\n").filter { $0.contains("label=<") }
             #expect(!markup.isEmpty && markup.allSatisfy { !$0.contains("<b>") && !$0.contains("</td>") })
-            for line in picture.text.plain.split(separator: "\n") { #expect(TextPage.columns(line) <= 80) }
+            for line in diagram.text.plain.split(separator: "\n") { #expect(TextPage.columns(line) <= 80) }
         }
     }
 
     @Test("an empty trace has no picture, and the error explains why")
     func nothing() throws {
         let empty = HistoryLoader().finish()
-        #expect(throws: PictureError.self) { try PictureKind.write.draw(PictureRequest(empty), width: 80) }
-        #expect(throws: PictureError.self) { try PictureKind.read.draw(PictureRequest(empty), width: 80) }
-        #expect(throws: PictureError.self) { try PictureKind.mvcc.draw(PictureRequest(empty), width: 80) }
+        #expect(throws: DiagramError.self) { try DiagramKind.write.draw(DiagramRequest(empty), width: 80) }
+        #expect(throws: DiagramError.self) { try DiagramKind.read.draw(DiagramRequest(empty), width: 80) }
+        #expect(throws: DiagramError.self) { try DiagramKind.mvcc.draw(DiagramRequest(empty), width: 80) }
     }
 
     @Test("filters select a request by its number and keys by their prefix")
     func filters() throws {
-        var request = PictureRequest(SampleHistories.keys())
+        var request = DiagramRequest(SampleHistories.keys())
         request.filter.keys = ["y"]
-        #expect(try PictureKind.write.draw(request, width: 100).text.plain.hasPrefix("`put y"))
+        #expect(try DiagramKind.write.draw(request, width: 100).text.plain.hasPrefix("`put y"))
         request.filter.keys = []
         request.filter.request = "3"
-        #expect(try PictureKind.write.draw(request, width: 100).text.plain.contains("This is request 3 of"))
+        #expect(try DiagramKind.write.draw(request, width: 100).text.plain.contains("This is request 3 of"))
         request.filter = Filter()
         request.filter.keys = ["x"]
-        let keys = try PictureKind.mvcc.draw(request, width: 100)
+        let keys = try DiagramKind.mvcc.draw(request, width: 100)
         #expect(!keys.text.plain.contains("\ny "))
         #expect(keys.text.plain.contains("\nx "))
         request.filter.window = 0...Int.max
-        #expect(try PictureKind.mvcc.draw(request, width: 100).text == keys.text)
+        #expect(try DiagramKind.mvcc.draw(request, width: 100).text == keys.text)
         request.filter.members = ["n9"]
-        #expect(throws: PictureError.self) { try PictureKind.mvcc.draw(request, width: 100) }
+        #expect(throws: DiagramError.self) { try DiagramKind.mvcc.draw(request, width: 100) }
     }
 
     @Test("keys and revisions that do not fit into the picture are counted")
@@ -270,7 +270,7 @@ struct NodePicturesTests {
         let node = RecordedNode(7, name: "n1", clock: .init())
         for number in 10...25 { node.write(.put, [("k\(number)", "1")]) }
         for number in 10...25 { node.read("k\(number)") }
-        let text = try PictureKind.mvcc.draw(PictureRequest(CausalHistory.of([node])), width: 200).text.plain
+        let text = try DiagramKind.mvcc.draw(DiagramRequest(CausalHistory.of([node])), width: 200).text.plain
         let counts = "2 older revisions and 2 other keys"
         #expect(text.contains("Not shown: \(counts)."), "\(text.suffix(300))")
     }
@@ -280,9 +280,9 @@ struct NodePicturesTests {
         let node = RecordedNode(7, name: "n1", clock: .init())
         node.write(.put, [("x", "1")])
         for key in ["load/1", "y"] { node.read(key, isThere: false) }
-        var request = PictureRequest(CausalHistory.of([node]))
+        var request = DiagramRequest(CausalHistory.of([node]))
         request.filter.hiddenKeys = ["load/"]
-        let text = try PictureKind.mvcc.draw(request, width: 200).text.plain
+        let text = try DiagramKind.mvcc.draw(request, width: 200).text.plain
         #expect(text.contains("get y") && !text.contains("load/"), "\(text)")
     }
 
@@ -291,7 +291,7 @@ struct NodePicturesTests {
         let node = RecordedNode(7, name: "n1", clock: .init())
         node.write(.put, [("x", "1")])
         node.tracer.emit(StoreRestored(revision: 9, compacted: 0, keys: 1, revisions: 8))
-        let text = try PictureKind.mvcc.draw(PictureRequest(CausalHistory.of([node])), width: 200).text.plain
+        let text = try DiagramKind.mvcc.draw(DiagramRequest(CausalHistory.of([node])), width: 200).text.plain
         #expect(text.contains("The traces lack the revisions 3 to 9"), "\(text)")
     }
 
@@ -305,17 +305,17 @@ struct NodePicturesTests {
 
     @Test("revisions can be selected by their request and by their log entries")
     func revisions() throws {
-        var request = PictureRequest(SampleHistories.realNode())
+        var request = DiagramRequest(SampleHistories.realNode())
         request.filter.indexes = 8...9
-        let some = try PictureKind.mvcc.draw(request, width: 100).text.plain
+        let some = try DiagramKind.mvcc.draw(request, width: 100).text.plain
         #expect(some.contains(/revision +5 +║6\n/) && !some.contains("  7.0"))
         request.filter = Filter()
         request.filter.request = "133"
-        let one = try PictureKind.mvcc.draw(request, width: 100).text.plain
+        let one = try DiagramKind.mvcc.draw(request, width: 100).text.plain
         #expect(one.contains(/revision +7\n/) && one.contains("\ny ") && !one.contains("\nz "))
         request.filter = Filter()
         request.filter.terms = 1...1
-        #expect(throws: PictureError.self) { try PictureKind.mvcc.draw(request, width: 100) }
-        #expect(throws: PictureError.self) { try PictureKind.write.draw(request, width: 100) }
+        #expect(throws: DiagramError.self) { try DiagramKind.mvcc.draw(request, width: 100) }
+        #expect(throws: DiagramError.self) { try DiagramKind.write.draw(request, width: 100) }
     }
 }

@@ -1,11 +1,11 @@
-// PictureKind.swift: the available pictures, by the names used on the command line.
+// DiagramKind.swift: the available diagrams, by the names used on the command line.
 //
 // READ NEXT  Choosing.swift
 
 package import TraceModel
 
-/// How much a picture shows. The raw value is its option.
-package enum PictureLevel: String, Sendable {
+/// How much a diagram shows. The raw value is its option.
+package enum DiagramLevel: String, Sendable {
     /// The answer to one question, for a beginner.
     case plain = ""
     /// The same with the messages, indexes and terms of the Raft paper. It still fits one screen or slide.
@@ -14,7 +14,7 @@ package enum PictureLevel: String, Sendable {
     case details = "--details"
 }
 
-package enum PictureKind: String, CaseIterable, Sendable {
+package enum DiagramKind: String, CaseIterable, Sendable {
     /// The roles of all members over time, with messages and votes.
     case election
     /// The logs of all members side by side, at several moments.
@@ -40,7 +40,7 @@ package enum PictureKind: String, CaseIterable, Sendable {
         }
     }
 
-    /// Explains why a filter does not apply to this picture, or returns nil if it does. Ignoring such a filter would
+    /// Explains why a filter does not apply to this diagram, or returns nil if it does. Ignoring such a filter would
     /// draw something that the user did not ask for.
     package func rejection(of filter: Filter) -> String? {
         if filter.showsAll, [.write, .read, .mvcc].contains(self) {
@@ -55,7 +55,7 @@ package enum PictureKind: String, CaseIterable, Sendable {
         return nil
     }
 
-    /// Whether a filter selects events in a way that only the detailed picture can follow.
+    /// Whether a filter selects events in a way that only the detailed diagram can follow.
     package func needsDetails(for filter: Filter) -> Bool {
         let isOfEvents = filter.terms != nil || filter.indexes != nil || filter.window != nil || filter.request != nil
         return switch self {
@@ -65,17 +65,17 @@ package enum PictureKind: String, CaseIterable, Sendable {
         }
     }
 
-    package func draw(_ request: PictureRequest, width: Int) throws(PictureError) -> Picture {
+    package func draw(_ request: DiagramRequest, width: Int) throws(DiagramError) -> Diagram {
         switch self {
         // Without clocks there is no time axis, only an order.
         case .timeline where request.level == .details || !request.history.hasTimes:
             try EventList.draw(request, width: width)
-        case .timeline: try Timeline(request).picture(width: width, isFigureOnly: request.isFigureOnly)
-        case .election: try VotingSteps.draw(request).picture(request, width: width)
-        case .replication: try RepairSteps.draw(request).picture(request, width: width)
-        case .write: try WriteSteps.draw(request).picture(request, width: width)
-        case .read: try ReadSteps.draw(request).picture(request, width: width)
-        case .mvcc: try KeySteps.draw(request).picture(request, width: width)
+        case .timeline: try Timeline(request).diagram(width: width, isFigureOnly: request.isFigureOnly)
+        case .election: try VotingSteps.draw(request).diagram(request, width: width)
+        case .replication: try RepairSteps.draw(request).diagram(request, width: width)
+        case .write: try WriteSteps.draw(request).diagram(request, width: width)
+        case .read: try ReadSteps.draw(request).diagram(request, width: width)
+        case .mvcc: try KeySteps.draw(request).diagram(request, width: width)
         }
     }
 }

@@ -1,4 +1,4 @@
-// KubernetesPictures.swift: `draw kubernetes`, and the view "Kubernetes" of a replay.
+// KubernetesDiagrams.swift: `draw kubernetes`, and the view "Kubernetes" of a replay.
 //
 // The objects come from the history of a member, and the conflicts from the traces (KubernetesStory.swift).
 //
@@ -27,9 +27,9 @@ extension Session {
         // The controllers need a moment to answer a command.
         _ = wait(upTo: 500_000_000) { false }
         let story = try story(choice)
-        guard let file else { return try show(story.picture, story.text(width: StandardStream.output.columns ?? 100)) }
+        guard let file else { return try show(story.diagram, story.text(width: StandardStream.output.columns ?? 100)) }
         guard file.hasSuffix(".html") else {
-            return try save(story.picture, text: story.text(width: 100).plain, as: file)
+            return try save(story.diagram, text: story.text(width: 100).plain, as: file)
         }
         let page = ByteSlice(utf8: story.html(svg: try Self.svg(of: story)))
         try FileSystem().publish(page.view, as: file)
@@ -61,7 +61,7 @@ extension Session {
     }
 
     private static func svg(of story: Story) throws(Problem) -> String {
-        let output = try rendered(story.picture, as: .svg)
+        let output = try rendered(story.diagram, as: .svg)
         return output.view.lossyText
     }
 }

@@ -1,4 +1,4 @@
-// StoryPicture.swift: a story as a sequence diagram, with one row for each step.
+// StoryDiagram.swift: a story as a sequence diagram, with one row for each step.
 //
 //     kubectl   controller     etcd
 //        ●-----------------> ( 281 )   kubectl creates Deployment web
@@ -13,10 +13,10 @@
 package import Diagrams
 
 extension Story {
-    package var picture: Canvas { StoryPicture(self).canvas }
+    package var diagram: Canvas { StoryDiagram(self).canvas }
 }
 
-struct StoryPicture {
+struct StoryDiagram {
     private struct Thread {
         let lane: Int
         /// The step at which it begins, and the steps that it leads to.

@@ -1,4 +1,4 @@
-// StepPicture.swift: the form in which an episode is drawn: an answer, and numbered steps in one figure.
+// StepDiagram.swift: the form in which an episode is drawn: an answer, and numbered steps in one figure.
 //
 //     `put x 1` succeeded in 2 ms.                              the answer
 //
@@ -8,18 +8,18 @@
 //
 //     1  The client sent ...                                    and one or two sentences
 //
-// Each kind of picture only fills in this form, with the words of its level. It reads no events, because its episode has
-// decided what happened (Episodes.swift). StepText.swift and StepSlide.swift lay the form out.
+// Each kind of diagram only fills in this form, with the words of its level. It reads no events, because its episode
+// has decided what happened (Episodes.swift). StepText.swift and StepSlide.swift lay the form out.
 //
 // RULES    The first two levels fit 80 columns and about 40 lines, and a slide of 1280 x 720 pixels. Each message is an
 //          arrow of its own. A colour is a term, and red is a fault (Palette.swift).
-// SHOWN BY   PlainPicturesTests, test_true_pictures.py
+// SHOWN BY   PlainDiagramsTests, test_true_pictures.py
 // READ NEXT  PlainWords.swift
 
 import Identifiers
 import TraceModel
 
-struct StepPicture {
+struct StepDiagram {
     /// A few words in one column.
     struct Tile: Hashable {
         var text: String
@@ -114,44 +114,44 @@ struct StepPicture {
         step(last.sentence + " " + sentence, last.rows + rows)
     }
 
-    func picture(_ request: PictureRequest, width: Int) -> Picture {
+    func diagram(_ request: DiagramRequest, width: Int) -> Diagram {
         let whole = request.isFigureOnly ? figure : annotated(for: request)
-        var picture = whole.laidOut(request, width: width)
-        picture.mermaid = whole.mermaid
-        return picture
+        var diagram = whole.laidOut(request, width: width)
+        diagram.mermaid = whole.mermaid
+        return diagram
     }
 
     /// The same without any sentences. The steps keep their numbers, so a teacher can refer to them.
-    private var figure: StepPicture {
+    private var figure: StepDiagram {
         let steps = steps.filter { !$0.rows.isEmpty }.map { Step(sentence: "", rows: $0.rows) }
-        return StepPicture(heads: heads, hasLanes: hasLanes, isLong: isLong, table: table, steps: steps)
+        return StepDiagram(heads: heads, hasLanes: hasLanes, isLong: isLong, table: table, steps: steps)
     }
 
-    private func laidOut(_ request: PictureRequest, width: Int) -> Picture {
+    private func laidOut(_ request: DiagramRequest, width: Int) -> Diagram {
         if request.isFigureOnly {
-            return Picture(canvas: Slide(self, size: 12, spacing: 3).canvas, text: text(width: width))
+            return Diagram(canvas: Slide(self, size: 12, spacing: 3).canvas, text: text(width: width))
         }
         guard request.level == .details else {
             var page = text(width: min(width, 80))
             let more = request.level == .plain ? "More: --lecture, --details." : "More: --details."
             page.paragraph((notes + [more]).joined(separator: " "), .quiet)
-            return Picture(canvas: Slide(fitting: self).canvas, text: page, claims: claims)
+            return Diagram(canvas: Slide(fitting: self).canvas, text: page, claims: claims)
         }
         var slide = Slide(self, size: 9.5, spacing: 3)
         var page = text(width: width)
         for note in notes { page.paragraph(note, .quiet) }
         let bottom = waterfall.add(to: &slide.canvas, &page, at: Point(4, slide.bottom + 8), width: Slide.width - 10)
-        return Picture(slide.canvas, page, Footnotes(request.history, request.names), below: bottom, stating: claims)
+        return Diagram(slide.canvas, page, Footnotes(request.history, request.names), below: bottom, stating: claims)
     }
 
     /// Whether it fits a screen, and a slide with letters of this size.
-    func fits(_ request: PictureRequest, size: Double) -> Bool {
+    func fits(_ request: DiagramRequest, size: Double) -> Bool {
         Slide(annotated(for: request), size: size, spacing: 0).bottom <= Slide.height
-            && picture(request, width: 80).text.lines.count <= 46
+            && diagram(request, width: 80).text.lines.count <= 46
     }
 
     /// With the user's title, and with notes about its signs and its traces.
-    private func annotated(for request: PictureRequest) -> StepPicture {
+    private func annotated(for request: DiagramRequest) -> StepDiagram {
         var whole = self
         if let title = request.title {
             whole.answer = title
@@ -220,7 +220,7 @@ struct StepPicture {
     }
 }
 
-extension StepPicture.Tile {
+extension StepDiagram.Tile {
     static func quiet(_ text: String) -> Self { Self(text: text, color: Palette.quiet) }
     static func neutral(_ text: String) -> Self { Self(text: text, look: Palette.head) }
     static func fault(_ text: String) -> Self { Self(text: text, look: Palette.faulty, color: Palette.fault) }
@@ -245,13 +245,13 @@ struct Columns {
 
     func column(_ member: MemberID) -> Int? { groups.firstIndex { $0.contains(member) } }
 
-    func row(_ tiles: [MemberID: StepPicture.Tile]) -> StepPicture.Row { .init(tiles: byColumn(tiles)) }
+    func row(_ tiles: [MemberID: StepDiagram.Tile]) -> StepDiagram.Row { .init(tiles: byColumn(tiles)) }
 
-    func send(_ label: String, from member: MemberID, _ fates: [MemberID: Fate], _ look: ArrowLook) -> StepPicture.Row {
+    func send(_ label: String, from member: MemberID, _ fates: [MemberID: Fate], _ look: ArrowLook) -> StepDiagram.Row {
         .init(messages: column(member).map { .init(label: label, hub: $0, fates: byColumn(fates), look: look) })
     }
 
-    func replies(_ label: String, from others: [MemberID], to member: MemberID, _ look: ArrowLook) -> StepPicture.Row {
+    func replies(_ label: String, from others: [MemberID], to member: MemberID, _ look: ArrowLook) -> StepDiagram.Row {
         let fates = Dictionary(uniqueKeysWithValues: Set(others).map { ($0, Fate.received) })
         var row = send(label, from: member, fates, look.reply)
         row.messages?.isInward = true
