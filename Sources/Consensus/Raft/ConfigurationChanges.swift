@@ -42,7 +42,7 @@ extension Raft {
         /// The result would contradict itself, for example by making a member both a voter and a learner (Raft-C1).
         case inconsistent(String)
 
-        /// The error message. Where etcd has an equivalent, ours starts with the same words.
+        /// The error message. Except for `inconsistent`, each starts with the same words as etcd's.
         package var description: String {
             switch self {
             case .alreadyJoint: "config is already joint: leave it before entering another"
@@ -141,8 +141,8 @@ extension Raft {
 
         /// Applies changes to the incoming voters and the learners, and updates `progress` to match.
         private mutating func apply(_ changes: [ConfChangeSingle], last: LogIndex) throws(ChangeError) {
-            // Apply the changes in order, skipping those for member `.none`. A committed change can't be taken out of
-            // the log, so that's how the state machine rejects one.
+            // Apply the changes in order. A committed change can't be taken out of the log, so the state machine
+            // rejects one by setting its member ID to `.none`, and we skip it here.
             for change in changes where change.nodeID != .none {
                 let member = change.nodeID
                 switch change.type {

@@ -6,10 +6,10 @@
 //
 //     ConfChange      a single change, in the format that every etcd version understands
 //     ConfChangeV2    any number of changes, plus a transition that says how to make them:
-//         auto            a simple change if there's only one, otherwise the same as jointImplicit
+//         auto            one change is a simple change, and several are the same as jointImplicit
 //         jointImplicit   enter a joint configuration, which the leader then leaves automatically
 //         jointExplicit   enter a joint configuration, and stay in it until a client asks to leave
-//         (no changes)    leave the joint configuration
+//         auto, empty     leave the joint configuration
 //
 // Besides being replicated like any other entry, a change goes through these steps:
 //
@@ -97,9 +97,10 @@ extension Raft {
         guard options.validatesChanges else { return nil }
 
         // Allow one change at a time (Raft-C2), because quorums are only sure to overlap between consecutive
-        // configurations. Adding both 4 and 5 to (1 2 3) would allow the separate majorities (1 2) and (3 4 5). A new
-        // leader may have inherited an unapplied change. Rather than search its log, it assumes that the last entry is
-        // one (`lastInheritedChange`).
+        // configurations. Adding both 4 and 5 to (1 2 3) would allow the separate majorities (1 2) and (3 4 5).
+        //
+        // A new leader may have inherited an unapplied change. Rather than search its log, it assumes that the last
+        // entry it inherited is one (`lastInheritedChange`).
         if isChangePending { return .changePending(at: pendingChange) }
 
         // An empty change means "leave the joint configuration". It's the only change allowed in a joint configuration,
@@ -115,8 +116,8 @@ extension Raft {
         // leader crashes and its proposal is lost, `autoLeave` is still set, so the next leader proposes it again.
         guard role == .leader, configuration.autoLeave, log.applied >= pendingChange else { return }
 
-        // The leader appends nothing during a leadership transfer. Its successor will take care of this, or it will do
-        // so itself if the transfer fails.
+        // The leader appends nothing during a leadership transfer, so it leaves this to its successor. If the transfer
+        // fails, it tries again the next time it applies an entry.
         guard transferee == .none, tracker.position(of: id) != nil else { return }
 
         // An entry without data decodes as an empty change. The joint configuration is still in effect, so it takes a
@@ -151,15 +152,15 @@ extension Raft {
         leaveJointIfDue(into: &output)
     }
 
-    /// Whether this leader is no longer a voter. It counts as one until it has applied its own removal.
+    /// Whether this leader is no longer a voter, because it has applied its own removal or demotion to learner.
     ///
-    /// In thesis 4.2.2, a removed leader steps down right away. Ours rejects proposals but keeps leading for at least
-    /// one more election timeout, so its heartbeats can tell the others that the removal is committed. Otherwise the
-    /// remaining member of a two-member cluster would still think it needs the removed member's vote, and could wait
-    /// for it forever.
+    /// In thesis 4.2.2, a leader steps down as soon as its removal is committed. Ours rejects proposals (unless it was
+    /// only demoted) but by default keeps leading for another election timeout, so its heartbeats can tell the others
+    /// about the commit. Otherwise the remaining member of a two-member cluster might still think it needs the removed
+    /// member's vote, and wait for it forever.
     ///
-    /// The leader therefore stays until a voter confirms that it knows (`noteRemovalKnown`), even if the network is
-    /// down for an hour. etcd's server also waits before it stops, but only briefly.
+    /// If no voter has confirmed that it knows by then (`noteRemovalKnown`), the leader keeps waiting, even if the
+    /// network is down for an hour. etcd's server also waits before it stops, but only briefly.
     var wasRemoved: Bool { !configuration.voters.contains(id) }
 
     /// Checks whether a heartbeat response shows that a voter knows about this leader's removal. `committed` is the
@@ -187,9 +188,9 @@ extension Raft {
             return
         }
 
-        // Removing a voter can shrink the quorum. An entry with two copies isn't committed among four voters, but it is
-        // among three. If there's no new commit index to announce, still send any outstanding entries, so a new member
-        // doesn't have to wait for a heartbeat to start catching up.
+        // Removing a voter can shrink the quorum. An entry stored on members 1 and 2 isn't committed in (1 2 3 4), but
+        // it is in (1 2 3). If there's no new commit index to announce, still send any outstanding entries, so a new
+        // member doesn't have to wait for a heartbeat to start catching up.
         if !advanceCommit(into: &output) {
             for position in tracker.progress.indices where tracker.progress[position].member != id {
                 sendAppend(to: position, evenIfEmpty: false, into: &output)

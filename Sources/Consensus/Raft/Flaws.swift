@@ -1,7 +1,7 @@
 // Flaws.swift: bugs from real Raft implementations, which tests can switch on.
 //
-// A check that has never failed may simply be unable to. To show that ours work, we break Raft on purpose. A flaw is a
-// deliberate bug that replaces one decision with a wrong one, and the tests look for the damage at three levels:
+// A check that never fails might just be broken. To show that ours work, we break Raft on purpose. A flaw is a
+// deliberate bug that replaces one decision with a wrong one, and the tests look for its consequences at three levels:
 //
 //     in a scripted scenario   different messages                                RaftScenarioTests
 //     in a randomized run      a violated invariant (RaftInvariants.swift)       RandomFaultTests

@@ -8,7 +8,7 @@
 //     one member, one step       Can this state follow from the last one?      `check(from:to:)`, `check(_: Output)`
 //     all members, all steps     Do the members contradict each other?         `ClusterChecker`
 //
-// The cheapest checks run after every step, even in release builds. Tests and the simulation run all of them.
+// The cheapest checks run after every step, even in release builds. The rest are for tests and the simulation.
 //
 // The five guarantees in Figure 3 of the paper are election safety (Raft-E4), leader append-only (Raft-R1), log
 // matching (Raft-R2), leader completeness (Raft-R4) and state machine safety (Raft-R5).
@@ -38,8 +38,8 @@ extension Raft {
         /// starting to transfer leadership.
         case hangingLeaderStepsDown = "Raft-E5"
 
-        /// base <= committed <= last; applied <= applying <= committed; durable <= last. The log is never read out of
-        /// bounds.
+        /// The log's indexes (Log.swift) stay in order: base <= committed <= last, applied <= applying <= committed,
+        /// and durable <= last. The log is never read out of bounds.
         case indexesAreInOrder = "Raft-L1"
         /// A log's indexes are consecutive, and its terms never decrease.
         case logIsConsecutive = "Raft-L2"
@@ -62,7 +62,7 @@ extension Raft {
         /// match < next. In-flight appends lie between the two in ascending order, stay within the flow control limits,
         /// and only exist in replicate mode.
         case progressIsPossible = "Raft-P1"
-        /// The leader's `match` for a follower never points past the end of that follower's log.
+        /// The leader's `match` for a follower in the same term never points past the end of that follower's log.
         case matchIsAcknowledged = "Raft-P2"
 
         /// A write only becomes durable after it was issued, and in the order of the tickets (write sequence numbers).
@@ -314,7 +314,8 @@ extension Raft {
     package static func check(from was: Raft, to now: Raft) throws(Violation) {
         if let violation = now.violation(since: was.checkedState) { throw violation }
 
-        // Only writes that need an fsync get a new ticket, so a new term or vote must have produced one.
+        // A new term or vote has to be fsynced (Raft-D4). Every write that asks for an fsync gets a new ticket, so if
+        // the ticket hasn't changed, there was no such write.
         if now.term != was.term || now.vote != was.vote, now.writes.issued == was.writes.issued {
             throw Violation(.voteIsWritten, "\(now.id) has a new term or vote, and no write that must be synced")
         }
@@ -413,8 +414,8 @@ extension Raft {
             if checked[raft.id] == log.last { return }
             var previous = checked[raft.id] ?? log.base
             if !log.contains(previous) {
-                // The entry we stopped at is gone, because it was overwritten or replaced by a snapshot. Resume from
-                // the commit index.
+                // The entry we stopped at was overwritten, compacted or replaced by a snapshot. Resume from the commit
+                // index, skipping any unchecked entries up to there.
                 previous = Position(index: log.committed, term: log.term(at: log.committed) ?? .zero)
             }
 

@@ -293,8 +293,9 @@ public struct RaftNode {
             // installed a newer membership that an old change mustn't be applied to.
             guard entry.index > raft.log.base.index else { return nil }
 
-            // We can report the entry as applied a little early, because any work that causes is queued behind this
-            // action. The application only sees commands, not membership changes or Raft's own empty entries.
+            // We tell Raft that the entry is applied just before the application applies it. That's safe because
+            // whatever Raft does in response is queued behind this action. The application only sees commands, not
+            // membership changes or Raft's own empty entries.
             if let change = Raft.Change(entry) { step(.appliedChange(change.asV2, at: entry.index)) }
             step(.applied(through: entry.index))
             if entry.type == .normal, !entry.data.isEmpty {
@@ -421,8 +422,9 @@ public struct RaftNode {
             stored.entries = []
         }
 
-        // The entries usually continue the log. If they start earlier, a leader overwrote its tail, so we do the same.
-        // If they'd leave a gap or reach back into the snapshot, a record is missing or out of order.
+        // The entries usually continue the log. If they start earlier, a new leader overwrote the end of this node's
+        // log, so we overwrite it too. If they'd leave a gap or reach back into the snapshot, a record is missing or
+        // out of order.
         guard let first = record.entries.first else { return }
         let kept = first.index - stored.snapshot.index.next
         guard (0...stored.entries.count).contains(kept) else { throw corrupt }

@@ -94,7 +94,7 @@ struct ConsensusHalf {
     /// When the last successful round started. A quorum still accepted this member as leader at that time.
     private var confirmedAt: Int64 = 0
     /// The next round's sequence number. A caller that needs a fresh confirmation saves this and waits for
-    /// `lastConfirmation` to reach it, since a round that's already in flight may have been answered too early.
+    /// `lastConfirmation` to reach it. A round already in flight won't do, since its answers may predate the call.
     private(set) var nextConfirmation = 1
     /// The number of Raft's latest ReadIndex round, and when it started.
     private var lastReadRound: (number: UInt64, time: Int64) = (0, 0)
@@ -193,7 +193,7 @@ struct ConsensusHalf {
             status.lastConfirmation = nextConfirmation - 1
         case .replyToRead(let index, let context): raftEvents.append(.readIndex(index, context: context))
 
-        // There's no leader to answer the read. LinearizableReads.swift will retry it.
+        // There's no leader to ask, or this member stepped down before answering. LinearizableReads.swift retries.
         case .rejectRead: break
         case .rejectProposal(let why, _):
             switch why {
@@ -287,7 +287,7 @@ struct ConsensusHalf {
         return index
     }
 
-    /// On a leader: the followers that are catching up, each with the last entry it can do without.
+    /// On a leader: the followers that are catching up. Each one still needs every entry after its `index`.
     var followersCatchingUp: [(member: MemberID, index: LogIndex)] {
         raft.tracker.progress.compactMap { progress in
             guard let index = progress.catchUpIndex, index >= status.compacted else { return nil }

@@ -24,7 +24,7 @@
 //          Member-M2  a write isn't acknowledged until a quorum has it on disk, even if the quorum is one member.
 //          Member-M3  a linearizable read sees every write that was acknowledged before the read arrived.
 //          Member-M4  an entry's result depends only on the entry and the replicated state, never on the time, the
-//              configuration or a waiting request. Otherwise the members would diverge.
+//              member's own options or a waiting request. Otherwise the members would diverge.
 //          Member-M5  a member that can't apply an entry reports it and stops. It never skips one.
 //          Member-M6  the database file never includes an entry that isn't yet durable in the WAL (PageBatches.swift).
 // IN ETCD    server/etcdserver/server.go: EtcdServer.
@@ -195,7 +195,8 @@ package struct Member: ~Copyable {
     }
 
     /// Describes the connection to the leader. While it's congested, this member holds on to its proposals instead of
-    /// forwarding them (ProposalBatches.swift). A shell with a real network calls this in every turn.
+    /// forwarding them (ProposalBatches.swift). If the leader runs etcd, we don't pipeline ReadIndex requests to it
+    /// (LinearizableReads.swift). A shell with a real network calls this in every turn.
     package mutating func leaderConnection(isCongested: Bool, isToEtcd: Bool = false) {
         servingIfAvailable?.proposals.isLeaderCongested = isCongested
         servingIfAvailable?.reads.isLeaderEtcd = isToEtcd

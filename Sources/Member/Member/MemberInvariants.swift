@@ -16,7 +16,8 @@ import Watch
 
 extension Member {
     /// Describes a violated invariant, or is nil if none was found. Use it between turns (event loop iterations). It
-    /// visits every lease and watcher, and a violation among the watchers traps instead of being returned.
+    /// checks nothing during a background job or after a fatal error. Otherwise it can visit every lease and watcher,
+    /// and a violation among the watchers traps instead of being returned.
     package var violatedInvariant: String? {
         if isBusyWithJob || hasFailed { return nil }
 

@@ -45,9 +45,10 @@ extension Member {
         package var renewalConnections = 512
         /// How many committed entries may wait to be applied before new writes are rejected.
         package var backlogEntries = threshold(5_000, atLeast: 4)
-        /// Whether lease revocations get priority under load, by tolerating a backlog of twice `backlogEntries`.
+        /// Whether clients can still revoke leases under overload, up to a backlog of twice `backlogEntries`.
         package var prefersRevocations = false
-        /// Whether the leader can renew a lease it knows about without first applying all committed entries.
+        /// Whether the leader can renew a known lease without first applying all committed entries. It still waits if
+        /// the lease may have been revoked.
         package var renewsBeforeApplying = true
         /// How many requests of each kind can be queued, for example while there's no leader, before we reject more.
         package var waitingRequests = threshold(100_000, atLeast: 4)

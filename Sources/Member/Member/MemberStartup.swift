@@ -117,7 +117,8 @@ extension Member {
         hub.trace = trace
 
         // Finally, restore Raft and assemble the two halves: the consensus half runs Raft, and the serving half owns
-        // the data and answers clients. Both count from the snapshot's index, so later membership changes get replayed.
+        // the data and answers clients. Both start with the snapshot's index as their applied index, rather than the
+        // database's, so the membership changes in between get replayed.
         var raft = Raft(id: id, options: options.raft, restoring: persistentState)
         raft.trace = trace
         raft.traceStart()

@@ -113,8 +113,9 @@ struct ServingHalf: ~Copyable {
     /// the turn's budget is spent.
     mutating func reactToRaft(_ consensus: inout ConsensusHalf, into output: inout Output) {
         while !shared.hasFailed, !consensus.hasFailed {
-            // Refresh our copy of Raft's status, and release the database pages that were waiting for the WAL. If they
-            // reached the disk first, a crash could leave the database with entries the WAL doesn't have (Member-M6).
+            // Refresh our copy of Raft's status, and let the shell write the database pages whose entries are now
+            // durable. If they were written any sooner, a crash could leave the database with entries the WAL doesn't
+            // have (Member-M6).
             shared.raft = consensus.status
             pages.release(upTo: shared.raft.durable, into: &output)
 

@@ -57,8 +57,8 @@ final class Disks {
         if logWrites.isDue { logThread.submit(&logWrites) }
     }
 
-    /// Purges WAL segments and snapshot files that a restart no longer needs, keeping the newest `--max-wals` and
-    /// `--max-snapshots` of them. `applied` is the applied index of the database on disk.
+    /// Purges WAL segments and snapshot files that a restart no longer needs, keeping at least `--max-wals` segments
+    /// and `--max-snapshots` snapshots. `applied` is the applied index of the database on disk.
     func removeOldFiles(_ settings: Settings, applied: LogIndex) {
         logThread.purge(keepingLogs: Int(settings.maxLogs), snapshots: Int(settings.maxSnapshots), applied: applied)
     }

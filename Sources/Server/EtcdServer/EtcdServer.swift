@@ -51,11 +51,11 @@ package final class EtcdServer {
     // MARK: The member and its turn
 
     package var member: Member
-    /// The effects that the member has produced since the last turn ended.
+    /// The member's effects that `finishTurn` hasn't picked up yet.
     package var output = Member.Output()
     /// The effects being executed. They're kept apart from `output` because executing one can produce more.
     var inFlight = Member.Output()
-    /// When the current turn began, on the monotonic clock.
+    /// When `enter` scheduled the current call to `finishTurn`, in monotonic nanoseconds. Used to report slow turns.
     var turnBegan: UInt64 = 0
     /// The loop's time at the latest `enter`, or nil if no call to `finishTurn` is scheduled.
     var enteredAt: UInt64?

@@ -5,7 +5,7 @@
 // effects (the I/O it has asked for) together:
 //
 //     input ---> enter() ---> member.received, request, ...                    any number of times
-//     end of the turn ---> member.finishTurn ---> effects ---> flush           once
+//     end of the turn ---> member.finishTurn ---> effects ---> flush           usually once
 //
 // The loop never waits for the disk or the network, so a put takes at least two turns on the leader:
 //
@@ -77,9 +77,9 @@ extension EtcdServer: TurnParticipant {
         slowRequests.reportTurn(applying: inFlight.applied, compacting: inFlight.hasCompacted, since: turnBegan)
         inFlight.removeAll()
 
-        // Hand the collected WAL records to the log thread together, so they share an fsync (LogWriter.swift). It's
-        // safe to have queued replies before this, because the member only acknowledges writes that a quorum already
-        // has on disk (Member-M2).
+        // Hand the collected WAL records to the log thread together, so they share an fsync (LogWriter.swift). The
+        // replies we just queued don't depend on these records, because the member only acknowledges writes that a
+        // quorum already has on disk (Member-M2).
         disks.submitLogWrites()
 
         // The loop flushes the sockets after we return, so this is the last chance to hold back a reply. If another

@@ -2,7 +2,7 @@
 //
 // An entry is only sure to survive a crash once it's been fsynced, so this thread reports each fsync to the member.
 // That's when a follower acknowledges the entries to the leader, and when the leader counts its own copy toward the
-// quorum. An entry is safe once a majority has fsynced it:
+// quorum. A new entry from the current leader can be committed once a majority has fsynced it:
 //
 //     one member       after this fsync
 //     three members    after a second member's fsync too, because the first machine may never come back
@@ -95,9 +95,9 @@ private final class LogWork: Sendable {
                     return (waiting.purge, waiting.isStopping)
                 }
 
-                // Only stop once the queue is drained. Otherwise, use the idle time to preallocate the next WAL
-                // segment, then sleep. We can't miss a wakeup, because the semaphore remembers a signal sent before the
-                // wait.
+                // With nothing left to do, it's safe to stop if we've been asked to. If we haven't, preallocate the
+                // next WAL segment and sleep. We can't miss a wakeup, because the semaphore remembers a signal sent
+                // before the wait.
                 if writes.isEmpty, purge == nil {
                     if isStopping { return }
                     log.prepareNextSegment()

@@ -14,9 +14,9 @@
 // Users and roles are replicated the same way as keys, with every change going through the Raft log. At any given log
 // index all members have the same permissions, so they agree on whether a write is allowed.
 //
-// Permissions can change while a request is in flight, so we version them with a counter, the auth revision. Each log
-// entry records the auth revision at which its user was identified, and it's denied access to keys if the revision has
-// moved on by the time it's applied. See `revision` for an example.
+// Permissions can change while a request is in flight, so we version them with a counter, the auth revision. A write's
+// log entry records the auth revision at which its user was identified. A put, delete or transaction is rejected if the
+// revision has moved on by the time it's applied. See `revision` for an example.
 //
 // RULES    Auth-P1  `users` and `roles` hold the same records as their buckets, sorted by name.
 //          Auth-P2  a command that changes users, roles or permissions, or disables auth, increments `revision` once.
@@ -204,7 +204,7 @@ package struct Auth {
         changed(.enabled)
     }
 
-    /// Disables auth and invalidates all tokens.
+    /// Disables auth and invalidates all simple tokens.
     package mutating func disable() {
         guard isEnabled else { return }
         isEnabled = false

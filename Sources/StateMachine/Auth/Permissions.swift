@@ -60,8 +60,9 @@ extension Auth {
         return ranges.contain(key, rangeEnd) ? nil : .permissionDenied
     }
 
-    /// Returns an error unless the caller has the root role, which is required to administer the cluster. This doesn't
-    /// check the caller's auth revision.
+    /// Returns an error unless the caller has the root role, which is required to administer the cluster. Like etcd's
+    /// IsAdminPermitted, this ignores the caller's auth revision. So a signed token (JWT) issued before a password
+    /// change still passes until it expires, as long as its user has the root role.
     package func rejectionUnlessRoot(_ caller: Caller) -> APIError? {
         if caller.name.isEmpty { return .userEmpty }
         return users[caller.name]?.isRoot == true ? nil : .permissionDenied

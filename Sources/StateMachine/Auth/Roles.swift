@@ -1,7 +1,7 @@
 // Roles.swift: creating, changing and deleting roles.
 //
 // A role is a named list of permissions, each of which allows READ, WRITE or READWRITE access to a key or key range.
-// Granting a permission on the same range again replaces the earlier one.
+// Granting a permission on the same range again normally replaces the earlier one (see `grant` for the exception).
 //
 // Requests are checked against each user's cached key ranges rather than against the roles themselves. So whenever a
 // role changes, we call `mergeRanges` for the users who have it. Otherwise a revoked permission would keep working.

@@ -2,8 +2,8 @@
 //
 //     request              rejected if                                                side effect
 //     UserAdd              the name is empty or already taken
-//     UserDelete           auth is enabled and the user is root                       invalidates the user's tokens
-//     UserChangePassword   the user doesn't exist                                     invalidates the user's tokens
+//     UserDelete           auth is enabled and the user is root                       invalidates their simple tokens
+//     UserChangePassword   the user doesn't exist                                     invalidates their simple tokens
 //     UserGrantRole        the role doesn't exist (root can always be granted)
 //     UserRevokeRole       the user doesn't have the role, or auth is enabled and
 //                          the root user would lose the root role
@@ -101,7 +101,8 @@ extension Auth {
             ? ByteSlice() : try hash(of: request.password, request.hashedPassword)
         users.insert(user)
 
-        // Log out anyone who got a token with the old password.
+        // Invalidate the simple tokens issued for the old password. Signed tokens can't be revoked. The new auth
+        // revision stops them from reading or writing keys, but they can still pass `rejectionUnlessRoot`.
         tokens.remove(of: user.name)
         changed(.user(user.name))
     }

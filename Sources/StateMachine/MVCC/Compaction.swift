@@ -48,8 +48,8 @@ struct Compaction {
     var target: Revision
     /// The revision of the last finished compaction.
     var finished: Revision
-    /// Whether to save `hash` so it can be compared with other members'. Like etcd, we don't if the compaction had to
-    /// wait for an earlier one, or was resumed after a restart, when some revisions may already be gone.
+    /// Whether to save `hash` so it can be compared with other members'. Like etcd, we don't save it if the compaction
+    /// had to wait for an earlier one or was resumed after a restart. A resumed one can't hash what it already deleted.
     var savesHash = false
     /// A linked list of changes that have been removed from the index but not yet freed.
     var chain = KeyTable.none
@@ -126,7 +126,8 @@ extension Store {
     package var finishedCompaction: Revision { compaction.finished }
 
     /// Runs one slice of the compaction, doing as much work as `budget` allows. Call it between log entries for as long
-    /// as `isCompacting` is true. It's safe to crash at any point, because the compaction is repeated on restart.
+    /// as `isCompacting` is true. It's safe to crash at any point: the compaction is repeated on restart, and `cutFile`
+    /// deletes in an order that makes the second run keep the same revisions.
     package mutating func compactionStep(in backend: inout Backend, _ budget: inout Budget) throws(StoreError)
         -> Completion
     {

@@ -15,7 +15,7 @@
 //     C < revision <= R                                   included
 //     revision <= C   a put that a read at R returns      included
 //                     any other put                       excluded: a compaction at R would delete it
-//                     a tombstone, even at exactly C      excluded: only newer etcd versions keep the one at C
+//                     a tombstone                         excluded, even at C: older etcd versions delete that too
 //
 // There is one exception, which we need in order to match etcd. If no key exists at R, the hash includes every put that
 // the compaction at C keeps. A key that was deleted in revision R counts as missing here, even if R put it again.
@@ -92,8 +92,8 @@ extension Store {
     package mutating func openHash(at wanted: Revision) throws(StoreError) -> HashCursor {
         if wanted > revision { throw .rejected(.futureRevision) }
 
-        // If a recent compaction at exactly this revision saved its hash, return that. We check this first because it
-        // works even if the revision has since been compacted away.
+        // If a recent compaction at exactly this revision saved its hash, return that. This comes before the check
+        // against `compacted`, because the saved hash is still good after the revision has been compacted away.
         if wanted > .zero, let saved = compactionHashes.first(where: { $0.revision == wanted }) {
             let cursor = HashCursor(saved, current: revision)
             cursor.phase = .done
@@ -211,10 +211,10 @@ extension Store {
 
     /// Saves a hash that was computed during a compaction, keeping the ten most recent.
     ///
-    /// Once a member has compacted at some revision, it no longer has the history that a member without that compaction
-    /// would hash there. So the compaction computes that hash as it scans the backend, and requests for that revision
-    /// get the saved hash until ten more have been saved or the member restarts. Members also compare these hashes to
-    /// detect corruption (Member/Maintenance/CorruptionChecker.swift).
+    /// Compacting at R deletes revisions that the hash at R covered until then, so the compaction's scan is our last
+    /// chance to compute that hash. Requests for revision R get the saved hash until ten more have been saved or the
+    /// member restarts. Members also compare these hashes to detect corruption
+    /// (Member/Maintenance/CorruptionChecker.swift).
     mutating func remember(_ hash: KeyspaceHash) {
         compactionHashes.append(hash)
         if compactionHashes.count > 10 { compactionHashes.removeFirst() }

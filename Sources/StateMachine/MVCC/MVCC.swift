@@ -122,7 +122,7 @@ package struct Store: ~Copyable {
     /// The revision of the last compaction, or -1 if there hasn't been one. Reads at older revisions are rejected.
     package internal(set) var compacted: Revision
     package var trace: Tracer
-    /// The changes made by the latest write, in order. The next write clears them.
+    /// The changes made by the latest write, in order. The next write or call to `compact` clears them.
     package internal(set) var changes: [Change] = []
     /// Whether any key in `changes` has a lease or just lost one. If not, the state machine can skip lease bookkeeping.
     package internal(set) var affectsLeases = false

@@ -108,7 +108,7 @@ package enum RequestCheck {
                     case .requestPut(let put): check(put) ?? (left < 0 ? .tooManyOperations : nil)
                     case .requestDeleteRange(let delete): check(delete)
 
-                    // A nested transaction only gets the part of the limit that its parent hasn't used.
+                    // A nested transaction's limit is its parent's, minus the length of the parent's longest list.
                     case .requestTxn(let inner): checkOperations(inner, depth: depth + 1, limit - count, &left)
                     case nil: .keyNotFound
                     }

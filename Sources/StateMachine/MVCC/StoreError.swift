@@ -1,7 +1,7 @@
 // StoreError.swift: rejected requests and fatal errors.
 //
-// The store can fail in two very different ways. Rejecting a request is routine: nothing has changed, every member
-// rejects it the same way, and the client gets the error.
+// The store can fail in two very different ways. Rejecting a request is routine: nothing has changed, and the client
+// gets the error. If the request is in the Raft log, every member rejects it the same way.
 //
 // A corrupt or unwritable database file is fatal, because it keeps this member from applying an entry that the cluster
 // has committed. If the member skipped the entry and carried on, its data would diverge from the others', so it has to

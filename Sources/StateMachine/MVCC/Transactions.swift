@@ -2,7 +2,7 @@
 //
 // A client that reads a key and then writes it can race with other clients. A transaction avoids that by sending the
 // condition and the writes in one request. It has a list of comparisons and two branches, which can contain further
-// transactions. This one takes a lock only if nobody holds it:
+// transactions. This one takes a lock only if nobody holds it (a key that doesn't exist has create revision 0):
 //
 //     txn  if   /lock created == 0
 //          then put /lock "me"
@@ -17,8 +17,9 @@
 //     2  Check     Validate the leases, keys and revisions that the chosen operations refer to.
 //     3  Execute   Run the operations in order, as one revision.
 //
-// A read-only transaction follows the same steps without going through the Raft log. It runs in slices (bounded pieces
-// of work with other requests in between), and sees the store as of the revision it started at.
+// A read-only transaction follows the same steps, but in slices (bounded pieces of work with other requests in
+// between), and sees the store as of the revision it started at. It skips the Raft log unless it contains a nested
+// transaction (`RequestCheck.isReadOnly`).
 //
 // IN ETCD    server/etcdserver/txn/txn.go: Txn, checkTxn, executeTxn.
 // READ NEXT  Comparisons.swift: step 1.
@@ -90,7 +91,7 @@ package final class ReadOnlyTxn {
 
 extension Store {
     /// Executes a transaction atomically. All of its changes share one revision, and if it throws `.rejected`, nothing
-    /// has changed.
+    /// has changed. If both a put and a range request are invalid, it throws the put's error.
     package mutating func txn(
         _ request: TxnRequest.View, in backend: inout Backend, hasLease: (LeaseID) -> Bool
     ) throws(StoreError) -> OperationResult {
@@ -104,7 +105,7 @@ extension Store {
 
         // Look for any reason to reject the transaction before writing anything. If we executed "put a, put b" and only
         // then found that b's lease is missing, we'd have no way to undo the first put. The client gets the first error
-        // we find, so the order matters: all the puts, then all the range requests.
+        // we find. Like etcd 3.5, we check all the puts first, whereas 3.6 goes in request order.
         try checkPuts(of: branch, hasLease)
         try checkRanges(of: branch, between: compacted, and: revision)
 
@@ -186,7 +187,7 @@ extension Store {
         for operation in branch.operations {
             switch operation {
             case .put(let put):
-                // If both are missing, report the key. A standalone put reports the lease instead, as it does in etcd.
+                // If both are missing, report the key, as etcd did before 3.7. A standalone put reports the lease.
                 if lacksKey(for: put) { throw .rejected(.keyNotFound) }
                 if put.lease != .none, !hasLease(put.lease) { throw .rejected(.leaseNotFound) }
             case .txn(let nested): try checkPuts(of: nested, hasLease)

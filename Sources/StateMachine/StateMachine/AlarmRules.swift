@@ -34,8 +34,8 @@ extension StateMachine {
 }
 
 extension Command {
-    /// Whether the command can grow the database. A put in either branch of a transaction counts. Deletes don't, even
-    /// though they add tombstones.
+    /// Whether the command is subject to the storage quota. A put in either branch of a transaction counts. Deletes
+    /// don't, even though they add tombstones.
     package func needsSpace() throws(StopReason) -> Bool {
         switch kind {
         case .put, .leaseGrant: true

@@ -13,9 +13,9 @@
 //     other auth commands   the root role, except for Authenticate (logging in) and, since 3.7, AuthStatus
 //     everything else       nothing here, as it's checked before it's proposed (Member/Requests/Callers.swift)
 //
-// There's one case where etcd's members disagree: a transaction that contains a forbidden read. Only the member that
-// proposed it looks at its reads and rejects it. The others skip the reads and execute the writes. To keep our own
-// clients from getting such an entry into the log, we also check a transaction before proposing it.
+// In etcd 3.5 and 3.6, members can disagree about a transaction that contains a forbidden read. The member whose client
+// is waiting rejects it, but the others drop its top-level range requests before checking, and execute the writes. To
+// keep our own clients from getting such an entry into the log, we also check a transaction before proposing it.
 //
 // IN ETCD    server/etcdserver/apply/auth.go: authApplierV3.
 // READ NEXT  LeasesAndKeys.swift

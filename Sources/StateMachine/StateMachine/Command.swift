@@ -99,7 +99,7 @@ package struct Command {
             var reader = WireReader(data.view, levels: WireReader.storedDepthLimit)
             while let field = try reader.next() {
                 switch field.number {
-                // Before 3.1, etcd stored the request number here rather than in the header.
+                // Before 3.0, etcd stored the request number here rather than in the header.
                 case 1: number = try reader.bits(field)
                 case 100: try readHeader(try reader.nested(field))
                 default:

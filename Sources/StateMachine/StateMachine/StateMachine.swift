@@ -47,7 +47,7 @@ package struct StateMachine: ~Copyable {
     package internal(set) var membership: Membership
     /// The active alarms, which cause some commands to be rejected (AlarmRules.swift).
     package internal(set) var alarms: Alarms
-    /// Users, roles and permissions. Other modules may only change the tokens and, at startup, `hashPassword`.
+    /// Users, roles and permissions. Other modules may only change the tokens and, after a restore, `hashPassword`.
     package var auth: Auth
     /// The leases and the keys attached to them.
     package internal(set) var leases: Leases

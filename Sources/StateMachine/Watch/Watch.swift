@@ -37,8 +37,8 @@
 //            Watch-W2  A synced watcher has been sent all its events through `notified`. Once `notify` has finished, an
 //              unsynced watcher's `next` is at most `notified`, unless its start revision is later.
 //            Watch-W3  A synced watcher is in its range's list, and an unsynced watcher is in its stream's list.
-//            Watch-W4  After a progress notification for a watcher or a stream, all of its events have higher revisions
-//              than the notification's header.
+//            Watch-W4  Every event that follows a progress notification for its watcher or stream has a higher
+//              revision than the notification's header.
 //            Watch-W5  A watcher is canceled if the history it needs next has been compacted.
 // IN ETCD    server/storage/mvcc/watchable_store.go: watchableStore. Our unsynced watchers cover both its unsynced
 //            group and its victims.

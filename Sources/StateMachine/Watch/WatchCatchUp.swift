@@ -17,7 +17,7 @@
 //     2  read            Scan the slice once, matching each change to the readers that want it.
 //     3  sendToReaders   Send the events and advance the cursors. Readers that have caught up become synced.
 //
-// On a first read, diagram a single reader, and skip everything about large revisions and postponed readers.
+// On a first read, imagine a single reader, and skip everything about large revisions and postponed readers.
 //
 // COST       About half a millisecond per slice: a scan of the B+tree's leaves, plus one lookup per change.
 // IN ETCD    server/storage/mvcc/watchable_store.go: syncWatchers.
@@ -109,8 +109,8 @@ extension WatchHub {
         guard scan.largeRevision == nil else { return .unfinished }
 
         // The slice is done, so requeue its streams. The one that was first goes last, which lets another stream decide
-        // where the next slice starts. Watchers rotate within their stream too, so every unsynced watcher eventually
-        // gets to start a slice and none of them starves.
+        // where the next slice starts. Watchers rotate within their stream too, so one that's far behind can't keep
+        // every slice for itself.
         for stream in scan.streams.dropFirst() { requeue(stream) }
         if let first = scan.streams.first { requeue(first) }
         scan.readers = []
@@ -223,7 +223,8 @@ extension WatchHub {
                 guard budget.spent - spentBefore >= limit || budget.isOutOfTime else { continue }
 
                 // The rare case: this revision is too large or too slow to read in one go. We can't send part of it, so
-                // discard its events. The slice ends just before it or, if it came first, continues piece by piece.
+                // discard its events and end the slice just before it. If it was the slice's first revision, the next
+                // calls reread it piece by piece.
                 batch.matches.removeSubrange(earlierMatches...)
                 return isFirstRevision ? .tooLarge(revision) : .before(revision)
             }
@@ -319,7 +320,7 @@ extension WatchHub {
         }
     }
 
-    /// Ends the slice for a reader that has received everything before `next`.
+    /// Takes a watcher that has everything before `next` out of its list, and makes it synced or unsynced.
     mutating func leaveScan(_ row: WatcherRow, next: Revision) {
         leaveList(row)
 

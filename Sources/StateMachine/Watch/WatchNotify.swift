@@ -40,7 +40,7 @@ extension WatchHub {
             skip(to: revision)
         }
 
-        // If no watcher is synced, there's no need to read the new revisions.
+        // If there are no watchers, or they're all unsynced, there's no need to read the new revisions.
         if counts.watchers == counts.unsynced { notified = store.revision }
         guard notified < store.revision else { return .finished }
         var batch = self.batch.take()

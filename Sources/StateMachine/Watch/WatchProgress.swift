@@ -58,7 +58,7 @@ extension WatchHub {
     private func isUpToDate(_ watcher: Watcher) -> Bool {
         // Being synced isn't enough. Suppose a client watches from revision 50 while the store is at 40. Reporting 40
         // would make it resume at 41 after a reconnect and get events it never asked for. So we report nothing before
-        // the start revision, like etcd since 3.5.8.
+        // the start revision, like etcd since 3.5.22.
         watcher.state == .synced && !(watcher.options.contains(.startsInFuture) && watcher.next > notified)
     }
 

@@ -85,7 +85,7 @@ extension WatchHub {
         //
         //     start 0 ("from now on")   synced, next 41
         //     start 50                  synced, next 50: it has missed nothing, and `notify` skips it until then
-        //     start 30                  unsynced, next 30: `catchUp` replays 30 to 40, or cancels it if 30 is compacted
+        //     start 30                  unsynced, next 30: `catchUp` replays 30 to 40, unless we've compacted past 30
         //
         // "Now" is the store's revision, which we just put in the header. `notified` may still be at 38, and starting
         // from there would send the client writes from before its watch.

@@ -15,8 +15,8 @@
 //
 // RULES    BoltFile-V1  Pages freed by transactions newer than a pinned version aren't reused until it's unpinned.
 //          BoltFile-V2  The caller must keep the file mapped for as long as any version is in use.
-// COST     A pin is just one small array element. But freed pages can't be reused while it's held, so the file may
-//          grow.
+// COST     A pin is just one small array element. But the file may grow while it's held, because the pages that later
+//          transactions free can't be reused.
 // READ NEXT  Defragmentation.swift: shrinking the file.
 
 package import Bytes

@@ -159,8 +159,8 @@ extension DataDirectory {
     ///     step                                          what startup does if we crash after it
     ///     1 fsync the received database and rename      uses the old log and the old database
     ///       it to N.snap.db
-    ///     2 write N.snap and its WAL record             finds a log that starts at N and an older database, so it
-    ///       (LogWriter.swift)                           continues with step 3
+    ///     2 write and fsync N.snap, its WAL record      finds a log that starts at N and an older database, so it
+    ///       and the commit index (LogWriter.swift)      continues with step 3
     ///     3 rename N.snap.db to db                      uses the new log and the new database
     ///
     /// If step 3 came before step 2, a crash could leave the database ahead of the WAL, and the member couldn't start.

@@ -36,9 +36,9 @@ package struct DatabaseFile<Store: Disk> {
     /// page header, but zeros inside a value can only be detected by comparing hashes between members.
     package let mapping: Store.File.Mapping
 
-    /// Opens the file, creating it if necessary. While open, it can grow to `reservation` bytes, or to twice its size
-    /// if it's already that large. Returns a failure if another process holds the lock, so the caller can decide
-    /// whether to wait and retry.
+    /// Opens the file, creating it if necessary. While open, it can grow to `reservation` bytes. A file that has
+    /// already reached that size can double. Returns a failure if another process holds the lock, so the caller can
+    /// decide whether to wait and retry.
     package static func open(
         _ path: String, on disk: Store, pageSize: Int = 4096, reserving reservation: Int
     ) throws(DiskError) -> Result<DatabaseFile, DatabaseInUse> {
@@ -108,8 +108,8 @@ package struct DatabaseInUse: Error, Hashable, Sendable, CustomStringConvertible
 /// The steps of a database commit, in order.
 ///
 ///     step                                          what a crash after it leaves
-///     1 grow the file, or shrink it if its last     the previous commit
-///       pages are free (BoltFile/Commit.swift)
+///     1 grow the file if needed, or shrink it       the previous commit
+///       when defragmenting (BoltFile/Commit.swift)
 ///     2 write the changed pages to free space       the previous commit
 ///     3 fsync                                       the previous commit
 ///     4 write the meta page that points to them     the previous commit or this one, complete either way

@@ -181,7 +181,8 @@ package struct LogWriter<Store: Disk>: ~Copyable {
     }
 
     /// Step 5: deletes files that a restart no longer needs, and returns their names. Keeps at least the newest `logs`
-    /// WAL segments and `snapshots` snapshot files. `applied` is the applied index of the database on disk.
+    /// WAL segments and `snapshots` snapshot files, where 0 means all of them. `applied` is the applied index of the
+    /// database on disk.
     package func purge(keepingLogs logs: Int, snapshots: Int, applied: LogIndex) throws(DiskError) -> [String] {
         let disk = directory.disk
         let snapDirectory = directory.snapshotDirectory

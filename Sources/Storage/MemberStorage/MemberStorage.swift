@@ -14,7 +14,8 @@
 //     member/snap/*.snap.db  databases received from a leader                   DataDirectory
 //
 // Writing to the WAL takes five steps. Until step 3 completes, the member holds back any message that depends on the
-// write, such as a vote or an acknowledgment to the leader. A client only gets its response once a quorum has fsynced.
+// write, such as a vote or an acknowledgment to the leader. A client's write only succeeds once a quorum has fsynced
+// it.
 //
 //     step                                          what a crash after it leaves
 //     write   1 write and fsync snapshot files      a file the WAL doesn't mention, so it's never used
@@ -23,11 +24,13 @@
 //             4 unlock the WAL segments that a snapshot has made obsolete
 //     purge   5 delete unlocked files               some obsolete files
 //
-// The database may lose whole commits in a crash, but never part of one (`CommitStep`), and the member replays the
-// missing entries from the WAL. Since a member's own snapshot lets it delete the start of the WAL, it only saves one
-// once the database on disk reflects all those entries (Member/Maintenance/PageBatches.swift). A leader's snapshot
-// replaces both the Raft log and the database, and its WAL record decides whether the old or the new state counts after
-// a crash (`DataDirectory.keepDatabase`).
+// The database saves its changes in atomic commits (`CommitStep`), not to be confused with committing a Raft entry. A
+// crash loses the changes since the last durable commit, and the member replays those entries from the WAL.
+//
+// Since a member's own snapshot lets it delete the start of the WAL, it only saves one once the database on disk
+// reflects all those entries (Member/Maintenance/PageBatches.swift). A leader's snapshot replaces both the Raft log and
+// the database, and the WAL decides whether the old or the new state counts after a crash
+// (`DataDirectory.keepDatabase`).
 //
 // The `MemberStorage` type, which holds a member's open files, is in Starting.swift.
 //

@@ -13,6 +13,8 @@
 //     a WAL with no entries or state     a crash interrupted the first start    writes the first entries again
 //     any other WAL                      the member is restarting               reads the newest snapshot, then the WAL
 //
+// In the first two cases the database must be empty too. If it isn't, the WAL has been lost and we refuse to start.
+//
 // SHOWN BY RandomFaultTests, CorruptLogTests, and DirectoryTests with etcd
 
 internal import Backend

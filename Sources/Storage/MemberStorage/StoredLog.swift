@@ -92,8 +92,8 @@ extension DataDirectory {
     ) throws(StorageError) -> StoredLog {
         let owner = try owner(of: contents)
 
-        // Rule out the ways in which two files that each look valid can be wrong together. These are rare, so you can
-        // skip the individual checks on a first read.
+        // The WAL and the database can each look valid and still not match. That's rare, so you can skip the individual
+        // checks on a first read.
         if start.snapshot == nil { try checkHasRestoredKeys(applied, contents, start.recorded) }
         try checkIsNotOldLog(applied, contents)
         try checkHoleWasNotApplied(applied, contents)

@@ -82,9 +82,9 @@ package struct ForcedCluster: Sendable {
         persistentState.entries += entries
         persistentState.hardState.term = term
 
-        // This also commits the entries past the old commit index (41 and 42 in the diagram), which etcd drops. We keep
-        // them because a follower hears of a commit slightly later than the leader, so they may include writes that
-        // were already acknowledged to clients.
+        // This also commits the entries past the old commit index (41 and 42 in the diagram). etcd drops them unless
+        // its database has already applied them. We keep them because a follower hears of a commit slightly later than
+        // the leader, so they may include writes that were already acknowledged to clients.
         persistentState.hardState.commit = last + changes.count
     }
 

@@ -66,9 +66,9 @@ struct MemberChanges {
             id: Bootstrap.memberID(unique: numbers.next()), peerURLs: urls.map(\.description),
             isLearner: request.isLearner)
 
-        // Try the change on a copy of the membership to enforce `--max-learners` before proposing. Members with
-        // different limits would disagree on whether to accept the entry. We run the full validation so that a peer URL
-        // that's already in use takes precedence, as in etcd. That error is reported when the entry is applied.
+        // Enforce `--max-learners` before proposing, since members with different limits would disagree on whether to
+        // accept the entry. We try the change on a copy of the membership instead of just counting learners, so that a
+        // duplicate peer URL takes precedence, as in etcd. That error is reported when the entry is applied.
         var members = members
         let change = ConfChange(type: peer.isLearner ? .addLearnerNode : .addNode, nodeID: peer.id, context: peer.json)
         if case .failure(.tooManyLearners) = members.apply(change) { return .failure(.tooManyLearners) }
@@ -107,8 +107,9 @@ struct MemberChanges {
             return .failure(.notEnoughStartedMembers)
         }
 
-        // Removing a voter that's down can't hurt, since just as many are running afterward. Removing a live one must
-        // leave a connected majority. With three voters and one down, it would leave one running out of two.
+        // If we aren't connected to the voter, assume it's down, so removing it leaves just as many running. Removing a
+        // live voter must leave a connected majority. With three voters and one down, we refuse, because only one of
+        // the remaining two would be running.
         guard member == id || raft.connectedSince[member] != nil else { return .success(change) }
         let voters = members.voters
         let connected = voters.count { $0 == id || raft.connectedSince[$0] != nil }

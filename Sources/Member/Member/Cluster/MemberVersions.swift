@@ -16,7 +16,8 @@
 // replay. So after a version change, the member saves a snapshot and drops those entries. That keeps them from new
 // followers, and from an etcd binary that takes over the data directory.
 //
-// RULES    Member-V1  without `--cluster-version`, a member never announces a version its cluster hasn't had.
+// RULES    Member-V1  without `--cluster-version`, a member never announces a version its cluster hasn't had. The
+//              exceptions are before it knows the cluster version, and in a 3.4 cluster, where it announces 3.5.
 //          Member-V2  once a member reports a storage version, that version of etcd can start from its data directory.
 // READ NEXT  Downgrades.swift
 // SHOWN BY   VersionTests, RandomFaultTests
@@ -86,8 +87,8 @@ package struct Versions: Sendable {
         let highest = ClusterVersion.supported.upperBound
         guard let highestSeen else {
             // We don't know the cluster version yet. Unless the operator chose one, an initial member that has seen no
-            // sign of older peers announces the highest version. Any other member announces the lowest, which is safe
-            // because it can't trigger an upgrade.
+            // sign of older peers announces the highest supported version. Any other member plays it safe and announces
+            // the lowest, 3.5, so the leader can't raise the cluster version past that.
             return Release(setting ?? (isMember && !hasV2Entries ? highest : lowest))
         }
 
@@ -147,10 +148,10 @@ package struct Versions: Sendable {
         isMember = true
         guard let version = members.version?.decided else { return }
 
-        // The first current version overrides what we read at startup, because a database restored from a backup holds
-        // another cluster's version. After that, `highestSeen` only rises: as in etcd, a running member keeps its
-        // version. A downgrade therefore lowers only the cluster version, and canceling it undoes that as long as no
-        // member has been restarted (Downgrades.swift).
+        // The first time we get here, discard the version we read at startup, because a database restored from a backup
+        // holds another cluster's version. After that, `highestSeen` only rises: as in etcd, a running member never
+        // goes back to a lower version. A downgrade therefore lowers only the cluster version, and canceling it undoes
+        // that as long as no member has been restarted (Downgrades.swift).
         highestSeen = cluster == nil ? version : max(version, highestSeen ?? version)
         cluster = version
 

@@ -150,8 +150,9 @@ struct Publishing {
             return nil
         }
 
-        // Keep polling until the cluster has a version. After that, unless it's being downgraded, the version can only
-        // rise to the lowest of any member. So there's no point in asking unless the leader's own version is higher.
+        // Keep polling until the cluster has a version other than the 3.0 placeholder. After that, outside a downgrade,
+        // it only changes when every member announces a higher one. So there's no point in asking unless the leader
+        // itself does.
         guard let version = shared.state.membership.version?.decided else { return Self.versionMilliseconds }
         guard let target = shared.versions.downgrade else {
             return shared.versions.announced.version > version ? Self.versionMilliseconds : nil

@@ -7,7 +7,7 @@
 //            <-- TTL 10 ----------          <-- 200, TTL 10 --            or 404 if there's no such lease
 //
 // These calls don't go through the Raft log, so they need their own protection against a stale leader, one that has
-// been replaced without knowing it. How much depends on the response:
+// been replaced without knowing it. The check depends on the response:
 //
 //     a successful keepalive          a quorum must have confirmed the leader within the last election timeout
 //     TimeToLive, "no such lease"     a quorum must confirm it after the call arrives (ReadIndex, Raft/Reads.swift)
@@ -107,7 +107,7 @@ extension Member {
     mutating func serve(_ call: inout LeaseCall, _ state: AppliedLeases, into output: inout Output) throws(APIError)
         -> LeaseCall.Outcome
     {
-        // Keep pushing back a keepalive's timeout during a background job (Job.swift), because dropping the call would
+        // Keep pushing back a keepalive's timeout during a background job (Job.swift), because dropping the call could
         // let its lease expire. A token whose login isn't committed may be forged, so it gets no extension.
         if call.kind == .renewal, isBusyWithJob, !call.awaitsLogin(after: committed) {
             call.deadline = now + options.requestMilliseconds
@@ -145,8 +145,8 @@ extension Member {
     {
         guard let credentials = call.credentials else { return nil }
 
-        // Users and keys belong to the serving half, so they're unavailable during a job. A forwarded keepalive doesn't
-        // need them, because the follower has done the check.
+        // Users and keys belong to the serving half, which owns the state machine and is unavailable during a job. A
+        // forwarded keepalive doesn't need them, because the follower has done the check.
         let wasChecked = call.isForwarded && call.kind == .renewal
         if state.authRevision != nil, !wasChecked {
             guard !isBusyWithJob else { return .job }
@@ -189,9 +189,9 @@ extension Member {
         var wait: LeaseQueue.Wait?
         if let lease { wait = lessor.expiry.renew(call.lease, lease, at: now, applied: state.applied) }
 
-        // Most keepalives skip the read barrier, unless that optimization is turned off. But an unknown lease may have
-        // been granted by an unapplied entry or a newer leader, and "no such lease" would make the client give it up.
-        // And if a revocation is committed, a follower may already have told a client that the lease is gone.
+        // With `renewsBeforeApplying`, a keepalive only needs a linearizable read in two cases. An unknown lease may
+        // have been granted by an unapplied entry or a newer leader, and "no such lease" would make the client give it
+        // up. And if a revocation is committed, a follower may already have told a client that the lease is gone.
         if lease == nil || lessor.expiry.mayBeRevoked(call.lease, consensus.status) || !options.renewsBeforeApplying {
             wait = readBarrier(for: &call, state, into: &output) ?? wait
         }

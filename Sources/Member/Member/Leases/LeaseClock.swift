@@ -101,7 +101,7 @@ struct LeaseClock {
         } ?? false
     }
 
-    /// Returns when a lease expires, which may be in the past, or nil if it isn't being timed.
+    /// Returns a lease's deadline, which may be in the past, or nil if it isn't being timed.
     func deadline(of lease: LeaseID) -> Int64? { times[lease]?.deadline }
 
     // MARK: Expiry

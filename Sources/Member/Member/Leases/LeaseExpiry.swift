@@ -224,9 +224,10 @@ struct LeaseExpiry {
     ) {
         guard isRunning(for: consensus.status), clock.hasExpired(at: consensus.now, &budget) else { return }
 
-        // Suppose this leader was paused for a minute and another was elected. When it resumes, the leases have expired
-        // by its clock, although their clients have been renewing them at the new leader. So it first checks that a
-        // quorum has confirmed its leadership recently. It also needs to know about every committed revocation.
+        // Suppose this leader was paused for a minute and another was elected. When the old one resumes, the leases
+        // have expired by its clock, although their clients have been renewing them at the new leader. So it first
+        // checks that a quorum has confirmed its leadership recently, as etcd has done since 3.5.13 (issue 15247). The
+        // next step also needs `searchRevocations` to have caught up.
         guard consensus.hasRecentQuorum(into: &output), searched >= consensus.status.committed else { return }
 
         // Spare a lease if a keepalive that arrived in time is still waiting (Member-L3). Also spare it if a client's
@@ -237,8 +238,8 @@ struct LeaseExpiry {
         }
 
         // The leader may have been deposed even so. That's safe because the revocations only go into its own log, in
-        // its own term (Member-L2), where they can't commit unless a quorum accepts them. They're never forwarded to
-        // another leader or saved for a later term. etcd did forward them before 3.5.13 (issue 15247).
+        // its own term (Member-L2), where they can't commit unless a quorum accepts them. Unlike a client's proposals,
+        // they're never forwarded to another leader. Nor are they saved for a later term.
         revoke(expired, state, &consensus, into: &output)
     }
 

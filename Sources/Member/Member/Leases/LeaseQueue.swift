@@ -11,7 +11,7 @@
 //     turn                                 as soon as the lessor has budget, its work limit per event loop iteration
 //     election, leaseTakeover, quorum,     when something changes that might unblock it, or after at most 50 ms.
 //     apply, login, revocation, job,       These are the "blocked" calls, and they're all retried together
-//     retry
+//     checkpoint, retry
 //     connection                           when a connection to the leader is free. Keepalives and TimeToLive
 //                                          requests get 32 each, and keepalives get more on a high-latency link
 //     leaderResponse                       when the leader responds or forwarding fails. A keepalive also resumes
@@ -46,7 +46,7 @@ struct LeaseQueue {
         case checkpoint
         /// The serving half is busy with a background job, or with the inputs that queued up during one.
         case job
-        /// Forwarding to the leader failed, and will be retried after a delay.
+        /// Forwarding to the leader failed, so the call waits for the next round of retries.
         case retry
         /// The call needs a free connection to the leader. A leader that's busy with a job answers keepalives but holds
         /// on to TimeToLive requests, so keepalives have a separate pool that those can't exhaust.
@@ -227,8 +227,8 @@ struct LeaseQueue {
         guard let (sentAt, others) = forRenewals.inFlight[id] else { return }
 
         // Estimate the round-trip time from the fastest response in each quarter of a second. We skip keepalives that
-        // were sent behind a crowd of others. On a saturated link, their latency would make us open more connections,
-        // which would raise the latency even further.
+        // were sent with 32 or more others in flight. On a saturated link, their latency would make us open more
+        // connections, which would raise the latency even further.
         if others < ConnectionPool.minimum {
             fastest.latency = min(fastest.latency, now - sentAt)
             if now >= fastest.until { (roundTrip, fastest) = (fastest.latency, (now - sentAt, now + 250)) }

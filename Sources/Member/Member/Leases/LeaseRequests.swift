@@ -4,7 +4,7 @@
 // machine. It does the following for each kind of request:
 //
 //     LeaseGrant, LeaseRevoke         proposes a log entry, as for any write, and reports the result to the lessor
-//     LeaseKeepAlive                  checks that the user may write every key attached to the lease
+//     LeaseKeepAlive                  with auth enabled, checks that the user may write all of the lease's keys
 //     LeaseTimeToLive, LeaseLeases    builds the response, a piece at a time if it's large (LeaseLists.swift)
 //
 // Only grants and revocations start here. The lessor drives the rest (LeaseCalls.swift), and calls into this file when

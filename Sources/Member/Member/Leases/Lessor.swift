@@ -9,16 +9,17 @@
 //
 // Most requests can wait while the serving half, which owns the data, runs an expensive write as a background job
 // (Job.swift). A keepalive shouldn't, or one client could lose its lock because another deleted a million keys. So the
-// lessor belongs to neither half. It stays on the event loop, and during a job it works from a copy of the lease state:
+// lessor is separate from both the serving half and the consensus half, which runs Raft. It stays on the event loop,
+// and during a job it works from a copy of the lease state:
 //
 //     clients --- keepalives ---> Lessor --- revocations, "am I still the leader?" ---> ConsensusHalf (Raft)
 //                                   |
 //                                   +------- looks up leases, users and keys ---------> ServingHalf
 //
 // That copy isn't always enough. TimeToLive and list requests wait for the job. So does a keepalive that needs a
-// permission check, or that depends on an unapplied grant, revocation or checkpoint. If it's waiting at the leader, its
-// lease is safe. But a follower checks permissions before it forwards a keepalive, so with auth enabled, a long job on
-// a follower can cause a lease to expire.
+// permission check, or that depends on an unapplied grant, revocation or checkpoint. If it reached the leader in time,
+// its lease is safe while it waits there. But a follower checks permissions before it forwards a keepalive, so with
+// auth enabled, a long job on a follower can cause a lease to expire.
 //
 // RULES    Member-L1  a lease never expires less than one TTL after its last acknowledged keepalive was sent.
 //          Member-L2  expiry revocations and checkpoints enter the Raft log only through the leader that timed them.

@@ -30,7 +30,7 @@ extension Member {
     package enum Retention: Hashable, Sendable {
         /// Auto-compaction is off.
         case everything
-        /// Keep the revisions written in the last this many milliseconds.
+        /// Keep this many milliseconds of history.
         case period(Int64)
         /// Keep this many of the latest revisions.
         case revisions(Int64)

@@ -4,13 +4,14 @@
 // applying it only records the revision before which history is no longer needed. The store does the deleting later, in
 // slices (bounded pieces of work), at most one per turn of the event loop. This file decides when they run.
 //
-// Slices compete with writes, so they're rate limited. The first 32 run back to back, which gets a small compaction
-// done quickly. After that, as long as clients are writing, we run one slice every 10 ms, which costs writes less than
-// a tenth of their speed. A client that reads a response slowly can also hold up a compaction for a while
+// Slices compete with writes, so they're rate limited. The first 32 or so run back to back, which gets a small
+// compaction done quickly. After that, as long as clients are writing, we normally run one slice every 10 ms, which
+// slows writes by less than a tenth. A client that reads a response slowly can also hold up a compaction for a while
 // (LongReads.swift).
 //
-// The client normally gets its response as soon as the entry is applied. If it sets `physical`, it waits until the old
-// revisions are gone from the file, that is, until the page batch with the last deletion is on disk.
+// The client normally gets its response as soon as the entry is applied. If it sets `physical`, it waits until the page
+// batch with the last deletion is on disk (PageBatches.swift). Even then, the old bytes can linger in free pages until
+// those are reused or the file is defragmented.
 //
 // READ NEXT  Quota.swift
 
@@ -23,7 +24,7 @@ import StateMachine
 import Trace
 import Work
 
-/// A compaction whose client waits until the history is removed from the database file.
+/// A compaction whose client waits until all of its deletions are durable.
 struct PhysicalCompaction {
     /// The response, encoded when the compaction was applied.
     let reply: ByteSlice

@@ -127,8 +127,8 @@ struct CorruptionChecker {
             proposals.queueOwnCommand(AlarmCalls.command(.activate, .corrupt, of: member), &shared)
         }
 
-        // If a compaction check found nothing but had to leave a member out, that member may just not have reached this
-        // compaction yet. Try the one before it, going back until everyone is covered or the leader runs out of hashes.
+        // If a compaction check found nothing but had to leave a member out, that member may just be behind. Try the
+        // previous compaction, going back until everyone is covered or the leader runs out of hashes.
         if suspects.isEmpty, hashes.count < count, shared.state.store.compactionHashes.contains(own) {
             compareCompaction(before: own.revision, shared, into: &output)
         }

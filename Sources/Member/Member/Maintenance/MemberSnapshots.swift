@@ -81,7 +81,7 @@ struct MemberSnapshots {
         stored = max(stored, index)
         if shared.versions.noteSnapshot(at: index) { output.effects.append(.membership) }
 
-        // Recovery no longer needs the WAL up to the snapshot. In memory, though, we hold on to `keptEntries` entries
+        // Recovery no longer needs the WAL up to the snapshot. In memory, though, we keep up to `keptEntries` entries
         // before it, so a follower that's only slightly behind can catch up without being sent the whole database.
         let kept = UInt64(shared.options.keptEntries)
         compactable = max(compactable, LogIndex(rawValue: index.rawValue > kept ? index.rawValue - kept : 1))
@@ -90,9 +90,10 @@ struct MemberSnapshots {
 
     /// The index of the last entry that can be dropped from memory.
     private func lastToCompact(_ shared: borrowing SharedState) -> LogIndex {
-        // Normally we go as far as allowed, stopping short of entries a follower needs to catch up. The exception is
-        // outdated entries, which would crash etcd after a version change (MemberVersions.swift). Those go as soon as a
-        // stored snapshot covers them, even if a follower then needs a snapshot. Unapplied entries always stay.
+        // Normally we go up to `compactable`, stopping short of entries a follower needs to catch up. The exception is
+        // outdated entries, which would crash etcd at the cluster version or the next one (MemberVersions.swift). Those
+        // go as soon as a stored snapshot covers them, even if a follower then needs a snapshot. Unapplied entries
+        // always stay.
         min(max(min(compactable, limit ?? compactable), min(shared.versions.lastOutdated, stored)), shared.applied)
     }
 
@@ -131,7 +132,7 @@ struct MemberSnapshots {
     ) -> LogIndex? {
         // Writes continue while a snapshot is transferred and restored, and the follower needs all of them afterwards.
         // If the leader dropped them when the transfer ended, the follower could receive one snapshot after another and
-        // never catch up. So the one that's furthest behind sets the limit.
+        // never catch up. If several followers are catching up, the one that's furthest behind sets the limit.
         var limit: LogIndex?
         for (member, index) in consensus.followersCatchingUp {
             // A slow follower mustn't exhaust the leader's memory, though. If it needs the entire log and the log has

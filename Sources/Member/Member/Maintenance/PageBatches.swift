@@ -2,7 +2,8 @@
 //
 // The WAL already makes writes durable, so the database file can afford to lag behind. Dirty pages collect in memory
 // and are committed in batches, every 100 ms or sooner if there are many changes (Backend.swift). Each batch is one
-// numbered backend transaction, which the shell (the I/O code around the member) writes and fsyncs.
+// numbered backend transaction. Committing it happens in memory and has nothing to do with a Raft commit. The batch is
+// then in flight until the shell (the I/O code around the member) has written and fsynced it.
 //
 // Some operations do need a file that contains everything applied so far:
 //
@@ -11,12 +12,12 @@
 //     whole-file hash            likewise                                            ReadKinds.swift
 //     snapshot for a follower    likewise, and the file must match the snapshot      MemberSnapshots.swift
 //     local snapshot             the WAL up to its index will be deleted             MemberSnapshots.swift
-//     physical compaction        the deleted history must be gone from the disk      the client gets its response
-//     defragmentation            vacated pages are only free after a commit          Defragmenting.swift
+//     physical compaction        the deletions must be on disk                       the client gets its response
+//     defragmentation            moves must be on disk before old pages are reused   Defragmenting.swift
 //     shutdown                   saves reapplying the entries at the next startup    `isClosed`
 //
-// They share one queue, except for shutdown, which just sets a flag. A waiting operation forces a commit at the end of
-// the turn (the current event loop iteration), and resumes when that transaction is durable.
+// They share one queue, except for shutdown, which just sets a flag. A waiting operation forces a commit, normally at
+// the end of the same turn (event loop iteration), and resumes when that transaction is durable.
 //
 // IN ETCD    server/storage/backend/batch_tx.go: batchTx.
 // READ NEXT  PinnedVersions.swift
@@ -193,10 +194,10 @@ struct PageBatches {
 
     /// Hands the shell, in order, the held batches whose entries are all durable in this member's WAL.
     mutating func release(upTo durableEntry: LogIndex, into output: inout Output) {
-        // An entry is committed once a quorum has it on disk, and that quorum needn't include this member. So we might
-        // apply entry 10 while our own WAL is only fsynced up to 9. If the batch reached the disk first and we crashed,
-        // we'd restart with an applied index past the end of our log. The database on disk must never contain an entry
-        // that the WAL on disk lacks (Member-M6).
+        // Raft can commit an entry once a quorum has it on disk, and that quorum needn't include this member. So we
+        // might apply entry 10 while our own WAL is only fsynced up to 9. If the batch reached the disk first and we
+        // crashed, we'd restart with an applied index past the end of our log. The database on disk must never contain
+        // an entry that the WAL on disk lacks (Member-M6).
         while let first = held.first, first.last <= durableEntry {
             output.effects.append(.pages(held.removeFirst().batch))
         }

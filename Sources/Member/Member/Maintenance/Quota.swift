@@ -16,8 +16,8 @@
 //
 // Compaction frees pages but doesn't shrink the file, so a mostly empty database can stay "full" until an operator
 // defragments it and clears the alarm. With `quotaCountsPagesInUse` (--experimental-quota-counts-pages-in-use), free
-// pages don't count, because new data will reuse them. A compaction is then all it takes, and the alarm is cleared
-// automatically.
+// pages don't count, because new data will reuse them. If a compaction leaves a tenth of the quota available, the alarm
+// is then cleared automatically.
 //
 // COST       An addition and a comparison before a put is proposed, and one branch when it's applied.
 // IN ETCD    server/storage/quota.go: BackendQuota.
@@ -120,13 +120,14 @@ struct Quota {
     /// test a flag.
     mutating func noteFileSize(_ shared: borrowing SharedState) { isExceeded = !Self.hasSpace(for: 0, shared) }
 
-    /// Call this after applying a write. Proposes a NOSPACE alarm if this member's database is over its quota.
+    /// Call this after a put or transaction succeeds. Proposes a NOSPACE alarm if it contained a put and this member's
+    /// database was over its quota at the last page batch.
     mutating func check(after command: Command, _ proposals: inout Proposals, _ shared: inout SharedState)
         throws(StopReason)
     {
         // A write that fit on the member that proposed it may not fit here, since file sizes and quotas can differ.
         // This member still has to apply it, or its data would diverge from the others'. All it can do is raise the
-        // alarm, which stops later writes on every member at the same log index. (etcd also applies such a write, but
+        // alarm, which stops later puts on every member at the same log index. (etcd also applies such a write, but
         // returns an error for it.)
         guard isExceeded else { return }
 

@@ -216,7 +216,7 @@ struct LinearizableReads {
 
     /// Fails the oldest batch in flight and has the others retry right away. Returns false if nothing is in flight.
     ///
-    /// This happens on a timeout, and also when the leader changes. etcd clients expect that error and will retry.
+    /// Called on a timeout or a leader change. etcd fails its reads in both cases too, so clients know to retry.
     mutating func fail(_ error: APIError) -> Bool {
         guard !requested.isEmpty else { return false }
         let request = requested.removeFirst()

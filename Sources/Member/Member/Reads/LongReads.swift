@@ -11,8 +11,7 @@
 //
 // An unfinished read ties up two resources, so we limit both. One is memory: if all reads together use too much, some
 // of them fail with `too many requests` (see `freeMemory`). The other is history: compaction can't delete revisions
-// that a read still needs, and the database file grows in the meantime. So we abort a response, and the client has to
-// retry, when:
+// that a read still needs, and the database file grows in the meantime. So we abort a response when:
 //
 //     the client has read nothing for 70 s (ten request timeouts)
 //     the client has read nothing for 7 s and is blocking a compaction
@@ -218,8 +217,8 @@ struct LongReads {
         for (call, read) in victims where heldBytes > limit - limit / 8 {
             end(call.id, &shared)
 
-            // A write has already been applied by now. `too many requests` would tell the client that it wasn't, and a
-            // retry would apply it twice. A timeout says that the outcome is unknown.
+            // If this is the response to a write, the write has already been applied. `too many requests` would tell
+            // the client that it wasn't, and a retry would apply it twice. A timeout says that the outcome is unknown.
             shared.reject(call, read.operation.isWrite ? .timeout : .tooManyRequests, into: &output)
         }
     }
@@ -273,7 +272,8 @@ struct LongReads {
         read.operation.end(&shared)
     }
 
-    /// Aborts every read. Call it when a leader's snapshot replaces the database they were reading.
+    /// Aborts every read, including unfinished responses to writes. Call it when a leader's snapshot replaces the
+    /// database.
     mutating func endAll(_ shared: inout SharedState, into output: inout Output) {
         for (call, _) in sortedReads(shared) {
             end(call.id, &shared)

@@ -2,7 +2,8 @@
 //
 // When auth is enabled, the member has to work out who sent each request and whether they're allowed to. The shell (the
 // I/O code that drives the member) passes in the client's credentials, and `Admission` checks them before the request
-// is even decoded. The call table in EtcdAPI gives each call one of five permission levels:
+// is even decoded. (Keepalives and lease queries have their own check, in LeaseRequests.swift.) The call table in
+// EtcdAPI gives each call one of five permission levels:
 //
 //     anyone    no login needed: Authenticate, health checks, and AuthStatus in a 3.7 cluster
 //     user      any logged-in user: MemberList, Status, ...
@@ -11,8 +12,8 @@
 //     root      users with the root role: everything else
 //
 // Checking on arrival isn't enough, because permissions can change while a request waits. So we check a read at the
-// moment it picks the state it will see, and a write when it's applied. A transaction that writes is also checked
-// before it's proposed, because etcd's members disagree about one that contains a forbidden read
+// moment it picks the state it will see, and a change to keys, users or roles when it's applied. A transaction that
+// writes is also checked before it's proposed, because etcd's members disagree about one that contains a forbidden read
 // (StateMachine/AuthRules.swift).
 //
 // RULES    Member-C1  while auth is enabled, every request's `Identity` comes from its credentials.

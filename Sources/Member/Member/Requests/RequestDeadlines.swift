@@ -56,9 +56,9 @@ extension WaitingRequests.Request {
             return .timeoutLeaderFail
         }
 
-        // Otherwise, see whether the network is to blame. To get an entry committed, a leader has to reach a quorum
-        // (counting itself), and a follower has to reach the leader. A connection only counts if it has been up the
-        // whole time, because messages can be lost during a reconnect.
+        // Otherwise, see whether the network is to blame. A follower has to reach the leader, and a leader has to reach
+        // a majority, itself included. (Like etcd, we count learners here, although they aren't part of the quorum.) A
+        // connection only counts if it has been up the whole time, because messages can be lost during a reconnect.
         let stayedConnected: Bool
         switch raft.leader {
         case .none: return .timeout

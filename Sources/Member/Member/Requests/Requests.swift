@@ -12,7 +12,7 @@
 // as it would from etcd, so errors take precedence in etcd's order:
 //
 //     1  Is the cluster version known, so we can tell what all members support?   not capable
-//     2  Is this a voting member? A learner's data may be stale.                  not supported for learner
+//     2  Is this a voting member, or a call that a learner may serve?             not supported for learner
 //     3  Is there room in the database? (Quota.swift)                             database space exceeded
 //     4  Is the request valid?                                                    key is not provided, ...
 //     5  Is the applied index keeping up with the commit index?                   too many requests
@@ -270,7 +270,7 @@ extension ServingHalf {
         try serveRead(method, message, call, because: .none, into: &output)
     }
 
-    /// Serves the waiting reads whose ReadIndex this member has now applied.
+    /// Serves the waiting reads whose ReadIndex this member has now applied, as far as its work budget allows.
     mutating func serveDueReads(into output: inout Output) {
         let before = shared.trace.cause
         while let (call, read, event) = reads.takeDue(&shared, into: &output) {
@@ -435,8 +435,8 @@ extension ServingHalf {
         // Even a request with no fields has to be valid protobuf. Decoding it as an empty message checks that.
         _ = try StatusRequest(decoding: message)
 
-        // A learner only serves Status and internal HashKV requests. It needs the latter because the leader's
-        // corruption check covers learners too.
+        // Of these calls, a learner only serves Status and internal HashKV requests. It needs the latter because the
+        // leader's corruption check covers learners too.
         if let error = shared.rejection(isSerializable: method == .status || method == .hashKV && isInternal) {
             return shared.reject(call, error, into: &output)
         }

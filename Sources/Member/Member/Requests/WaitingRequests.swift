@@ -3,7 +3,7 @@
 // Most requests have to wait for something: their log entry, a leader, a batch of database pages, or the next slice
 // (bounded piece) of their own work. Meanwhile their client can disconnect at any time, and some can time out. To
 // handle that in one place, we keep them all in one table. The exceptions are the lease calls that have to keep going
-// during a background job (LeaseQueue.swift).
+// during a background job (LeaseQueue.swift), and requests that are still queued behind a job (Inbox.swift).
 //
 //     slot    request   since    waiting for          one component's queue
 //     1       #7001     10 ms    its entry
@@ -124,8 +124,8 @@ struct WaitingRequests {
             count += 1
         }
 
-        // Every request has the same timeout (RequestDeadlines.swift), so the one we add last also expires last.
-        // Appending keeps the list sorted by deadline, with no need for a priority queue.
+        // Every request on the deadline list has the same timeout (RequestDeadlines.swift), so the one we add last also
+        // expires last. Appending keeps the list sorted, with no need for a priority queue.
         if work.hasDeadline { link(slot) }
         slots[slot].request = Request(call: call, since: now, work: work)
     }

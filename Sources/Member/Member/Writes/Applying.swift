@@ -173,8 +173,8 @@ extension ServingHalf {
                 revision: shared.state.store.revision, code: UInt64(error?.code.rawValue ?? 0)),
             because: waiting?.entry.event ?? .none)
 
-        // If nobody's waiting here, discard the response. The entry may still be one that this member proposed for
-        // itself, such as its name and client URLs, in which case it can stop waiting for it.
+        // If no client is waiting here, discard the response. The entry may be one of this member's own announcements,
+        // such as its name and client URLs, so tell `publishing` that it has been applied.
         guard let (call, entry) = waiting else {
             output.bytes.truncate(to: start)
             return publishing.noteApplied(command.number)
@@ -218,8 +218,8 @@ extension ServingHalf {
     {
         if let result { return result.respond(shared.header, into: &output.bytes) }
 
-        // A read-only transaction has no result yet. Its comparisons affect nothing but this response, so the state
-        // machine skipped them on every member. We evaluate them here, like any other read.
+        // A nested transaction goes through the Raft log even if it only reads. In that case it affects nothing but
+        // this response, so the state machine skipped it on every member. We run it here, like any other read.
         guard command.kind == .txn, let txn = try? ReadOnlyTxn(command.body, in: shared.state.store) else {
             return .appended
         }

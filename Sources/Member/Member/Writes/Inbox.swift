@@ -30,7 +30,7 @@ struct Inbox {
     enum Kind {
         /// A client call that arrived at time `since`, and can time out.
         case call(RequestID, since: Int64)
-        /// Any other input. It waits for as long as it takes.
+        /// Any other input, such as a watch stream message or a disk completion. It never times out.
         case other
     }
 
@@ -69,8 +69,8 @@ struct Inbox {
 
     var isEmpty: Bool { inputs.isEmpty }
 
-    /// Whether to reject further client messages. Other inputs are always accepted. They follow up on something the
-    /// member has already started, which limits how many there can be.
+    /// Whether to reject further calls and watch messages from this connection. The remaining inputs are always
+    /// accepted. They follow up on something the member has already started, which limits how many there can be.
     func isFull(_ options: Member.Options, for connection: ClientConnection) -> Bool {
         inputs.count >= connection.limit(options.waitingRequests) || byteCount >= connection.limit(64 << 20)
     }
@@ -103,8 +103,8 @@ struct Inbox {
         requestsBeforeJob = requests
     }
 
-    /// Records the end of the job, and returns which of the serving half's requests were rejected during it. Any
-    /// others, even overdue ones, are its own responsibility again.
+    /// Records the end of the job, and returns which of the serving half's requests were rejected during it. The
+    /// serving half goes back to timing out the rest, including any that are already overdue.
     mutating func jobFinished() -> [RequestID] {
         jobStartedAt = nil
         summary = nil
@@ -120,8 +120,8 @@ struct Inbox {
         return times.compactMap(\.self).min().map { $0 + options.requestMilliseconds }
     }
 
-    /// Rejects calls that have timed out. If there are many, it only handles some and `nextDeadline` asks for another
-    /// call right away.
+    /// Rejects calls that have timed out. If there are too many to handle at once, `nextDeadline` stays in the past so
+    /// this runs again right away.
     mutating func expire(at now: Int64, _ options: Member.Options, _ trace: Tracer, into output: inout Output) {
         guard jobStartedAt != nil || !calls.isEmpty else { return }
 

@@ -4,8 +4,8 @@
 // requests each can deliver 256 writes at once. Proposing them one by one would be wasteful: a Raft step costs about a
 // microsecond however many entries it carries, and every WAL write is a handoff to another thread.
 //
-// So the member queues the turn's entries and proposes them together at the end. That takes one step, one WAL write and
-// one message to each follower. If this member is a follower, Raft forwards the batch to the leader.
+// So the member queues the turn's entries and proposes them together at the end. That usually takes one step, one WAL
+// write and one message to each follower. If this member is a follower, Raft forwards the batch to the leader.
 //
 //     turn    put a   put b   txn c   get d   put e   | finishTurn
 //     pending [ a     a b     a b c   a b c   a b c e ]----> Raft.propose([a, b, c, e])
@@ -316,7 +316,8 @@ struct Proposals {
         let isAccepted = consensus.propose(consume batch, into: &output)
         if shared.trace.isOn { reportProposed(count, after: last, consensus.status, &shared) }
 
-        // Raft rejects proposals during a leadership transfer, for example. They stay pending for the next leader.
+        // Raft can still reject the batch, for example during a leadership transfer or when it has too much uncommitted
+        // data. The entries stay pending, and we try again next turn.
         guard isAccepted else { return }
 
         // Accepted doesn't mean committed. A forwarded batch can get lost, and a new leader can overwrite the entries.

@@ -93,8 +93,9 @@ final class PeerMessages: PeersDelegate {
     // MARK: From the peers
 
     func peers(_ peers: Peers, received message: Message, as name: MessageName?) {
-        // Drop the message if a new member hasn't finished checking this peer (FirstContact.swift), or if it could lead
-        // us to send entries that the peer's etcd version can't read (PeerVersions.swift). Raft tolerates message loss.
+        // A new member ignores a peer until it has asked that peer whether it's really new or has lost its data
+        // (FirstContact.swift). We also drop a message that could lead us to send entries the peer's etcd version can't
+        // read (PeerVersions.swift). Both are safe, because Raft tolerates message loss.
         if firstContact.ignores(message.from) || versions.refuses(message) { return }
         if message.type == .app { server.v2Service?.count(.receivedAppend) }
         server.enter()
@@ -128,6 +129,8 @@ final class PeerMessages: PeersDelegate {
             server.member.trace.emit(MemberNamed(peer: peer.id, name: peer.name))
         }
     }
+
+    // MARK: Transport events
 
     /// Handles a transport event, such as a lost connection or a finished snapshot transfer.
     func peers(_ peers: Peers, reports report: PeerReport) {

@@ -149,8 +149,8 @@ private final class IncomingDatabase: SnapshotSink {
     func finish(done: @escaping (_ failure: String?) -> Void) {
         file = nil
 
-        // The database must be durable before Raft sees the snapshot message, which happens when we call `done`. Once
-        // the follower records the snapshot in its WAL, its Raft log starts there. If a crash then lost this file, it
+        // Calling `done` passes the snapshot message to Raft, so the database must be durable first. Once the follower
+        // records the snapshot in its WAL, its Raft log starts there. If a crash then lost this file, the follower
         // would have neither the earlier entries nor the state they produced.
         server.disks.keepDatabase(at: path, of: message) { [server, began] failure in
             if failure == nil { server.metrics.receivedDatabases.add(EventLoop.preciseNow &- began) }

@@ -109,7 +109,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
             for _ in 0..<Self.framesPerTurn where loop.admitsInput {
                 // Apply backpressure if more than 1 MiB is waiting to be sent. Otherwise a client that keeps sending
                 // requests but never reads could fill our memory with responses. `exchangeDrained` resumes from here.
-                // Its watchers are throttled separately, just as they are over gRPC (WatchService.swift).
+                // The client's watchers are throttled separately, just as they are over gRPC (WatchService.swift).
                 if hasEnded || connection.outgoingBytes > Self.holdAboveBytes { return }
                 guard let event = try reader.next(from: &input) else { return readMore() }
                 loop.count(input: Cost.request)
@@ -120,8 +120,7 @@ final class GatewaySocket: HTTPReceiver, ExchangeCarrier {
                 }
             }
 
-            // We've had our share of this turn. Let other clients run, and pick up any remaining frames in the next
-            // one.
+            // We've had our share of this turn. Let other clients run, and continue in the next one.
             if !hasEnded { loop.deadlines.arm(nextTurn, after: 0) }
         } catch {
             end(because: error)

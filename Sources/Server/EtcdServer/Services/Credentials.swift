@@ -71,7 +71,7 @@ package final class Authenticator {
 
     // MARK: Identifying the user
 
-    /// Returns a call's credentials. They only matter while auth is enabled, or on a learner.
+    /// Returns a call's credentials. Callers can skip this unless `Member.needsCredentials` is true.
     func credentials(of call: GRPCServerCall) -> Credentials {
         // As in etcd, a request that came through the JSON gateway can authenticate with its `authorization` header,
         // but never with a client certificate. The gateway marks its calls with this metadata.
@@ -90,8 +90,7 @@ package final class Authenticator {
         let text = ByteSlice(copying: token)
         if text == ByteSlice(utf8: ownToken) { return .server }
         switch kind {
-        // A request holds on to its token while it's queued, so reject oversized ones now. Real ones are under 40
-        // bytes.
+        // A queued request holds on to its token, so reject oversized tokens now. Real ones are under 40 bytes.
         case .simple: return text.count <= 100 ? .token(text) : .invalid
         case .signed(let tokens): return tokens.verify(text)
         case .none: return .invalid

@@ -41,7 +41,8 @@ extension RecipeCall {
         proclaim(request.value, by: leader) { [self] in reply(ProclaimResponse(header: $0)) }
     }
 
-    /// Sets the value of the key that `leader` names. Fails the call if that key has been deleted since it campaigned.
+    /// Sets the value of a candidate's key. Fails the call if the key has been deleted since the campaign. This doesn't
+    /// check that the key is at the front of the queue.
     private func proclaim(_ value: ByteSlice, by leader: LeaderKey, then done: @escaping (ResponseHeader?) -> Void) {
         // A put without a lease would detach the key from its current one, and a crashed leader would then lead
         // forever. So if the client didn't name a lease, grant a new one for 60 seconds.
@@ -53,8 +54,9 @@ extension RecipeCall {
             }
         }
 
-        // Write in a transaction that checks the key's create revision. A leader may not know that its lease has
-        // expired, and a plain put would recreate the key if given a live lease, at the back of the queue.
+        // A leader may not know that its key has been deleted, so write in a transaction that checks the key's create
+        // revision. A plain put could recreate the key at the back of the queue, and the client would think it still
+        // led.
         let put = PutRequest(key: leader.key, value: value, lease: leader.lease)
         ask(leader.ifUnchanged(.requestPut(put))) { [self] response in
             if response.succeeded { done(response.header) } else { fail("election: not leader") }

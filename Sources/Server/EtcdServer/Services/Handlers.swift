@@ -2,8 +2,7 @@
 //
 // A short call needs nothing but a request ID (Calls.swift). A stream, a backup or a large reply spans many turns
 // (event loop iterations), so it needs an object to track its progress, and we have to find that object whenever the
-// member or the connection has something for it. Each object registers itself in a table here, and removes itself when
-// its call ends.
+// member has something for it. Each object registers itself in a table here, and is removed by the time its call ends.
 //
 // READ NEXT  LongReplies.swift
 
@@ -19,6 +18,7 @@ package final class Handlers {
     /// Watch streams, keyed by stream ID.
     var watches = GradualDictionary<UInt64, WatchCall>()
     var keepAlives = GradualDictionary<ObjectIdentifier, KeepAliveCall>()
+    /// Backups that are still waiting for the member to pin a version of the database.
     var snapshots: [ObjectIdentifier: SnapshotCall] = [:]
     /// JSON gateway calls, keyed by the `HTTPExchange` of the gRPC call that each one makes.
     var gatewayCalls = GradualDictionary<ObjectIdentifier, GatewayCall>()

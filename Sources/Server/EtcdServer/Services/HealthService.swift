@@ -2,7 +2,8 @@
 //
 // Load balancers call `grpc.health.v1.Health` to decide whether to send a server traffic. Like etcd, we only report on
 // the server as a whole, which goes by the empty service name, and treat any other name as unknown. The server doesn't
-// handle calls until it's ready, so the answer is always "serving", even if the cluster has since lost quorum.
+// handle calls until it's ready, so the answer here is always "serving", even if the cluster has since lost quorum. A
+// learner rejects the call before it gets this far (Services.swift).
 //
 // READ NEXT  ../Pages/ClientPages.swift
 

@@ -3,8 +3,8 @@
 // A lease expires unless it's renewed regularly. A client opens one stream for all its leases and sends a keepalive
 // whenever one is due. We pass each keepalive to the member as a separate request.
 //
-// The member usually responds in the same turn (event loop iteration), but it may have to forward the keepalive to the
-// leader first (Member/Leases/LeaseCalls.swift). Responses for different leases can therefore arrive out of order.
+// The leader usually responds in the same turn (event loop iteration), but a follower has to forward each keepalive to
+// the leader (Member/Leases/LeaseCalls.swift). Responses for different leases can therefore arrive out of order.
 //
 // READ NEXT  RecipeCall.swift
 

@@ -23,9 +23,9 @@ extension RecipeCall {
             waitUntilFirst(own) { [self] hasWaited in
                 guard hasWaited else { return reply(LockResponse(header: header, key: own.key)) }
 
-                // We were only watching the keys ahead of the client's. Its own lease may have expired in the meantime,
-                // in which case the client behind it also finds nobody ahead. Check that the key still exists, or we'd
-                // grant the lock to both.
+                // We were only watching the keys ahead of ours. If our client's lease expired in the meantime, its key
+                // is gone, and the next client in the queue also finds nobody ahead. Check that our key still exists,
+                // or we'd grant the lock to both.
                 ask(RangeRequest(key: own.key)) { [self] response in
                     if response.kvs.isEmpty { return fail("mutex: session is expired") }
                     reply(LockResponse(header: response.header, key: own.key))

@@ -106,7 +106,7 @@ final class LongReplies {
             return call.finish(.ok)
         }
 
-        // Other receivers get an ordinary message. For a step of a lock that's cheap, since it holds about one value.
+        // Other receivers get one joined message. That's cheap for a lock's steps, which read about one value each.
         call.reply { parts.takeAll(into: &$0) }
     }
 

@@ -93,8 +93,7 @@ final class RecipeCall: GRPCCallHandler {
             isDone = response.canceled || response.events.contains { receive(response.header, $0) }
             guard isDone else {
                 // The member stops sending events when too many are unread, so we have to report these as read. Do it
-                // now if nothing is waiting to go to the client. Otherwise `callDrained` will, once the client catches
-                // up.
+                // now if nothing is waiting to go to the client. Otherwise `callDrained` will do it later.
                 if call.outgoingBytes == 0 { step?.drained() }
                 return
             }
@@ -102,8 +101,7 @@ final class RecipeCall: GRPCCallHandler {
             step = nil
             done()
         } ended: { [self] status in
-            // Pass the status on unchanged. If this member is shutting down, it tells the client to fail over to
-            // another.
+            // Pass the status on unchanged. If this member is shutting down, it tells the client to fail over.
             if !isDone { call.finish(status) }
         }
     }
@@ -113,8 +111,7 @@ final class RecipeCall: GRPCCallHandler {
         _ path: String, sending request: ByteSlice, isUnary: Bool, received: @escaping (ByteView) -> Void,
         ended: @escaping (GRPCStatus) -> Void
     ) {
-        // Run the step with the client's credentials, so a recipe can only touch keys that the client could touch
-        // itself.
+        // Run the step with the client's credentials, so a recipe can only touch keys that the client has access to.
         let head = call.metadata
         let credentials = [
             ("token", head["token"]), ("authorization", head["authorization"]),

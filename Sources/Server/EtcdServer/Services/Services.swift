@@ -6,8 +6,8 @@
 //     streams, locks, elections, health checks    a new handler object for each call, created by `handlers` below
 //     everything else, and KV/RangeStream         a shared UnaryService, which passes the request's bytes to the member
 //
-// Methods that the table marks as `planned` aren't registered, so clients get gRPC's standard error for an unknown
-// method: code 12, Unimplemented.
+// A method that the table marks as `planned` (currently none) isn't registered, so clients get gRPC's standard error
+// for an unknown method: code 12, Unimplemented.
 //
 // READ NEXT  LoggedCall.swift
 

@@ -100,8 +100,8 @@ struct SignedTokens: Sendable {
         else { return .invalid }
 
         // Check the expiration ("exp") and not-before ("nbf") times against this member's wall clock. Both are
-        // optional, but must be numbers if present. As in etcd, a token stays valid through the whole second in which
-        // it expires.
+        // optional, but must be numbers if present. We round the clock down, so a token stays valid through the whole
+        // second in which it expires. (etcd 3.6 rejects it from the start of that second.)
         let now = Double(SystemClock.wallNanoseconds / 1_000_000_000)
         if claims["exp"] != nil, Self.number(claims["exp"]).map({ now > $0 }) ?? true { return .invalid }
         if claims["nbf"] != nil, Self.number(claims["nbf"]).map({ now < $0 }) ?? true { return .invalid }

@@ -58,7 +58,7 @@ package struct DatabaseCopy: Sendable {
 
 /// A call to the Maintenance service's Snapshot method, which is what `etcdctl snapshot save` uses.
 final class SnapshotCall: GRPCCallHandler {
-    /// The payload size of each message, the same as in etcd.
+    /// The maximum payload of one message, the same as in etcd.
     private static let pieceBytes = threshold(32 << 10, atLeast: 1000)
     /// The size of a chunk, which is what a pool thread copies at a time.
     private static let chunkBytes = 8 * pieceBytes

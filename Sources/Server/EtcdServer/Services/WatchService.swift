@@ -115,9 +115,9 @@ final class WatchCall: GRPCCallHandler {
     func send(_ parts: ReplyParts) {
         undrainedBytes += parts.byteCount
 
-        // Receivers in this process take the whole message at once. The JSON gateway accepts the parts as they are. For
-        // a lock's or election's watch we join them, because it calls `callDrained` while a part is still being sent,
-        // which would reenter `sendQueued`.
+        // Receivers in this process take the whole message at once. The JSON gateway accepts the parts as they are, and
+        // for a lock or an election we join them. We can't use the queue for those, because `RecipeCall` triggers
+        // `callDrained` in the middle of a send, which would reenter `sendQueued`.
         if let gateway = server.handlers.gatewayCalls[ObjectIdentifier(call.exchange)] { return gateway.receive(parts) }
         guard !call.exchange.isLocal else { return call.send { parts.takeAll(into: &$0) } }
 

@@ -55,7 +55,8 @@ extension Store {
         self.trace.emit(
             StoreRestored(revision: revision, compacted: self.compacted, keys: self.index.count, revisions: count))
 
-        // If a compaction was interrupted, run it again from the start. `compactionStep` explains why that's safe.
+        // If a compaction was interrupted, run it again from the start. That's safe because it keeps the same revisions
+        // as before, and just finds fewer to delete.
         if compacted > finished {
             if trace.isOn { reportCompaction(before: finished) }
             beginCompaction(savesHash: false)
@@ -129,8 +130,8 @@ extension Store {
 extension Store {
     /// Bumps a restored database's revision by `amount` (`--bump-revision`) and returns the new revision.
     ///
-    /// A snapshot may be older than what clients have already seen. Without a bump, a client that resumes its watch at
-    /// revision 900 would wait until the new cluster got there, much later and through different changes.
+    /// A snapshot may be older than what clients have already seen. Say it's at revision 500, and a client resumes its
+    /// watch at 900. Without a bump, the client would silently miss every change until the new cluster reached 900.
     package static func bumpRevision(by amount: Int64, in backend: inout Backend) throws(StoreError) -> Revision {
         try onFile { () throws(BoltError) in
             var cursor = try backend.tree(.key).cursor()

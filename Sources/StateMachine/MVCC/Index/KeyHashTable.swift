@@ -85,7 +85,7 @@ struct KeyHashTable: ~Copyable {
 
     /// Adds a row, given its key's hash. The key must not be in the table already.
     mutating func insert(_ row: UInt32, _ hash: UInt32) {
-        // Make room first. One split is almost always enough, but every entry could land in the half we need.
+        // Make room first. One split is almost always enough, but all the keys could land in the same half as this one.
         var table = table(of: hash)
         while tables[table].taken >= Self.tableLimit {
             split(table)
@@ -124,7 +124,7 @@ struct KeyHashTable: ~Copyable {
             directoryBits += 1
         }
 
-        // Add a new table and empty the old one. Even the entries that stay have to be reinserted, because those that
+        // Add a new table and empty the old one. Even the keys that stay have to be reinserted, because those that
         // leave would open gaps that end a probe too early.
         let other = tables.count
         tables[table] = (bits + 1, 0)
@@ -146,7 +146,7 @@ struct KeyHashTable: ~Copyable {
         let start = bits == 0 ? 0 : Int(hash >> UInt32(32 - bits)) * share
         for index in start + share / 2..<start + share { directory[index] = UInt32(other) }
 
-        // Reinsert the entries to match: into the new table if the next hash bit is 1, and the old one if it's 0.
+        // Reinsert each key's slot: into the new table if the next hash bit is 1, and the old one if it's 0.
         for word in words {
             let nextBit = (word >> UInt64(63 - bits)) & 1
             put(word, into: nextBit == 1 ? other : table)

@@ -3,9 +3,9 @@
 // A hash table can't list the keys in a range, so the index also has a B+tree. On a first read, you can treat it as a
 // sorted set and skip this file. Instead of keys, it holds 4-byte ids, which are row numbers in KeyTable.swift.
 //
-// The catch is that fetching an id's key takes two memory accesses that are likely to miss the cache, or about forty
-// per search among a million keys. To avoid most of them, we store eight bytes of the key, a word, with each id.
-// Neighboring keys often start the same way, so each node skips its common prefix and takes the words from after it:
+// The catch is that fetching an id's key takes two memory accesses that are likely to miss the cache. A search among a
+// million keys would need about forty. To avoid most of them, we store eight bytes of the key, called a word, with each
+// id. Neighboring keys often start the same way, so a node takes its words from just after its keys' common prefix:
 //
 //     node   skip 15 ("/registry/pods/")
 //            +------------------+------------------+------------------+
@@ -184,8 +184,8 @@ struct KeyOrder: ~Copyable {
         }
     }
 
-    /// Returns the length of the prefix that all the node's keys share, or 0 if it has fewer than two. They're sorted,
-    /// so comparing the first and last is enough.
+    /// Returns the length of the prefix that all the node's keys share, capped to fit in `skip`, or 0 if it has fewer
+    /// than two keys. They're sorted, so comparing the first and last is enough.
     private func commonPrefix(of node: UInt32, _ keys: borrowing KeyTable) -> Int {
         let count = count(node)
         if count < 2 { return 0 }
@@ -361,8 +361,8 @@ struct KeyOrder: ~Copyable {
         remove(row, key, below: child(node, index), keys)
 
         // On the way back up, rebalance an underfull child with its left sibling, or its right one if it's the first
-        // child. In both cases, refresh the branch's copy of the child's first key. We can't keep a removed key as a
-        // separator, as many B+trees do, because its row is about to be freed and may be reused for another key.
+        // child. Whether or not we rebalance, the branch must point to the child's current first key. Many B+trees keep
+        // a removed key as a separator, but we can't, because its row is about to be freed and may be reused.
         if count(child(node, index)) < minElements, count(node) > 1 {
             rebalance(index == 0 ? 0 : index - 1, of: node, keys)
         } else {

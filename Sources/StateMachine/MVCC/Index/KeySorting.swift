@@ -4,8 +4,8 @@
 // one by one would take half a microsecond per key. Sorting them first takes a fraction of that, because it rarely has
 // to compare whole keys. This is an optimization you can skip on a first read.
 //
-// Like a radix sort, it works through the keys from left to right. Each round sorts a group of keys by just eight
-// bytes, treated as an integer, and only the keys that tie need another round:
+// Like a radix sort, it works through the keys from left to right. Each round sorts a group of keys by the eight bytes
+// after their common prefix, treated as an integer, and only the keys that tie need another round:
 //
 //                                   round 1       round 2
 //     "/registry/pods/default/a"    "default/"    "a"

@@ -11,7 +11,7 @@
 //
 // Almost every request reads the current revision, so the newest change is stored in the row itself. That includes its
 // create revision and version, for requests that don't need the value. Older changes go into a linked list
-// (OlderChanges.swift) without those two fields, which we then have to read from the backend along with the value.
+// (OlderChanges.swift) without those two fields, so a read of an older change gets them from the backend.
 //
 // A generation is one lifetime of a key, from the put that creates it to the tombstone that deletes it. The version
 // counts the puts in the current generation. The key above is in its second generation, which has had four puts.
@@ -19,8 +19,8 @@
 // COST     40 bytes per key, plus 24 for each older change, plus the key itself.
 // RULES    MVCC-K1  Each change in a key's history has a higher revision than the previous one.
 //          MVCC-K2  `created` and `version` describe the newest put. Both are 0 if the newest change is a tombstone.
-//          MVCC-K3  Only a key that exists can be deleted. After a compaction at revision C, a key's history starts
-//              with either a put or a tombstone at exactly C.
+//          MVCC-K3  Only a key that exists can be deleted. After a compaction at revision C, a key's history can only
+//              start with a tombstone if that tombstone is at exactly C.
 // IN ETCD    server/storage/mvcc/key_index.go: keyIndex, which keeps a list of generations.
 // READ NEXT  OlderChanges.swift: finding an old revision of a key.
 
@@ -157,7 +157,7 @@ struct KeyTable: ~Copyable {
         return found
     }
 
-    /// Returns the newest change that a read at `revision`, before `sub`, can see. It may be a tombstone.
+    /// Like `find`, but also returns the newest visible change if it's a tombstone.
     @inline(__always)
     func newestChange(_ row: UInt32, at revision: Int64, before sub: Int64 = .max) -> FoundChange? {
         // Most reads want the key's newest change, which is right in the row. A transaction's changes all share one
@@ -174,7 +174,7 @@ struct KeyTable: ~Copyable {
         return FoundChange(row: row, detail: history[number].detail, main: history[number].main)
     }
 
-    /// Returns which generation the key's newest change belongs to, for tracing. The oldest one still in the history is
+    /// Returns the number of the key's newest generation, for tracing, counting the oldest one still in the history as
     /// 1. Gives up and returns 0 if there are `limit` or more older changes. `compacted` is the last compaction's
     /// revision.
     ///

@@ -2,7 +2,7 @@
 //
 // A key's older changes form a linked list, newest first. A key that's updated every second collects 86,400 of them in
 // a day, and walking them one by one would make reads at old revisions slow. So, much as in a skip list, each change
-// has a second link, called a jump, that goes back 1, 3, 7, 15, ... changes:
+// has a second link, called a jump, that goes back 1, 3, 7, 15, ... changes. Here are the jumps longer than 1:
 //
 //     newest   90 -> 88 -> 75 -> 61 -> 52 -> 41 -> 40 -> 12   oldest
 //                    '-----------------^
@@ -70,7 +70,8 @@ struct OlderChanges: ~Copyable {
         return number
     }
 
-    /// Returns the newest change in `list` that a read at `revision`, before `sub`, can see, or nil if there's none.
+    /// Returns the newest change in `list` that a read at `revision` can see, or nil if there's none. Within `revision`
+    /// itself, only sub revisions below `sub` are visible.
     func find(in list: UInt32, at revision: Int64, before sub: Int64) -> UInt32? {
         // The list runs from newest to oldest, so the first change that isn't too new is the answer. That goes for
         // tombstones too: if we skipped one, the read would find the value from before the deletion.
@@ -95,8 +96,8 @@ struct OlderChanges: ~Copyable {
     /// Truncates `list`, detaching `rest` and everything older. `rest` must be in the list, but can't be its head.
     mutating func cut(_ list: UInt32, before rest: UInt32) {
         // Clearing the link to `rest` isn't enough. The detached changes will be reused, so a leftover jump to one of
-        // them could lead a search into another key's history. We find those jumps by searching for `rest`, as a read
-        // just after it would.
+        // them could lead a search into another key's history. A search for `rest` visits every change with such a
+        // jump. Adding 1 to `sub` makes `isHidden` true for exactly the changes we're keeping.
         let main = changes[rest].main
         let sub = changes[rest].detail.sub + 1
         var number = list

@@ -8,7 +8,8 @@
 //             at revision 90                91   92            at 90                         93       at 90
 //
 // The scan still sees a consistent snapshot, without taking a lock. The index keeps each key's history, so a cursor at
-// revision 90 can ignore later puts and still find keys that have since been deleted.
+// revision 90 can ignore later puts and still find keys that have since been deleted. It's up to the caller to stop
+// compaction from removing that history during a pause (Response.swift).
 //
 // READ NEXT  Sorting.swift: returning results in something other than key order.
 
@@ -87,9 +88,9 @@ struct KeyCursor {
 }
 
 extension Store {
-    /// Appends the keys that were attached to a lease at `revision`, in key order, until the budget runs out. The scan
-    /// starts at `next`, and if it doesn't finish, `next` is set to the key to resume at. `currentLease` must return
-    /// the lease that an index row's key is attached to now.
+    /// Appends every key that had a lease at `revision`, along with that lease, in key order until the budget runs out.
+    /// The scan starts at `next`, and if it doesn't finish, `next` is set to the key to resume at. `currentLease` must
+    /// return the lease that an index row's key is attached to now.
     package func findLeasedKeys(
         from next: inout ByteSlice, at revision: Revision, in backend: borrowing Backend, _ budget: inout Budget,
         into keys: inout [(key: ByteView, lease: LeaseID)], currentLease: (UInt32) -> LeaseID?

@@ -48,7 +48,7 @@ extension Store {
     func read(_ plan: RangePlan, _ progress: inout RangeProgress, _ reader: inout Reader) throws(StoreError) {
         // The response's `count` covers every key in the range, regardless of the limit and filters. We may already
         // know it from an earlier page of the same list (PageCounts.swift) or from the first pass over a long response
-        // (Response.swift). On a first read, assume that we don't and `total` is nil.
+        // (Response.swift). That's only an optimization, so if you're new to this code, assume `total` is nil.
         let total = try progress.total?.value(in: index, &reader)
 
         // Scan the range in key order. Unless we know the total, we have to keep going past the limit just to count the
@@ -92,8 +92,8 @@ extension Store {
         // The backend stores key-value pairs in their wire format, so normally we just copy the bytes.
         guard plan.keysOnly else { return reader.write(try reader.storedKeyValue(found), for: plan.purpose) }
 
-        // A keys-only request needs a new message without the value. For a key's newest put, the index has every field
-        // we need, so we don't touch the backend unless the key has a lease.
+        // A keys-only request needs a new message without the value. For a key's current version, the index has every
+        // other field except the lease ID, so we only read the backend for older versions and keys with a lease.
         let (created, version) = try reader.numbers(of: found)
         let lease = try reader.lease(of: found)
         reader.write(

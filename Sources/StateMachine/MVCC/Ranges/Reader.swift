@@ -167,8 +167,8 @@ struct Reader: ~Copyable {
         return try keyValue(put)
     }
 
-    /// Returns the key's create revision and version as of `put`. The index only has these for a key's newest put, so
-    /// an older one costs a backend lookup.
+    /// Returns the key's create revision and version as of `put`. This costs a backend lookup if the key has been
+    /// overwritten or deleted since then, because the index only has these for its current value.
     mutating func numbers(of put: FoundChange) throws(StoreError) -> (created: Int64, version: Int64) {
         if put.isNewest { return (put.created, put.version) }
         let keyValue = try keyValue(put)

@@ -110,7 +110,7 @@ final class Sorter {
         let kept = Array(run.prefix(min(limit, run.count) + 1))
         merge.add(kept)
 
-        // Account for half as much memory again, because merging two runs temporarily duplicates their elements.
+        // Count 50% extra memory, because merging two runs temporarily duplicates their elements.
         reader.tally.allocatedBytes += kept.count * MemoryLayout<Item>.stride * 3 / 2
         run.removeAll(keepingCapacity: true)
         valueBytes = 0

@@ -14,14 +14,14 @@
 // client treats them like any other range request, reading large ones in slices (bounded pieces of work), and combines
 // them with the response's other fields. Meanwhile it can go on applying later log entries.
 //
-// IN ETCD    server/etcdserver/txn/txn.go: executeTxn reads the ranges immediately, while applying the entry.
+// IN ETCD    server/etcdserver/txn/txn.go: executeTxn reads the ranges while applying the entry, if a client waits.
 // READ NEXT  Response.swift: turning a result into bytes for the client.
 
 package import Bytes
 package import Identifiers
 import Protobuf
 
-/// A range that has to be read for a response, along with its measurements once it has been.
+/// A range that has to be read for a response. Once it's been read, this also holds its size and key count.
 package final class PlannedRange {
     let plan: RangePlan
     /// `plan` points into these copies, because it has to outlive the request's bytes.

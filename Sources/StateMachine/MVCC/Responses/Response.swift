@@ -213,7 +213,7 @@ package final class Response {
 
     // MARK: After a slice of the first pass
 
-    /// Runs after every slice of the first pass. After the last one, it writes a short response or lays out a long one.
+    /// Handles the end of a first-pass slice. After the last one, it writes a short response or lays out a long one.
     private func endFirstPass(if isLast: Bool, into buffer: inout ByteBuffer) -> SliceOutput {
         // Once the response turns out to be long, free what we've buffered. The second pass will read it again.
         let isShort = tally?.isShort ?? true

@@ -19,7 +19,7 @@
 //
 // RULES    Watch-H1  There's never a free slot between a row's home slot and the slot it's stored in.
 //          Watch-H2  The table is at most three quarters full, so every search terminates.
-// COST     Four bytes per slot, which works out to 5 to 11 bytes per row in a growing table.
+// COST     Four bytes per slot, or 5 to 11 bytes per row in a growing table, plus the old array during a resize.
 // READ NEXT  WatchRanges.swift: finding a key's watchers.
 
 import Work

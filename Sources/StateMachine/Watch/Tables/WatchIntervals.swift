@@ -20,7 +20,7 @@
 // RULES    Watch-I1  The tree is ordered by start key, then by end key, with an open-ended range last.
 //          Watch-I2  A node's hash is at least as large as its children's.
 //          Watch-I3  A node's `maxEnd` is the range that ends last in its subtree, including the node itself.
-// COST     Finding k of n ranges takes at most O(k log n), and usually much less because they're close together.
+// COST     Finding k of n ranges takes O(k log n) expected time, and usually much less because they're close together.
 // READ NEXT  WatchInvariants.swift: checking the hub's invariants.
 
 import Bytes

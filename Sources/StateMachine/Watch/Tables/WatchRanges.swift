@@ -4,8 +4,8 @@
 // testing each watcher in turn would be too slow, so we index them by what they watch. That can be a single key, a
 // range (usually a prefix), or an open-ended range, which covers everything from some key onward.
 //
-// Many watchers want the same range. Every node in a Kubernetes cluster watches the same few prefixes, for example. So
-// we store each distinct range once, along with a list of its watchers:
+// Many watchers want the same range. For example, every instance of a service may watch the prefix that holds its
+// configuration. So we store each distinct range once, along with a list of its watchers:
 //
 //     key "/pods/a"  --- hash table --->   range 4  "/pods/a"             synced -> w4 <-> w2
 //                \

@@ -128,12 +128,13 @@ package struct Meta: Hashable, Sendable {
             throw BoltError(hasMagic ? .noValidMeta : .notABoltFile, at: 16)
         }
 
-        // A valid checksum doesn't prove that the meta page matches the file, which may have been truncated since.
-        // Reading a mapped page past the end of the file would crash the process, so we check the length once here.
-        // Later reads only have to compare their page number with the high-water mark.
         guard (1024...65536).contains(meta.pageSize), meta.pageSize.nonzeroBitCount == 1 else {
             throw BoltError(.unsupportedPageSize, page: meta.page, at: 24)
         }
+
+        // A valid checksum doesn't prove that the meta page matches the file, which may have been truncated since.
+        // Reading a mapped page past the end of the file raises a bus error (SIGBUS), so we check the length once here.
+        // Later reads only have to compare their page number with the high-water mark.
         guard meta.highWater >= 3, meta.highWater <= UInt64(fileLength / meta.pageSize) else {
             throw BoltError(.fileTooShort, page: meta.page, at: 56)
         }

@@ -40,7 +40,7 @@ struct PageSource {
     /// Reads a node from the file without copying it, and validates its header (Node.swift has the layout).
     private func mappedNode(_ page: UInt64) throws(BoltError) -> Node {
         // The page number may itself come from a corrupt page, so check it before touching the mapping. Pages 0 and 1
-        // are the meta pages, and reading past the end of the file would crash the process.
+        // are the meta pages, and reading past the end of the file would raise a bus error (SIGBUS).
         guard page >= 2, page < highWater else { throw BoltError(.pageOutOfRange, page: page) }
 
         // Tree pages have no checksum, but each starts with its own page number. A mismatch reveals a page that was

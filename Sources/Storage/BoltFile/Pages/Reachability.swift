@@ -8,11 +8,11 @@
 //     walk     meta meta  .   root  .   leaf leaf  .   leaf (more)
 //     free                *         *              *
 //
-// The walk doubles as a corruption check. Once it succeeds, we know that every page reference is unique and points
-// inside the file. That only leaves the elements' contents, which are checked when they're read.
+// The walk doubles as a partial corruption check. Once it succeeds, we know that every page reference is unique and
+// points inside the file. It doesn't check the order of the keys, and their bounds are only checked when they're read.
 //
-// New files and files written by other tools do have a stored freelist. We ignore it, since the walk finds every free
-// page anyway.
+// A new file does have a stored freelist, and so may one written by another tool. We ignore it, since the walk finds
+// every free page anyway.
 //
 // COST     Reads every branch page, plus each leaf's header and element flags.
 // READ NEXT  Check.swift: checking everything else.

@@ -10,9 +10,9 @@
 //                     inline:      root page 24 -> ... a million revisions
 //                     a leaf within the value
 //
-// A small bucket is stored inline, inside that value, so it doesn't take up a whole page. We never edit it there. A
-// transaction's first change moves it to a page of its own, and the commit moves it back if it's still small. That way,
-// insertion and deletion only have to deal with pages.
+// A small bucket is stored inline, inside that value, so it doesn't take up a whole page. We never edit it there. The
+// first time a transaction changes it, it moves to a page of its own, and the commit moves it back if it's still small.
+// That way, insertion and deletion only have to deal with pages.
 //
 // Copy-on-write gives a modified bucket a new root, but we don't update its parent until the commit. In the meantime
 // the parent's value is stale, and `BucketState` tracks the current root.
@@ -99,7 +99,7 @@ extension BoltFile {
         return nil
     }
 
-    /// Adds a bucket to the list of open ones. Its parent is already open, so it ends up after it (BoltFile-K2).
+    /// Adds a bucket to the list of open ones. Its parent is already open, so the parent comes first (BoltFile-K2).
     private mutating func registerBucket(
         _ name: ByteView, in parent: BucketHandle, root: UInt64, sequence: UInt64
     ) -> BucketHandle {

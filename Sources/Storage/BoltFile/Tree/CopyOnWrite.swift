@@ -214,7 +214,8 @@ extension BoltFile {
         path[level].node = node
     }
 
-    /// Rebuilds the node at `level` with just enough pages for `bytes` bytes. The path stays valid.
+    /// Rebuilds the node at `level` with just enough pages for `bytes` bytes. The path stays valid if it's a leaf. For
+    /// a branch, the caller must discard the path, because `upperBound` may point into the old node.
     mutating func resize(_ level: Int, to bytes: Int, in bucket: Int) throws(BoltError) {
         // Save the node's contents in scratch memory, since we're about to free it.
         let node = path[level].node
@@ -228,7 +229,7 @@ extension BoltFile {
         discard(old.page, bytes: old.bytes.count)
         let fresh = try makeNode(bytes, isLeaf: old.isLeaf)
 
-        // Move the elements over. Appending to an empty node never compacts it, so this won't overwrite `scratch`.
+        // Move the elements over. The new node has no holes, so appending won't compact it and overwrite `scratch`.
         for index in 0..<old.count { try fresh.append(old, index, scratch: &scratch) }
         relink(level, to: fresh, in: bucket)
     }

@@ -55,9 +55,9 @@ extension BoltFile {
         try shrinkLeaf(in: bucket)
         guard path.depth > 0 else { return }
 
-        // The leaf is underfull if it's down to one key or a quarter of a page. Why not half? A split leaves two leaves
-        // about half full, so one deletion could merge them and the next insertion would split them again. With a
-        // quarter, a leaf has to lose about half its contents between a split and a merge.
+        // The leaf is underfull if it's down to one key or a quarter of a page. Why not half? Splitting in the middle
+        // produces two half-full leaves, so one deletion could merge them and the next insertion would split them
+        // again. With a quarter, such a leaf has to lose about half its contents before it's merged.
         let isUnderfull = path.leaf.used <= pageSize / 4 || path.leaf.count == 1
 
         // If we deleted the leaf's first key, the separators above it need its new one (BoltFile-X2). Copy that key

@@ -120,7 +120,8 @@ struct DirtyNode {
     func insert(
         at index: Int, flags: UInt32, key: ByteView, value: ByteView, scratch: inout ScratchMemory
     ) {
-        // Write the key and value at the end of the gap, wherever the key sorts. Existing data doesn't have to move.
+        // Write the key and value at the end of the gap, regardless of where the key sorts. Existing data only moves if
+        // the gap is too small and we have to reclaim the holes.
         let size = key.count + value.count
         openGap(Node.elementBytes + size, scratch: &scratch)
         let data = dataStart - size

@@ -88,7 +88,7 @@ extension BoltFile {
 
             // The leaf is full, so split it. If its parent is full too, `splitLeaf` only makes room higher up, and we
             // go around again. At index 0 we update the separators even if the key already existed: we've removed its
-            // old element, so the split may have recorded the following key as the leaf's first.
+            // old element, so if the split adds a new root, that root records the next key as the leaf's first.
             if try splitLeaf(at: index, flags: flags, key: key, value: value, in: bucket) {
                 if index == 0 { try updateSeparators(at: key, in: bucket) }
                 return
@@ -200,20 +200,20 @@ extension BoltFile {
     }
 
     /// Chooses where to split a full leaf when an element of `size` bytes is inserted at `index`. Returns the indexes
-    /// where the second and third pieces start, counting the new element. Empty pieces are dropped, so a two-way split
-    /// returns `leaf.count + 1` as `third`.
+    /// where the second and third pieces start, counting the new element. Empty pieces are dropped, so returning
+    /// `leaf.count + 1` as `third` gives a two-way split.
     ///
     /// Leaves should end up about half full or better, and nearly full if the keys arrive in ascending order. The new
     /// element may be larger than a page.
     private func cuts(of leaf: Node, with size: Int, at index: Int) -> (second: Int, third: Int) {
         let count = leaf.count
 
-        // No split can make an element that's larger than a page fit, so it gets a multi-page leaf of its own. That
-        // makes three pieces: the elements before it, the element itself, and the ones after it.
+        // An element that's too large for a page won't fit however we split, so it gets a multi-page leaf of its own.
+        // That makes up to three pieces: the elements before it, the element itself, and the ones after it.
         let alone = (index, index + 1)
         if Node.headerBytes + size > pageSize { return alone }
 
-        // If the key sorts after all others, leave the old leaf full and start a new one. etcd's revisions only ever
+        // If the key is the bucket's largest, leave the old leaf full and start a new one. etcd's revisions only ever
         // increase, so splitting in the middle would leave behind half-empty pages that never get another key.
         if index == count, path.isRightmost { return (count, count + 1) }
 
@@ -258,7 +258,7 @@ extension BoltFile {
         let count = branch.count
 
         // Each half needs two children, so a branch with fewer than four can't be split and gets more pages instead.
-        // That only happens with very long keys (a kilobyte or more with 4 KiB pages).
+        // That only happens with very long keys (over 800 bytes with 4 KiB pages).
         guard count >= 4 else { return try resize(level, to: branch.used + needed, in: bucket) }
 
         // The root has no parent to hold its two halves. Give it one, and leave the split for the next round.

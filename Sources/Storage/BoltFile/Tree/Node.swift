@@ -96,8 +96,7 @@ struct Node {
         // `pos` and the key size are adjacent, so one load gets both. In a leaf, they come after four bytes of flags.
         let word = bytes.littleEndian(at: position + (isLeaf ? 4 : 0), as: UInt64.self)
 
-        // Use 64-bit arithmetic. In the browser (WebAssembly), `Int` has 32 bits, and a corrupt field could overflow
-        // it.
+        // Use 64-bit arithmetic, since a corrupt field could overflow the 32-bit `Int` in the browser (WebAssembly).
         let start = Int64(position) + Int64(word & 0xFFFF_FFFF)
         let end = start + Int64(word >> 32)
         guard end <= Int64(bytes.count) else { throw BoltError(.elementOutsideNode, page: page, at: position) }

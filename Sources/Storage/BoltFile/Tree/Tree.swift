@@ -12,9 +12,9 @@
 //        | a=1  c=2  f=3  k=4  |        | m=5  p=6  z=7       |  leaves, pages 12 and 31
 //        +---------------------+        +---------------------+
 //
-// Buckets nest: each one is stored as a value in its parent bucket. The value starts with a 16-byte header that holds
-// the root's page number and a sequence counter. A small bucket would waste most of a page, so it's stored "inline"
-// instead: its root page is 0, and its only leaf follows the header.
+// Buckets nest: apart from the root bucket, each is stored as a value in its parent. The value starts with a 16-byte
+// header that holds its root node's page number and a sequence counter. A small bucket would waste most of a page, so
+// it's stored "inline" instead: its root page is 0, and its only leaf follows the header.
 //
 //     bucket value    root u64 | sequence u64 | [ if root = 0: a leaf, without the page's unused space ]
 //
