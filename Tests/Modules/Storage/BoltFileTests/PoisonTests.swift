@@ -61,6 +61,7 @@ struct PoisonTests {
             [bug = bug as StaleView] in
             try bug.plant { _ = $0.array }
         }
-        #expect(String(decoding: result?.standardErrorContent ?? [], as: UTF8.self).contains("Bytes-V1"))
+        let message = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self)
+        #expect(message.contains("Bytes-V1"))
     }
 }
