@@ -16,7 +16,8 @@
 // Copying or comparing a poisoned view, or passing it to a system call, stops the process with a backtrace. That also
 // keeps it from being written to a file. Other reads, such as a single byte, just return garbage.
 //
-// This can't catch everything. Once the memory has been reused, a stale view shows the new bytes instead of poison.
+// This can't catch everything. Once the memory has been reused, a stale view shows the new bytes instead of poison. And
+// we only detect a view that is at least four bytes long and poisoned from start to end.
 //
 // SHOWN BY   PoisonTests
 // READ NEXT  RecordCursor.swift, for writing trace records.
@@ -58,7 +59,7 @@ public enum Poison {
         }
     }
 
-    /// Stops the process if the whole view is poison.
+    /// Stops the process if the whole view is poison and at least `shortestDetected` bytes long.
     @inlinable
     static func check(_ view: ByteView) {
         if isOn { trapIfPoisoned(view) }

@@ -1,6 +1,6 @@
 // EtcdClient.swift: the async/await client library for Swift applications. START HERE.
 //
-// EtcdCaller.swift makes the hard decisions: when to retry a call, where to resume a watch and when to consider a lease
+// The EtcdCaller module makes the hard decisions: when to retry a call, where to resume a watch and when a lease is
 // lost. But it uses callbacks and is confined to one thread, while applications want to await a result from any task.
 // This module bridges the two. It runs the callbacks on a dedicated thread, and tasks send it work through a mailbox:
 //

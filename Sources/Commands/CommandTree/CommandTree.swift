@@ -7,7 +7,7 @@
 //     etcdctl   --endpoints=a:2379   lease   grant     60         -w json
 //     tool      global flag          group   command   argument   global flag
 //
-// The syntax is the same as in etcd's own tools:
+// The syntax follows etcd's own tools, except that they refuse to run if both a flag and its variable are set:
 //
 //     --limit=3    --limit 3    -w json    -wjson     a flag with a value, before or after the arguments
 //     --prefix     --prefix=false                     a Boolean flag, which needs the `=` to take a value
@@ -38,7 +38,7 @@ package struct Command: Sendable {
     let example: String
     /// The flags of a group can be used with all its commands.
     package let flags: [Flag]
-    /// The output formats this command accepts. A command that only prints plain text accepts all of them.
+    /// The output formats this command accepts. One that only prints plain text may accept a format and ignore it.
     let formats: [OutputFormat]
     package let subcommands: [Command]
     private(set) var action: Action?

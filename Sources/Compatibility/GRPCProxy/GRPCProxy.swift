@@ -30,8 +30,9 @@ internal import HTTP2Session
 internal import Protobuf
 
 final class GRPCProxy {
-    /// How long the proxy lets a call run before canceling it, in nanoseconds. A member treats a burst of immediately
-    /// canceled calls as an attack and closes the connection, which all the proxy's clients share (HTTPLimits.swift).
+    /// The minimum time a call runs before the proxy may cancel it, in nanoseconds. A member treats a burst of
+    /// immediately canceled calls as an attack and closes the connection, which all the proxy's clients share
+    /// (HTTPLimits.swift).
     static let shortestCall: UInt64 = 250_000_000
 
     let client: EtcdCaller

@@ -152,7 +152,7 @@ extension Raft {
         output.effects.append(.persist(write))
     }
 
-    /// Hands newly committed entries to the state machine, keeping its backlog within `maxApplyingBytes`.
+    /// Emits an `.apply` effect for newly committed entries, keeping the caller's backlog within `maxApplyingBytes`.
     private mutating func applyCommitted(into output: inout Output) {
         // Entries that come after a snapshot can't be applied until the state machine has restored it.
         guard restoring == nil else { return }

@@ -16,7 +16,8 @@
 //       |         |<----------- confirms 7 ----|   a quorum, counting the leader
 //       |<--------| may read at 41             |
 //
-// A follower can serve reads too. It asks the leader for a read index, then does step 4 with its own state machine.
+// A follower can serve reads too. It asks the leader for a read index (`forwardRead`), gets it after step 3
+// (`receiveReadResponse`), and does step 4 with its own state machine. The leader never sees the keys being read.
 //
 // IN ETCD    read_only.go in the raft library: readOnly.
 // READ NEXT  Transfer.swift
@@ -33,7 +34,8 @@ extension Raft {
     /// the current round finishes, which lets a thousand clients share one round of heartbeats. On a slow network, the
     /// wait would add half a round trip on average, so the caller can start rounds early with `.pipelineReads`.
     struct Reads: Sendable {
-        /// A read that a client sent to member `from`. That member uses `context` to match our answer to the read.
+        /// A request for a read index from member `from`, which may share it among many client reads. That member chose
+        /// `context` to recognize our answer. It's unrelated to a round's context, which the leader chooses.
         struct Request: Sendable {
             var context: ByteSlice
             var from: MemberID
@@ -122,14 +124,14 @@ extension Raft {
 
         // A leader that's the only voter has nobody to ask, so it answers right away.
         //
-        // Optional lease-based reads skip the round too (thesis 6.4.1). They assume that once a quorum has heard from
-        // the leader, nobody else can be elected for an election timeout. That only holds if clocks run at the same
-        // rate, no process is paused for long, and no member restarts and forgets its leader. Pausing a virtual machine
-        // for a second can silently cause stale reads, so the option is off by default.
+        // So does one that uses lease-based reads (thesis 6.4.1; unrelated to leases on keys), an optimization you can
+        // skip. It assumes that once a quorum has heard from it, nobody else can be elected for an election timeout.
+        // Clock drift, a long pause or a restart can break that and cause stale reads, so it's off by default.
         if answersReadsAlone { return answerReads(requests, at: log.committed, into: &output) }
 
         // The commit index covers every write acknowledged so far, unless there's a newer leader. To rule that out,
-        // send heartbeats tagged with the new round's number.
+        // send heartbeats tagged with the new round's number. Followers echo it (Replication.swift), and `confirmReads`
+        // counts their responses.
         reads.addRound(for: requests, at: log.committed, confirmedBy: id)
         trace.emit(ReadRoundStarted(round: reads.lastRound, reads: requests.count, commit: log.committed))
         broadcastHeartbeats(into: &output)
@@ -191,8 +193,10 @@ extension Raft {
             return
         }
 
-        // The follower can't use its own commit index, which may trail writes the leader has already acknowledged. As
-        // with a proposal, it leaves out the term, so the recipient can answer in whichever term it leads by then.
+        // The follower can't use its own commit index, which may trail writes the leader has already acknowledged.
+        //
+        // The message has no term, so the recipient can answer in whichever term it leads by then. Its entry is just a
+        // wrapper for the context, and is never appended to the log.
         send(.readIndex, to: leader, into: &output) {
             $0.from = member
             $0.term = .zero

@@ -114,6 +114,7 @@ struct ConsensusHalf {
 
     // MARK: Inputs from the shell
 
+    /// Feeds Raft one input and routes the effects it produces.
     mutating func step(_ input: Raft.Input, into output: inout Output) {
         raft.step(input, into: &raftOutput)
         executeEffects(&output)
@@ -303,7 +304,8 @@ struct ConsensusHalf {
         SnapshotMetadata(confState: raft.configuration.confState, index: index, term: raft.log.term(at: index) ?? .zero)
     }
 
-    /// Proposes a batch of entries. Returns false if Raft rejects it, for example during a leadership transfer.
+    /// Proposes a batch of entries (Raft/Proposals.swift). Returns false if Raft rejects it, for example during a
+    /// leadership transfer.
     mutating func propose(_ entries: [Entry], into output: inout Output) -> Bool {
         hasRejectedProposal = false
         step(.propose(entries), into: &output)

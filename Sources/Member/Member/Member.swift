@@ -14,8 +14,9 @@
 //
 // To follow a request, start at ServingInputs.swift and Requests.swift, then read these files in order:
 //
-//     put             ProposalBatches.swift, ConsensusHalf.swift, Applying.swift, StateMachine.swift
-//     range request   LinearizableReads.swift (unless serializable), MVCC/Ranges/Range.swift, LongReads.swift (if long)
+//     put             ProposalBatches.swift, ConsensusHalf.swift, Raft/Proposals.swift, Raft/Replication.swift,
+//                     Applying.swift, StateMachine.swift, MVCC/PutAndDelete.swift. EtcdServer/Turn.swift has a timeline
+//     range request   LinearizableReads.swift, Raft/Reads.swift, MVCC/Ranges/Range.swift, LongReads.swift
 //     watch           Watching.swift, Watch/WatchRequests.swift, Watch/WatchNotify.swift, Watch/WatchCatchUp.swift
 //     lease           LeaseRequests.swift grants it through the Raft log, like a put. Keepalives bypass Requests.swift
 //                     and go to Lessor.swift and LeaseCalls.swift. LeaseClock.swift and LeaseExpiry.swift expire it
@@ -161,7 +162,8 @@ package struct Member: ~Copyable {
         return wake < .max ? wake : nil
     }
 
-    /// Lets the serving half catch up with Raft. During a job this does nothing, and `takeBack` catches up afterward.
+    /// Lets the serving half catch up with Raft, which is when committed entries are applied and their clients get
+    /// replies. During a job this does nothing, and `takeBack` catches up afterward.
     mutating func reactToRaft(into output: inout Output) { servingIfAvailable?.reactToRaft(&consensus, into: &output) }
 
     /// Advances Raft's clock by one tick, the unit of its election and heartbeat timeouts.

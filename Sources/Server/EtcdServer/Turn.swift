@@ -7,11 +7,19 @@
 //     input ---> enter() ---> member.received, request, ...                    any number of times
 //     end of the turn ---> member.finishTurn ---> effects ---> flush           usually once
 //
-// The loop never waits for the disk or the network, so a put takes at least two turns on the leader:
+// The loop never waits for the disk or the network, so a put takes several turns. Here's one sent to the leader of
+// three members. It's committed once any two of them (a quorum) have its Raft log entry on disk:
 //
-//     first turn      The request arrives. Its entry goes to the log thread, which writes the WAL, and to followers.
-//     a later turn    The log thread reports its fsync, or a follower acknowledges the entry. Once a quorum has the
-//                     entry on disk, the leader commits it, applies it and replies.
+//     member     input                     what it does                                 see
+//     leader     the put                   write the entry to the WAL, and send it      Raft/Proposals.swift
+//     follower   the entry                 write it to the WAL                          Raft/Replication.swift
+//     leader     its fsync is done         none: one copy isn't a quorum                Raft/Durability.swift
+//     follower   its fsync is done         acknowledge the entry                        ConsensusHalf.swift
+//     leader     the acknowledgment        announce the commit, apply the put, reply    Applying.swift
+//     follower   news of the commit        apply the put                                Applying.swift
+//     each       a timer, after 100 ms     write the database file                      PageBatches.swift
+//
+// Messages from other members come in through PeerMessages.swift, and finished fsyncs through `take` below.
 //
 // A turn with no input for the member skips all of this and costs nothing.
 //
@@ -90,7 +98,8 @@ extension EtcdServer: TurnParticipant {
         shutdown.endIfClosed()
     }
 
-    /// Routes an effect to the component that carries it out. MemberOutput.swift describes each effect.
+    /// Routes an effect to the component that carries it out. MemberOutput.swift describes each effect. A put needs
+    /// four: `persist` (write the WAL), `send` (to a peer), `reply`, and later `pages` (write the database file).
     private func execute(_ effect: Member.Output.Effect) {
         switch effect {
         case .reply(let id, let from, let count): reply(id, inFlight.bytes.view[from..<(from + count)])

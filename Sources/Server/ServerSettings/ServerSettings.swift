@@ -132,7 +132,7 @@ package struct Settings: Sendable {
     package var watchProgressInterval: Int64 = 600_000_000_000
     /// Nanoseconds without bytes from another member after which its connection is closed.
     package var peerReadTimeout: Int64 = 5_000_000_000
-    /// How long a write to a peer may stall before its connection is closed, in nanoseconds.
+    /// How long a write to a peer may stall before its connection is closed, in nanoseconds. We allow at least 5 s.
     package var peerWriteTimeout: Int64 = 5_000_000_000
     /// Whether the process keeps all its memory in RAM.
     package var locksMemory = false

@@ -1,7 +1,8 @@
 // PutAndDelete.swift: how puts and deletes add to the history.
 //
 // Readers and watchers may still need a key's old value, so a write never replaces it. Instead, the write takes the
-// next revision, records it in the index, and appends a key-value pair to the history in the backend:
+// next revision, records it in the in-memory key index, and appends a key-value pair to the history in the backend (the
+// database file). Below, 90_0 is the first change in revision 90, and a key's version counts its puts since creation:
 //
 //                   index                                backend
 //     put /a "3"    /a: created at 41, version 12        90_0    { /a, created 41, modified 90, version 13, "3" }
@@ -12,7 +13,7 @@
 // is already safe, because it's committed in the Raft log and can be applied again after a crash.
 //
 // The code reads from the top down: a request creates at most one revision and runs one or more operations, and an
-// operation makes one change for each key it affects.
+// operation makes one change for each key it affects. The calls on `operations` only keep statistics, so skip them.
 //
 // COST       A put looks up the key in the index, encodes the key-value pair and copies it into a page. Revisions only
 //            go up, so that page is always the B+tree's last leaf, which is already in memory. A put stores about 40

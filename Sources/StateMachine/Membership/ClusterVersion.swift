@@ -74,9 +74,9 @@ package struct ClusterVersion: Hashable, Comparable, Sendable, CustomStringConve
         // database can carry over another cluster's downgrade target.
         guard let target, current.decided != nil else { return lowest > current ? .set(lowest) : nil }
 
-        // A downgrade works in the opposite order. First the leader lowers the cluster version to the target, provided
-        // that's exactly one minor version down and the members haven't all moved on to a newer version. Then the
-        // operator restarts the members on the older version, and the downgrade ends when all of them report it.
+        // In a downgrade, the cluster version changes before the binaries do. First the leader lowers it to the target,
+        // provided that's exactly one minor version down and not every member runs something newer than `current`. Then
+        // the operator restarts the members on the older version, and the downgrade ends when all of them report it.
         if current == target { return servers.allSatisfy { $0 == target } ? .endDowngrade : nil }
         return current == target.next && lowest <= current ? .set(target) : nil
     }

@@ -18,7 +18,8 @@
 // The last row matters most, because Raft relies on members remembering their votes and the entries they've
 // acknowledged. Say A and B commit an entry that C hasn't received, and then B comes back with an empty log. B could
 // now elect C, which would overwrite the committed entry. Instead, B has to be removed and added again under a new ID.
-// A member publishes its client URLs after it starts (Announcements.swift), so they prove that it has run before.
+// A member publishes its client URLs after it starts (Announcements.swift), so they prove that it has run before. The
+// others may all be down when it asks, so FirstContact.swift repeats this check when they come back.
 //
 // READ NEXT  Saving.swift.
 // SHOWN BY  JoiningTests
@@ -41,8 +42,8 @@ package struct RunningCluster: Sendable {
         self.members = members.sorted { $0.id < $1.id }
     }
 
-    /// Returns whether the cluster was created with `token`. An operator can use a different token to create a new
-    /// cluster on the same machines, one member at a time, while the rest of the old cluster is still running.
+    /// Returns whether the cluster appears to have been created with `token`. An operator can use a different token to
+    /// create a new cluster on the same machines, one member at a time, while the rest of the old one is still running.
     package func wasCreated(with token: String, sha1: (ByteView) -> ByteSlice) -> Bool {
         // The reply doesn't include the token, but the initial members' IDs were derived from it, so try to reproduce
         // one. This only works as long as some initial member is left and still has its original peer URLs.

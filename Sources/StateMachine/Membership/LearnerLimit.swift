@@ -3,8 +3,9 @@
 // A learner is a member that receives the Raft log but doesn't vote. The leader has to send each one its own copy of
 // the whole log, so their number is limited: to one through etcd 3.5, and to `--max-learners` since 3.6.
 //
-// etcd enforces the limit when it applies the entry, which makes this the only case where a flag determines whether an
-// entry is accepted. All members must use the same value, or they could end up with different member lists.
+// Like etcd, we enforce the limit when applying the entry, so this is the only case where a flag determines whether a
+// committed membership change is accepted. All members must use the same value, or they could end up with different
+// member lists.
 //
 // A member also has to agree with its own earlier decisions. It replays its membership changes after a restart, and by
 // then the flag may have changed:
@@ -44,7 +45,7 @@ extension Membership {
     package func admitsLearner(_ id: MemberID, at index: LogIndex? = nil) -> Bool {
         // A replayed entry must have the same outcome as the first time, whatever the flag says now. The backend has
         // the ID of every member that was ever added, even those removed since, so finding the ID there means the entry
-        // was accepted. If the cluster has no other learner, we accept it without looking.
+        // was accepted. If there's no other learner we don't need to look, because the limit is at least 1.
         if let index, index <= learnerLimit.storedIndex {
             return learners.isEmpty || learnerLimit.storedIDs.contains(id)
         }

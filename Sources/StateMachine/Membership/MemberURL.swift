@@ -6,8 +6,8 @@
 //              a path is not allowed                                    unix://name:7
 //
 // Spelling matters, because an initial member's ID is a hash of its peer URLs (Bootstrap.swift). Writing "localhost"
-// instead of "127.0.0.1" gives a different ID, even though both reach the same server. So we keep the host and port
-// exactly as written and compare URLs byte by byte. URL lists are sorted and deduplicated, as in etcd.
+// instead of "127.0.0.1" gives a different ID, even though both reach the same server. So `MemberURL` keeps the host
+// and port exactly as written and compares them byte by byte. URL lists are sorted and deduplicated, as in etcd.
 //
 // READ NEXT  MembershipChanges.swift
 // SHOWN BY  FlagTests

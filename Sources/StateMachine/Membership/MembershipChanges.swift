@@ -162,8 +162,7 @@ extension Membership {
         if request.method == "QGET" { return }
         try Self.rejectV2ClientWrite(request)
 
-        // With client requests ruled out, that leaves two that etcd makes itself: PUT /0/version and PUT
-        // /0/members/ID/attributes.
+        // With client requests ruled out, only etcd's own two remain: the cluster version and a member's attributes.
         let parts = request.path.split(separator: "/", omittingEmptySubsequences: false)
         if request.method == "PUT", request.path == "/0/version" {
             return try setVersion(request.val)

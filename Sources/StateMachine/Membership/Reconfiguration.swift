@@ -3,7 +3,8 @@
 // Adding a voter can take a cluster down. The new voter counts toward the quorum size as soon as the change is applied,
 // but it can't acknowledge anything until it's running, and with a typo in its peer URL it may never join. If the
 // cluster loses quorum as a result, it can't even commit the entry that would undo the change. So we only propose a
-// change if enough voters have started, which we can tell because they've published their names:
+// change if enough voters have started. Initial members always count as started, and one that was added later (like m3
+// below) counts once it has published its name:
 //
 //     voters                    change     started    quorum afterwards
 //     m1 m2 m3                  add        3          3 of 4     allowed

@@ -5,7 +5,8 @@
 // that format in stages: 3.5 can also read a v3 format, 3.6 starts writing it, and 3.7 can no longer read the v2 one.
 // Each version can therefore share a cluster with its neighbors in the table, but an upgrade must not skip a version.
 //
-// Version-dependent code looks up its row in the table in one of two ways:
+// Version-dependent code looks up its row either by the cluster version or by the version this member announces
+// (reports to clients and peers):
 //
 //     by cluster version      for anything all members must do identically, such as storing a lease checkpoint
 //     by announced version    for this member's own proposals and responses (Member/Cluster/MemberVersions.swift)

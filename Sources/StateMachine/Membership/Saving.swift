@@ -96,8 +96,8 @@ extension Membership {
         }
     }
 
-    /// Makes the buckets match this membership, writing only the differences. Call it at startup, after replaying the
-    /// Raft log.
+    /// Makes the buckets match this membership, writing only the differences. Call it after replaying the Raft log at
+    /// startup, or after replacing the database.
     ///
     /// This is needed because etcd 3.5.1 never updates a member in the buckets after adding it. Later etcd versions
     /// also fix that at startup.
@@ -190,8 +190,8 @@ extension Membership {
         try setStorageVersion(version, in: &backend)
     }
 
-    /// Returns the cluster version stored in the backend, or nil if there isn't one yet. Check it before reading the
-    /// log, because we must not modify a data directory that belongs to a newer version.
+    /// Returns the cluster version stored in the backend, or nil if there isn't one yet. Check it before replaying the
+    /// Raft log, because we must not modify a data directory that belongs to a newer version.
     package static func storedVersion(in backend: borrowing Backend) throws(BoltError) -> ClusterVersion? {
         let text = try backend.get(ClusterKey.version.view, in: .cluster)?.lossyText
         return text.flatMap { ClusterVersion($0) }

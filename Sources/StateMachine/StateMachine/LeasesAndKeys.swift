@@ -56,6 +56,7 @@ extension StateMachine {
     }
 
     /// Moves each key the last write changed to its new lease. A delete, or a put without a lease, just detaches it.
+    /// There's no separate request to attach a key: a put names the lease, and `writing` calls this afterward.
     mutating func attachChangedKeys() {
         for change in store.changes { leases.attach(change.row, to: change.lease) }
     }

@@ -1,8 +1,9 @@
 // Watch.swift: delivering every change to every watcher exactly once, even with 100,000 of them. START HERE.
 //
-// A client opens a gRPC stream and creates any number of watchers on it, each with a key range and a start revision. A
-// watcher must get every change in its range from then on, in order and with no gaps or duplicates, even if its client
-// is slow or it starts a million revisions in the past.
+// Every transaction that changes keys gets the next revision number. A client opens a gRPC stream and creates any
+// number of watchers on it, each with a key range and a start revision. A watcher must get every change in its range
+// from then on, in order and with no gaps or duplicates, even if its client is slow or it starts a million revisions in
+// the past.
 //
 // Queueing events for a slow client would take unbounded memory, and there's no need: the store's history
 // (MVCC/MVCC.swift) already has every change in order. So `WatchHub` (the hub), which holds all of a member's watchers,
@@ -24,16 +25,17 @@
 //     put /a, then `notify`                      13         unsynced, next 12
 //     the client resumes, and `catchUp` runs     13         synced              12 and 13
 //
-// Had the store been compacted at 13 before that last step, the watcher would have been canceled instead.
+// Compaction discards old history. Had it discarded revision 12 before that last step, the watcher would have been
+// canceled instead.
 //
 // The main path is WatchRecords.swift, WatchStates.swift, WatchRequests.swift, WatchChanges.swift, WatchNotify.swift,
-// WatchCatchUp.swift and WatchProgress.swift. Along it, read `hasCapacity` as "the client is keeping up", and ignore
-// the budgets, which only cap how long a call runs. WatchReplies.swift, Limits/, Tables/ and WatchInvariants.swift are
-// optional.
+// WatchCatchUp.swift and WatchProgress.swift. Along it, "send" means "append to `replies`", and `hasCapacity` means
+// "the client is keeping up" (WatchLimits.swift shows how we know). Ignore the budgets, which only cap how long a call
+// runs. The other files are optional.
 //
 // RULES      Watch-W1  A watcher gets every change in its range from its start revision on exactly once, unless a
-//              filter drops it, ordered by revision and sub revision. A revision's events go in a single response,
-//              which may be split into fragments if it's large.
+//              filter drops it, ordered by revision and sub revision (its position in the transaction). A revision's
+//              events go in a single response, which may be split into fragments if it's large.
 //            Watch-W2  A synced watcher has been sent all its events through `notified`. Once `notify` has finished, an
 //              unsynced watcher's `next` is at most `notified`, unless its start revision is later.
 //            Watch-W3  A synced watcher is in its range's list, and an unsynced watcher is in its stream's list.
@@ -66,6 +68,7 @@ package struct WatchStreamID: RawRepresentable, Hashable, Sendable {
 /// An idle watcher takes 48 bytes plus about 10 in a hash table, and a watched range takes 56 bytes plus its keys. Each
 /// change costs one hash lookup and one tree search, plus its responses.
 package struct WatchHub: ~Copyable {
+    /// A compiler hint that you can ignore (PassedByAddress.swift).
     private let passedByAddress = PassedByAddress()
 
     /// Every event up to this revision has been sent to the synced watchers (Watch-W2).

@@ -7,9 +7,10 @@
 // missing the same few events, and we'd read the same pages ten thousand times. Instead, watchers whose cursors are
 // close together share a scan. We scan one short slice of history at a time, so other requests can run in between:
 //
-//     history    ...|100|101|102| ......................................... |4195|4196|...
-//     first in the queue  ^ starts the slice                    the slice ends ^  after about 4,096 changes
-//     others         ^ too old: has to wait           ^ inside: joins the scan     ^ too new: has to wait
+//     watcher A, next 101     first in the queue, so the slice starts at 101 and runs for about 4,096 changes
+//     watcher B, next 2000    inside the slice: joins the scan
+//     watcher C, next 100     too old: waits for another slice
+//     watcher D, next 9000    too new: waits for another slice
 //
 // Each slice goes through three steps:
 //
@@ -118,7 +119,8 @@ extension WatchHub {
         return hasWork ? .unfinished : .finished
     }
 
-    /// Adds a stream to the catch-up queue if it has unsynced watchers and isn't blocked.
+    /// Adds a stream to the catch-up queue if it has unsynced watchers and isn't blocked. For a blocked stream,
+    /// `drained` (WatchLimits.swift) calls this again later.
     mutating func enqueue(_ stream: StreamRow) {
         guard streams[stream].unsynced.first != .none, !streams[stream].isQueued, !isBlocked(stream) else { return }
         streams[stream].isQueued = true

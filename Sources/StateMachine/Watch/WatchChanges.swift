@@ -1,9 +1,10 @@
 // WatchChanges.swift: reading events from the store's history.
 //
-// Watches don't need an event log of their own. The backend's `key` bucket is sorted by revision, so scanning it yields
-// every change since the last compaction, in order. A put is even stored in the encoding that its event uses:
+// Watches don't need an event log of their own. The backend (the database file) keeps changes sorted by revision, so a
+// scan (MVCC/History.swift) yields every change since the last compaction, in order. A put is even stored in the
+// encoding that its event uses:
 //
-//     stored key               stored value                       event
+//     revision _ sub revision  stored value                       event
 //     5 _ 0                    KeyValue: key, revisions, value    PUT, kv = the stored value, byte for byte
 //     6 _ 0 t (a tombstone)    KeyValue: key only                 DELETE, kv = the key and revision 6
 //

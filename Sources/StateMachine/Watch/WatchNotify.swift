@@ -129,8 +129,8 @@ extension WatchHub {
             guard watchers[row].state == .synced else { continue }
 
             // If the client is keeping up, send the events. If not, buffering them would let it fill our memory, so we
-            // drop them and make the watcher unsynced. It will read this revision and the later ones from the history
-            // once its client is ready.
+            // drop them and make the watcher unsynced. Once the backlog is gone, `drained` (WatchLimits.swift) queues
+            // the stream for `catchUp`, which rereads them from the history.
             if hasCapacity(watchers[row].stream, for: matches, of: batch) {
                 send(row, matches, of: batch, revision, header)
             } else {

@@ -7,8 +7,8 @@
 //               revision, and a watcher with no start revision gets every event after that. If the request is
 //               rejected, the response has both `created` and `canceled` set, and the ID -1.
 //     cancel    One response with `canceled` set, and no more events after it. An unknown ID gets no response.
-//     progress  One response with the ID -1, if the stream has watchers and they're all up to date. Otherwise
-//               there's no response, and the client has to ask again.
+//     progress  Asks "which revision am I up to?" One response with the ID -1, if the stream has watchers and
+//               they're all up to date. Otherwise there's no response, and the client has to ask again.
 //
 // None of this goes through Raft. A watcher exists only on the member that its client is connected to.
 //
@@ -93,6 +93,8 @@ extension WatchHub {
         watcher.next = isSynced ? max(request.startRevision, store.revision.next) : request.startRevision
         if request.startRevision > store.revision { watcher.options.insert(.startsInFuture) }
         withExtendedLifetime(request) {}
+
+        // No events go out yet. The member calls `notify` and `catchUp` at the end of its turn (Watching.swift).
         let row = add(watcher)
         if isSynced { becomeSynced(row) } else { becomeUnsynced(row) }
         trace.emit(

@@ -32,7 +32,8 @@ package enum StorageFault: Sendable {
     case logMissing
     /// The database is so far behind that the log no longer has the entries it needs to catch up.
     case databaseOld
-    /// The error message doesn't name the database file, so the code that reports it has to add the path.
+    /// The database is unreadable or invalid. The error message doesn't name the file, so whoever reports it has to add
+    /// the path.
     case databaseCorrupt
 }
 
@@ -56,8 +57,8 @@ package struct AppliedState: Hashable, Sendable {
             "Were files copied by hand? Restore this member from a snapshot, or remove it and add it again with an "
             + "empty directory."
 
-        // The database can't be ahead of the log. If it has applied entry 120 but the log ends at 100, the member has
-        // lost entries that it may have acknowledged, and Raft relies on it to keep those.
+        // The database must not be ahead of the log. If it has applied entry 120 but the log ends at 100, the member
+        // has lost entries that it may have acknowledged, and Raft relies on it to keep those.
         if index > last {
             let force =
                 "To continue with this database and without the other members, start once with --force-new-cluster."

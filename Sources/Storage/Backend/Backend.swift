@@ -13,7 +13,7 @@
 // That way a crash can only roll back whole entries, and the member replays them when it restarts (see `setApplied`).
 //
 // Committing a transaction (not to be confused with committing a Raft entry) takes two fsyncs, which is too expensive
-// to do for every entry. It can safely wait, since the entries are already durable in the WAL. Like etcd, we collect
+// to do for every entry. It can safely wait, because it's the WAL that makes entries durable. Like etcd, we collect
 // changes in a batch until it's 100 ms old or has 10,000 changes. Reads see the open batch's changes immediately.
 //
 // RULES    Backend-B1  Only call `commit` between log entries, after all of an entry's changes and its `setApplied`.
@@ -41,9 +41,10 @@ package struct Backend: ~Copyable {
         package var intervalMilliseconds: Int64 = 100
         /// A batch is also due once it has this many changes.
         package var changes = 10_000
-        /// `commitIfDue` holds off while this many batches are waiting for the disk.
+        /// `commitIfDue` holds off while this many batches are in flight (committed but not yet durable).
         package var batchesInFlight = threshold(2, atLeast: 1)
-        /// How much memory dirty pages may use, while commits are being held off, before `isCongested` becomes true.
+        /// While commits are held off, `isCongested` becomes true if the pages of the open and in-flight batches take
+        /// more memory than this.
         package var residentBytes = threshold(256 << 20, atLeast: 32 << 10)
 
         /// Uses etcd's default batch interval and size.
@@ -186,8 +187,8 @@ package struct Backend: ~Copyable {
         return try commit()
     }
 
-    /// Commits the open batch right away, even if only the applied index has changed. Use it before a snapshot, after
-    /// scheduling a compaction and at shutdown. Returns the pages to write, or nil if there aren't any.
+    /// Commits the open batch right away, even if only the applied index has changed. Use it when something needs an
+    /// up-to-date file, such as a snapshot or a shutdown. Returns the pages to write, or nil if there aren't any.
     package mutating func commit() throws(BoltError) -> PageBatch? {
         if changes == 0, applied == written { return nil }
 
@@ -221,8 +222,7 @@ package struct Backend: ~Copyable {
         return completion
     }
 
-    /// When an otherwise idle member should call `commitIfDue` again, or nil if it hasn't seen a change in the open
-    /// batch yet.
+    /// When an otherwise idle member should call `commitIfDue` again, or nil if the open batch's timer hasn't started.
     package var nextCommitMilliseconds: Int64? { openSince.map { $0 + limits.intervalMilliseconds } }
 
     /// Whether the disk has fallen so far behind that the member should stop applying entries until it catches up.

@@ -2,11 +2,11 @@
 //
 // Experimenting with failures normally takes root access or a machine that really fails. A server started with
 // `--enable-fault-injection` can pretend that its network or disk is broken instead. `Faults` is the table of active
-// faults, which the server consults for every peer message and fsync:
+// faults, which the server consults for every peer message, write-ahead log (WAL) fsync and backend commit:
 //
 //     /debug/faults ------- begin, end ------->  +--------+
 //     Peers ----- before each message -------->  | Faults |  deliver, drop or delay it
-//     StorageThreads ---- before each fsync -->  |        |  fsync, wait or fail
+//     StorageThreads ------ before an fsync -->  |        |  fsync, wait or fail
 //     EtcdServer ----- after each turn ------->  +--------+  execute the effects, or pause
 //
 // A turn is one event loop iteration. At the end of it the server executes the member's effects (the I/O that the
@@ -31,9 +31,9 @@ package struct Fault: Hashable, Sendable {
         case drop
         /// Messages take `amount` milliseconds longer.
         case delay
-        /// Each fsync takes `amount` milliseconds longer.
+        /// Each WAL fsync or backend commit takes `amount` milliseconds longer.
         case slowDisk = "slow-disk"
-        /// Every fsync blocks until the fault is removed.
+        /// WAL fsyncs and backend commits block until the fault is removed.
         case hangDisk = "hang-disk"
         /// The next fsync fails, and the member stops.
         case failDisk = "fail-disk"

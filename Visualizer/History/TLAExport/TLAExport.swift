@@ -18,8 +18,7 @@
 //     vote-counted for itself          ReceiveRequestVoteResponse from itself
 //     commit-advanced at a leader      Commit
 //     configuration-changed            ApplyConfChange
-//     snapshot-restored                ApplyConfChange, if the snapshot has a membership change that's new to the
-//     member
+//     snapshot-restored                ApplyConfChange, if the snapshot brings a new membership change
 //     raft-message-sent, -received     Send..., Receive...
 //
 // Wherever our members behave differently from the specification, the function that writes the lines explains why the
@@ -99,7 +98,7 @@ package struct TLAExport: ~Copyable {
         /// The leader's acknowledgements to itself that have not arrived yet. Each element is the index it
         /// acknowledges.
         var ownAcknowledgements: [LogIndex] = []
-        /// The index in the latest of those acknowledgements to arrive.
+        /// The leader's own match index. It starts at its last entry and advances as those acknowledgements arrive.
         var ownMatch = LogIndex.zero
         /// The members that voted for this candidate.
         var votes: Set<MemberID> = []

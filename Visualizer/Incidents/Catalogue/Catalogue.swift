@@ -13,10 +13,10 @@
 //     + other-entry                                 a more specific entry; if both are found, they're one fault
 //     ! replace                                     the member may need a new identity; `rejoin` if it was removed
 //
-// A phrase matches anywhere in a line, ignoring case. Within a phrase, ` ... ` matches any text, and a final `not:
-// TEXT` excludes lines that contain TEXT. An entry with no phrases is there for the code to look up by name.
+// A phrase matches anywhere in a line, ignoring case. Within a phrase, ` ... ` matches any text, and a final
+// `... not: TEXT` excludes lines that contain TEXT. An entry with no phrases is there for the code to look up by name.
 //
-// A number after the name says how long the message can keep appearing in a healthy cluster (`patienceSeconds`).
+// A number after the name says how long the message can keep appearing in a healthy cluster (`graceSeconds`).
 // Uppercase words in a command are placeholders, filled in from the logs and other evidence.
 //
 // No entry may give advice that can lose data. Only Gate.swift does that, after checking that the evidence supports it.

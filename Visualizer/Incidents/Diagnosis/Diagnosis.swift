@@ -13,7 +13,7 @@
 //     only symptoms are left                                     `Catalogue` lists their common causes
 //
 // The outcome is a cause, "healthy" or "cannot tell". Finding nothing wrong isn't enough for "healthy", because the
-// evidence may be incomplete. It also has to show that every member has a leader.
+// evidence may be incomplete. The evidence must also show that every member has a leader.
 //
 // RULES    If we have no evidence from a member, we can neither clear it nor blame it with certainty.
 //          Planned operations, such as restarts, upgrades and leadership transfers, aren't reported as findings.

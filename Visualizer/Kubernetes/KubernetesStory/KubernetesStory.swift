@@ -5,7 +5,7 @@
 // history until it's compacted, so we can reconstruct the chain from any snapshot or from a running member.
 //
 // For each write, we work out who made it, why, and what it changed. The resulting story can be shown as text, a
-// diagram or a web page. Failed transactions leave no revision, so they come from our members' traces instead:
+// diagram or a web page. A write rejected by a conflict leaves no revision, so we find it in our members' traces:
 //
 //     KeyHistory --> Write --> Writers.swift: who?     --> Story --+--> StoryText.swift
 //                              Triggers.swift: why?          ^     +--> StoryDiagram.swift --> StoryPage.swift

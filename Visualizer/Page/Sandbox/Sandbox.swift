@@ -51,8 +51,7 @@ package final class Sandbox {
     static let syncTime = 60
     /// The default of etcdctl's `--command-timeout`.
     static let commandTimeout = 5000
-    /// Commands that an operator might type or the server might recommend but that the sandbox lacks, with
-    /// alternatives.
+    /// What to suggest when someone types a real command that the sandbox doesn't have.
     private static let missingCommands = [
         "etcd": "use `start n1`, or `start n1 --force-new-cluster`",
         "recover": "use `member remove` and `member add`, or `snapshot restore`",

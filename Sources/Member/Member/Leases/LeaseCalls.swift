@@ -6,6 +6,12 @@
 //     client --LeaseKeepAlive 7--> follower --POST /leases--> leader
 //            <-- TTL 10 ----------          <-- 200, TTL 10 --            or 404 if there's no such lease
 //
+// A forwarded keepalive goes through `serve` on both members:
+//
+//     follower   `serve` queues it, `forwardLeaseCalls` emits an effect, and PeerMessages.swift sends the POST
+//     leader     PeerPages.swift turns the POST back into a keepalive request, and `serve` passes it to `renew`
+//     follower   `leaseForwarded` receives the leader's response and answers the client
+//
 // These calls don't go through the Raft log, so they need their own protection against a stale leader, one that has
 // been replaced without knowing it. The check depends on the response:
 //
@@ -58,7 +64,8 @@ struct LeaseCall {
     let kind: Kind
     let lease: LeaseID
     var client: Call
-    /// Whether the call came from a follower, which has already checked the user.
+    /// Whether the call came from a follower, which has already checked the user. We can tell because PeerPages.swift
+    /// submits such calls with the server's own token. Always false unless `needsCredentials` was true on arrival.
     fileprivate let isForwarded: Bool
     /// Nil once the user has been checked.
     var credentials: Credentials?
@@ -98,7 +105,8 @@ struct LeaseCall {
         deadline = time
     }
 
-    /// Whether the call's token claims to come from a login entry after `index`. Any client can forge such a token.
+    /// Whether the call's auth token claims to come from a login entry after `index`. Logins go through the Raft log,
+    /// so we can't tell a real token from a forged one until we've applied that entry (Callers.swift).
     func awaitsLogin(after index: LogIndex) -> Bool { credentials?.login ?? .zero > index }
 }
 
@@ -189,9 +197,11 @@ extension Member {
         var wait: LeaseQueue.Wait?
         if let lease { wait = lessor.expiry.renew(call.lease, lease, at: now, applied: state.applied) }
 
-        // With `renewsBeforeApplying`, a keepalive only needs a linearizable read in two cases. An unknown lease may
-        // have been granted by an unapplied entry or a newer leader, and "no such lease" would make the client give it
-        // up. And if a revocation is committed, a follower may already have told a client that the lease is gone.
+        // Usually we can answer from the state we've applied. In two cases we first have to be sure it's current:
+        //
+        // - The lease is unknown. An unapplied entry or a newer leader may have granted it, and "no such lease" would
+        //   make the client give it up.
+        // - Its revocation may be committed, so a follower may already have told a client that it's gone.
         if lease == nil || lessor.expiry.mayBeRevoked(call.lease, consensus.status) || !options.renewsBeforeApplying {
             wait = readBarrier(for: &call, state, into: &output) ?? wait
         }

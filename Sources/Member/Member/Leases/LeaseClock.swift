@@ -11,8 +11,10 @@
 // for up to one election timeout after a quorum last confirmed its leadership (LeaseCalls.swift). For example, with a
 // 10 s TTL and a 1 s election timeout:
 //
-//     old leader   0 s    last contact with a quorum     0.9 s   last keepalive: the client relies on it until 10.9 s
-//     new leader   0.1 s  elected                        11.1 s  earliest expiry (10.1 s would be too soon)
+//      0.0 s   a quorum confirms the old leader for the last time
+//      0.1 s   a new leader is elected and restarts the TTL, which alone would run out at 10.1 s
+//      0.9 s   the old leader acknowledges a keepalive, so the client relies on the lease until 10.9 s
+//     11.1 s   thanks to the extra second, only now can the new leader expire the lease
 //
 // An election can happen that quickly in a leadership transfer, which doesn't wait for an election timeout.
 //

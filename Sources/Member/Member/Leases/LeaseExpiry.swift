@@ -10,6 +10,8 @@
 //     five minutes pass, if checkpoints are enabled   appends the remaining TTLs of long-lived leases
 //     it's deposed                                    discards the clock
 //
+// To follow an expiry, start at `revokeExpired`. You can skip checkpoints on a first read (`writeCheckpoints`).
+//
 // READ NEXT  LeaseCalls.swift
 // SHOWN BY   LeaseTests; random runs of the simulator
 
@@ -200,8 +202,8 @@ struct LeaseExpiry {
     mutating func renew(_ id: LeaseID, _ lease: Leases.Lease, at now: Int64, applied: LogIndex) -> LeaseQueue.Wait? {
         guard clock.renew(id, until: now + lease.ttl * 1000) else { return .revocation }
 
-        // An unapplied checkpoint entry might include this lease. Until it's applied, we can't trust `lease.remaining`
-        // to tell us whether the lease has a checkpoint.
+        // The rest only matters with checkpoints (`writeCheckpoints`). An unapplied checkpoint entry might include this
+        // lease, so until it's applied, `lease.remaining` can't tell us whether the lease has a checkpoint.
         guard applied >= lastCheckpoint else { return .checkpoint }
 
         // A checkpoint has to be deleted, through Raft, before we acknowledge the keepalive. Suppose a one-hour lease
@@ -216,7 +218,8 @@ struct LeaseExpiry {
 
     mutating func countRenewal() { counts.renewed += 1 }
 
-    /// Appends revocations for expired leases to this leader's own Raft log. Does nothing on other members.
+    /// Appends revocations for expired leases to this leader's own Raft log. Does nothing on other members. Once a
+    /// revocation commits, every member deletes the lease and its keys (LeasesAndKeys.swift).
     mutating func revokeExpired(
         sparing waiting: borrowing LeaseQueue, _ state: AppliedLeases, _ consensus: inout ConsensusHalf,
         _ budget: inout Budget,

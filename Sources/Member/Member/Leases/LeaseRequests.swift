@@ -1,7 +1,7 @@
 // LeaseRequests.swift: the serving half's part in lease requests.
 //
-// The lessor has the timers, but users and keys belong to the serving half, the part of a member that owns the state
-// machine. It does the following for each kind of request:
+// If leases are new to you, read Leases/Leases.swift first. The lessor (Lessor.swift) has their timers, but users and
+// keys belong to the serving half, the part of a member that owns the state machine. For each request, that half:
 //
 //     LeaseGrant, LeaseRevoke         proposes a log entry, as for any write, and reports the result to the lessor
 //     LeaseKeepAlive                  with auth enabled, checks that the user may write all of the lease's keys
@@ -28,7 +28,8 @@ import Work
 extension ServingHalf {
     // MARK: Grants and revocations
 
-    /// Proposes a LeaseGrant or LeaseRevoke request to Raft, or rejects it.
+    /// Proposes a LeaseGrant or LeaseRevoke request to Raft, or rejects it. From here it travels like a put, until the
+    /// state machine applies it and builds the response (LeasesAndKeys.swift).
     mutating func proposeLease(_ method: Member.Method, _ message: ByteView, _ call: Call, into output: inout Output)
         throws(WireError)
     {
@@ -48,7 +49,8 @@ extension ServingHalf {
         proposals.queueRewritten(.leaseGrant, request, of: call, &shared, into: &output)
     }
 
-    /// Records the outcome of a grant or revocation entry for the lessor to pick up.
+    /// Records the outcome of a grant or revocation entry (Applying.swift). The lessor picks it up in
+    /// `noteLeaseEntries` and, on the leader, starts or stops the lease's timer.
     mutating func noteLease(in command: Command, _ outcome: StateMachine.Outcome) throws(StopReason) {
         switch (command.revokedLease, outcome) {
         case (let lease?, .applied): leaseChanges.append(.revoked(lease, at: command.index, unless: nil))

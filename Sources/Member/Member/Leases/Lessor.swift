@@ -1,7 +1,7 @@
 // Lessor.swift: the part of a member that renews and expires leases.
 //
-// A lease ends when a log entry that revokes it is applied. A client can request that at any time, and the leader
-// proposes it on its own once all of these are true:
+// A lease (Leases/Leases.swift) ends when a log entry that revokes it is applied. A client can request that at any
+// time, and the leader proposes it on its own once all of these are true:
 //
 //     by its clock, the TTL has elapsed since the grant or the last keepalive        LeaseClock.swift
 //     no keepalive that arrived in time is still queued at the leader                LeaseQueue.swift
@@ -16,10 +16,8 @@
 //                                   |
 //                                   +------- looks up leases, users and keys ---------> ServingHalf
 //
-// That copy isn't always enough. TimeToLive and list requests wait for the job. So does a keepalive that needs a
-// permission check, or that depends on an unapplied grant, revocation or checkpoint. If it reached the leader in time,
-// its lease is safe while it waits there. But a follower checks permissions before it forwards a keepalive, so with
-// auth enabled, a long job on a follower can cause a lease to expire.
+// A keepalive enters at `begin`, and `finishLessorTurn` drives expiry. On a first read, skip auth, jobs and checkpoints
+// (optional log entries that record how long a lease has left).
 //
 // RULES    Member-L1  a lease never expires less than one TTL after its last acknowledged keepalive was sent.
 //          Member-L2  expiry revocations and checkpoints enter the Raft log only through the leader that timed them.
@@ -42,6 +40,11 @@ import Work
 
 /// The state the lessor needs from the serving half, as of the applied index `applied`. It's cheap to copy because the
 /// lease table is copy-on-write.
+///
+/// During a job, this copy isn't always enough. TimeToLive and list requests wait for the job. So does a keepalive that
+/// needs a permission check, or that depends on an unapplied grant, revocation or checkpoint. If it reached the leader
+/// in time, its lease is safe while it waits there. But a follower checks permissions before it forwards a keepalive,
+/// so with auth enabled, a long job on a follower can cause a lease to expire.
 struct AppliedLeases {
     let applied: LogIndex
     let revision: Revision
@@ -90,8 +93,8 @@ extension Member {
         noteLeaseEntries(state)
 
         // A keepalive that arrives before the lease's deadline holds off expiry while it waits (Member-L3), since the
-        // delay isn't the client's fault. The exception is a token that claims to come from an uncommitted login.
-        // Anyone can forge one of those, and could use it to keep someone else's lease alive.
+        // delay isn't the client's fault. The exception is an auth token from an uncommitted login (`awaitsLogin`):
+        // anyone could forge one to keep someone else's lease alive.
         if call.kind == .renewal, !call.awaitsLogin(after: committed) {
             call.keepsLeaseAlive = !lessor.expiry.isOverdue(call.lease, at: now)
         }
@@ -105,6 +108,8 @@ extension Member {
 
     /// Does the lessor's end-of-turn work: resumes waiting calls, revokes expired leases and writes checkpoints.
     /// Returns the number of work units spent.
+    ///
+    /// Nothing wakes the member at a lease's deadline. Every Raft tick starts a turn, so even an idle leader gets here.
     mutating func finishLessorTurn(into output: inout Output) -> Int {
         let state = appliedLeases
 
@@ -136,7 +141,7 @@ extension Member {
         lessor.expiry.searchRevocations(after: state.applied, in: consensus)
     }
 
-    /// Tries to serve a call, queuing it if it has to wait and rejecting it if it fails.
+    /// Tries to serve a call (LeaseCalls.swift), queuing it if it has to wait and rejecting it if it fails.
     private mutating func attempt(_ call: consuming LeaseCall, _ state: AppliedLeases, into output: inout Output) {
         lessor.budget.spend()
         do throws(APIError) {

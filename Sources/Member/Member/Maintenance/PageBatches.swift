@@ -5,7 +5,8 @@
 // numbered backend transaction. Committing it happens in memory and has nothing to do with a Raft commit. The batch is
 // then in flight until the shell (the I/O code around the member) has written and fsynced it.
 //
-// Some operations do need a file that contains everything applied so far:
+// A put's reply never waits for this. To follow its pages to disk, read `issueIfDue`, `release` and PageThread.swift.
+// Most of the other code is for operations that do need a file containing everything applied so far:
 //
 //     operation                  why it needs an up-to-date file                     what happens next
 //     backup                     it reads the file while the member keeps running    PinnedVersions.swift

@@ -9,12 +9,15 @@
 // read moves through three queues:
 //
 //     gathering   reads that arrived since the last batch was closed           r7 r8 r9
-//                    | finishTurn, when no request is in flight or the newest is 4 ms old
+//                    | `requestIndex` closes the batch and asks Raft, which on a follower asks the leader
 //     requested   batches waiting for their ReadIndex                          [r3 r4] [r5 r6]
-//                    | Raft reports the ReadIndex, say 40
+//                    | `indexKnown` gets the answer, say 40
 //     known       batches waiting for entry 40 to be applied                   [r1 r2]
-//                    | applied >= 40
-//     served
+//                    | `takeDue` releases each read once applied >= 40
+//     served      by `serveDueReads` in Requests.swift
+//
+// On a first read, assume that only one batch is in flight at a time. Pipelining, or asking again before the last
+// answer has arrived, is an optimization. You can also skip every `event` and `cause`, which are only for tracing.
 //
 // RULES    Member-R1  a read is never served from a state older than its ReadIndex, so it sees every write that was
 //              acknowledged before it arrived (Member-M3).
@@ -71,8 +74,8 @@ struct LinearizableReads {
     /// The context of the latest attempt, and when to try again if it gets no response.
     private var lastContext: UInt64 = 0
     private var retryAt: Int64 = 0
-    /// We don't pipeline requests to an etcd leader. Each would cause a round of heartbeats, and etcd resends up to a
-    /// megabyte of entries for every heartbeat response from a follower that it's probing.
+    /// Whether the leader runs the original Go etcd, in which case we don't pipeline requests. Each would cause a round
+    /// of heartbeats, and each round can make etcd resend a megabyte of entries to a follower that's behind.
     var isLeaderEtcd = false
     /// Batches waiting for their index to be applied. Failed batches go at the front.
     private var known: [ResolvedBatch] = []
@@ -157,8 +160,9 @@ struct LinearizableReads {
         (lastContext, retryAt) = (number, shared.now + Self.retryMilliseconds)
         if isBatchDue { closeBatch(shared) }
 
-        // Hand the request to Raft, with the number as its 8-byte big-endian context. A leader confirms its leadership
-        // with a quorum, and a follower forwards the request to the leader.
+        // Hand the request to Raft (`read` in Raft/Reads.swift), with the number as its 8-byte big-endian context. The
+        // answer is a `.replyToRead` effect, which ConsensusHalf.swift queues as a `.readIndex` event and
+        // ServingHalf.swift passes to `indexKnown`.
         let context = ByteSlice(backward: 8) { bytes in
             for shift in stride(from: 0, to: 64, by: 8) { bytes.prepend(UInt8(truncatingIfNeeded: number >> shift)) }
         }
@@ -204,7 +208,8 @@ struct LinearizableReads {
             return false
         }
 
-        // The index is committed, but this member may not have applied it yet, so the batches move on to wait for that.
+        // The index is committed, but a follower may not have applied that entry yet, or even received it. Normal
+        // replication will deliver it, and Applying.swift checks for due reads after applying entries.
         for request in requested[..<covered] {
             let event = shared.trace.emit(
                 ReadIndexKnown(batch: request.batch, index: index, applied: shared.applied), because: request.event)

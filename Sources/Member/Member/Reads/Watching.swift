@@ -1,11 +1,12 @@
 // Watching.swift: scheduling watch work on the member's event loop.
 //
-// The hub (Watch.swift) knows who is watching which keys and reads their events from the store, but it only runs when
-// it's called. The member fits that work into its turns (event loop iterations):
+// The hub knows who is watching which keys and reads their events from the store. Read Watch/Watch.swift first, which
+// explains it. Writes don't call the hub. Instead, `update` runs at the end of a turn (one event loop iteration), sees
+// that the store's revision has advanced, and has the hub read what's new. The hub runs:
 //
-//     once per turn         send new events for all the turn's writes, so a busy key's events share one socket write
-//     before a compaction   send new events early, because the compaction could remove them from the store
-//     one slice per turn    replay a bounded piece of history to watchers that started in the past or fell behind
+//     once per turn         to send the turn's new events to the synced (up-to-date) watchers
+//     right after that      to replay a bounded slice of history to the unsynced ones, which are behind
+//     before a compaction   to send new events early, because a compaction discards old history
 //
 // A write's response and its events usually go out in the same turn, response first. But a long response, an unsynced
 // watcher or a very large number of events takes more turns, so clients mustn't rely on that order. etcd doesn't
@@ -13,6 +14,9 @@
 //
 // For backpressure, the hub counts the bytes it has produced for each stream and connection, and stops sending events
 // at a limit. The shell (the I/O code) calls `watchDrained` once it has sent them all, which lets the events resume.
+//
+// On a first read, follow `request`, `update` and `sendReplies`. Skip `needsJob`, and the budgets (`slice`,
+// `shared.turn`), which only keep a turn short.
 //
 // IN ETCD    server/etcdserver/api/v3rpc/watch.go: serverWatchStream.
 // READ NEXT  DatabaseMaintenance.swift
@@ -85,6 +89,9 @@ struct Watchers: ~Copyable {
             output.effects.append(.malformedWatch(stream, error))
         }
         shared.turn.count(slice)
+
+        // Send one queued response now, normally the answer to this request. Events, even past ones, come from
+        // `update`.
         sendReplies(Budget(1), &shared, into: &output)
     }
 
@@ -123,20 +130,21 @@ struct Watchers: ~Copyable {
         return hasWork || !hub.replies.isEmpty || !closing.isEmpty ? .atOnce : hub.nextWakeMilliseconds
     }
 
-    /// Does one turn's worth of watch work and passes the responses to the shell.
+    /// Does one turn's worth of watch work and passes the responses to the shell. Called from TurnOrder.swift.
     mutating func update(_ shared: inout SharedState, into output: inout Output) {
         // Keep cleaning up closed streams first, so we don't produce events for watchers we could have removed.
         var slice = shared.turn.rest
         while let stream = closing.last, hub.close(stream, &slice) == .finished { closing.removeLast() }
         shared.turn.count(slice)
 
-        // Serve the synced watchers, then replay one slice of history to the unsynced ones. The order matters: a replay
-        // can run to the end of the history, so the synced watchers must be there too before anyone joins them.
+        // Serve the synced watchers, then replay one slice of history to the unsynced ones. The order matters: if a
+        // watcher replayed through revision 13 while the synced ones were still at 12, it would be out of step with the
+        // group it's about to join.
         if notify(&shared, into: &output) == .finished, hub.hasWork, mayAddReplies(shared) {
             catchUp(&shared, into: &output)
         }
 
-        // Progress notifications come last, so they report the revision we've just reached.
+        // Progress notifications tell idle watchers which revision we've reached, so they come last.
         slice = Budget(mayAddReplies(shared) ? shared.options.work.slice : 0)
         _ = hub.advance(toMilliseconds: shared.now, shared.header, &slice)
         shared.turn.count(slice)
@@ -191,8 +199,8 @@ struct Watchers: ~Copyable {
         shared.fail("the database cannot be read for watchers: \(error)", into: &output)
     }
 
-    /// Passes queued responses to the shell until the budget runs out. Sending one takes about as long as writing a
-    /// change to the store, so we charge the same for it.
+    /// Passes queued responses to the shell, which gives them to `WatchCall.send`, until the budget runs out. Sending
+    /// one takes about as long as writing a change to the store, so we charge the same for it.
     private mutating func sendReplies(_ budget: Budget, _ shared: inout SharedState, into output: inout Output) {
         var budget = budget
         while !budget.isSpent, let reply = hub.replies.popFirst() {

@@ -333,8 +333,9 @@ extension ServingHalf {
         }
 
         // A range can cover one key or millions, and reading millions in one go would hold up heartbeats and other
-        // clients. So the store only gets one slice, a bounded amount of work. A short read finishes within it and is
-        // encoded straight into the output. A longer or streamed one continues slice by slice (LongReads.swift).
+        // clients. So the store works in slices, or bounded pieces of work (MVCC/Ranges/Range.swift). A single small
+        // key-value pair is encoded straight into the output, and Turn.swift sends it as a `.reply` effect. Anything
+        // else goes to LongReads.swift, even a short range that will finish in its first slice.
         let start = output.bytes.count
         let header = shared.header
         var slice = shared.turn.firstSlice

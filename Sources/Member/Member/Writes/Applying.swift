@@ -56,7 +56,7 @@ extension ServingHalf {
     }
 
     /// Applies as many committed entries as fit in this turn (event loop iteration), and reports the new applied index
-    /// to Raft. Returns false if there was nothing to report.
+    /// to Raft. Returns false if there was nothing to report. `reactToRaft` calls this after Raft has handled an input.
     mutating func applyCommitted(_ consensus: inout ConsensusHalf, into output: inout Output) -> Bool {
         // Apply entries strictly in log order, until the turn's budget of work is spent. Raft runs on this thread too,
         // so working through a long backlog in one go would delay heartbeats and could trigger an election.
@@ -102,8 +102,8 @@ extension ServingHalf {
             cost.spend(Cost.request, bytes: entry.data.count)
             shared.turn.countEntry(costing: cost.spent)
 
-            // Apply the entry. The state machine can encode its response straight into the output buffer, so remember
-            // where that starts.
+            // Apply the entry (StateMachine.swift). A put returns a result that `reply` encodes, but some commands
+            // encode their response straight into the output buffer, so remember where that starts.
             //
             // A rejection, such as a put with an unknown lease, is a normal outcome that every member agrees on. A
             // thrown error means this member couldn't apply the entry at all. Skipping it would make our data diverge
@@ -184,8 +184,8 @@ extension ServingHalf {
         // wait for the database file: after a crash, the entry would be applied again from the Raft log.
         switch entry.purpose {
         case .client where error == nil:
-            // A short response goes out right away. One that's large or still has keys to read continues as a long
-            // read, a piece at a time, so it doesn't hold up the next entry (LongReads.swift).
+            // A short response becomes a `.reply` effect, which EtcdServer/Turn.swift sends. One that's large or still
+            // has keys to read goes out in pieces, so it doesn't hold up the next entry (LongReads.swift).
             if let long { return longReads.begin(long, for: call, because: event, &shared, into: &output) }
             switch response(to: command, result, into: &output) {
             case .appended: shared.reply(to: call, since: start, because: event, into: &output)

@@ -14,7 +14,7 @@
 // is canceled or times out (RequestDeadlines.swift) while its entry is pending, we drop the entry. Once it has been
 // proposed there's no taking it back, and it may be committed whatever the client does.
 //
-// To follow a write, read `queueRequest`, `queueEntry` and then `proposePending`.
+// To follow a write, skip to `queueEntry` and then `proposePending`, which TurnOrder.swift calls at the end of a turn.
 //
 // IN ETCD    processInternalRaftRequestOnce in server/etcdserver/v3_server.go proposes each request separately.
 // READ NEXT  ConsensusHalf.swift
@@ -238,6 +238,8 @@ struct Proposals {
         guard data.count <= shared.options.requestLimitBytes else {
             return shared.reject(call, .requestTooLarge, into: &output)
         }
+
+        // Park the call, and map the entry's number to it. Applying.swift looks it up there when it's time to reply.
         shared.wait(call, for: .entry(ProposedEntry(number: number, purpose: purpose, byteCount: data.count)))
         shared.numbers.add(number, for: call.id)
         pending.add(Entry(type: type, data: data), number, for: call.id)
@@ -300,7 +302,8 @@ struct Proposals {
         hasMoreToForward = false
 
         // Raft rejects proposals when there's no leader. By holding on to them, we turn a short election into a delay
-        // for clients rather than an error. A follower also waits while its connection to the leader is congested.
+        // for clients rather than an error. A follower also waits while its connection to the leader is congested, and
+        // a busy leader waits up to 10 ms to build a larger batch (`batchDeadline`).
         guard !pending.isEmpty, shared.raft.leader != .none, batchDeadline(shared) == nil else { return }
         guard shared.isLeader || !isLeaderCongested else { return }
         collectsUntil = shared.now + 10

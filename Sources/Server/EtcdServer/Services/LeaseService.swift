@@ -1,7 +1,8 @@
 // LeaseService.swift: the keepalive streams that clients use to renew their leases.
 //
-// A lease expires unless it's renewed regularly. A client opens one stream for all its leases and sends a keepalive
-// whenever one is due. We pass each keepalive to the member as a separate request.
+// A lease expires unless it's renewed regularly (Leases/Leases.swift). A client opens one stream for all its leases and
+// sends a keepalive whenever one is due. We pass each one to the member as a separate request, the same way as a put or
+// a lease grant (UnaryService.swift).
 //
 // The leader usually responds in the same turn (event loop iteration), but a follower has to forward each keepalive to
 // the leader (Member/Leases/LeaseCalls.swift). Responses for different leases can therefore arrive out of order.
@@ -43,7 +44,7 @@ final class KeepAliveCall: GRPCCallHandler {
         if call.outgoingBytes > Self.backpressureBytes { call.holdsMessages = true }
     }
 
-    /// Call this after sending each response. It ends a half-closed stream after the last one.
+    /// Called after each response is sent (Turn.swift). Ends a half-closed stream after the last one.
     func responded() {
         pendingResponses -= 1
         if isHalfClosed, pendingResponses == 0 { call.finish(.ok) }

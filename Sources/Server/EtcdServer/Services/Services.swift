@@ -6,8 +6,7 @@
 //     streams, locks, elections, health checks    a new handler object for each call, created by `handlers` below
 //     everything else, and KV/RangeStream         a shared UnaryService, which passes the request's bytes to the member
 //
-// A method that the table marks as `planned` (currently none) isn't registered, so clients get gRPC's standard error
-// for an unknown method: code 12, Unimplemented.
+// To follow a put or a range request, go straight to UnaryService.swift.
 //
 // READ NEXT  LoggedCall.swift
 
@@ -61,7 +60,7 @@ struct Services {
         }
     }
 
-    /// Registers a handler for every method that the schema marks as served.
+    /// Registers a handler for every method. Calls to one marked `planned` (currently none) fail as Unimplemented.
     func register() {
         let (handlers, observers) = (handlers, observers)
         for call in EtcdAPISchema.calls where call.served != .planned {

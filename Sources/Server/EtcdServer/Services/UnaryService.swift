@@ -28,7 +28,7 @@ extension EtcdServer {
         let credentials = member.needsCredentials ? authenticator.credentials(of: call) : .none
 
         // The member never sees the call itself. It gets a request ID and returns it with the response, which is how we
-        // find the call again.
+        // find the call again. The request continues in ServingInputs.swift.
         let id = calls.add(call)
         trace.spans?.begin(call, as: id.rawValue)
         let connection = ClientConnection(call.exchange.connection)
@@ -84,6 +84,7 @@ final class UnaryService: GRPCCallHandler {
         self.server = server
     }
 
+    /// Where a request enters the server. GRPCServerCall.swift calls this once the whole message has arrived.
     func call(_ call: GRPCServerCall, received message: ByteView) {
         guard method == .rangeStream else { return server.receive(method, call, message) }
 

@@ -1,14 +1,19 @@
 // WatchService.swift: connects gRPC watch streams to the member.
 //
-// The member manages the watchers, so all we do here is pass it a stream's requests and send back its responses. The
-// hard part is flow control, because the member can produce responses faster than a client reads them:
+// A watch subscribes a client to changes in a range of keys. The member manages the watchers, so all we do here is pass
+// it a stream's requests and send back its responses:
 //
-//     events            The member counts the bytes it has produced since the stream last drained, which is how it
-//                       spots a slow client. We tell it whenever everything has been sent.
+//     in    `call(_:received:)` -> `watchRequest` (ServingInputs.swift, then Requests.swift) -> Watching.swift
+//     out   Watching.swift -> a `.watch` effect (Turn.swift) -> `send`
+//
+// The hard part is flow control, because the member can produce responses faster than a client reads them:
+//
+//     events            The member counts the bytes it has produced since the stream last drained (had nothing left
+//                       to send), which is how it spots a slow client. `callDrained` resets the count.
 //     other responses   These answer the client's own requests, so we stop reading requests once more than 1 MiB is
 //                       waiting to be sent.
 //     long messages     A huge response, such as the events from deleting a million keys, is sent in parts
-//                       (LongMessage.swift). Later messages queue up behind it.
+//                       (LongMessage.swift). Later messages wait in `sendQueue`. You can skip this at first.
 //
 // A client that has closed its sending side (half-closed) still receives events, until it cancels the stream or
 // disconnects.
@@ -62,15 +67,14 @@ final class WatchCall: GRPCCallHandler {
         server.member.openWatch(stream, over: ClientConnection(call.exchange.connection))
     }
 
+    /// Passes a create, cancel or progress request to the member.
     func call(_ call: GRPCServerCall, received message: ByteView) {
         if server.lacksLeader(call) { return call.finish(APIError.noLeader.status) }
         server.enter()
         let credentials = server.member.needsCredentials ? server.authenticator.credentials(of: call) : .none
 
-        // This step only matters under overload, so you can skip it on a first read. A connection with few requests in
-        // progress gets extra room in the member's queues. But its memory account only sees the stream, not how many of
-        // the stream's requests are queued in the member, so one stream could use up all that room. We therefore grant
-        // it only to a stream's first request, and only if that's small.
+        // An overload rule you can skip: a quiet connection gets extra room in the member's queues. A stream looks
+        // quiet however many requests it has queued, so only its first request gets that room, and only if it's small.
         let usual = ClientConnection(call.exchange.connection)
         let isFirst = !exchange(&hasSentRequest, with: true)
         let connection = isFirst && message.count <= 1024 ? usual : ClientConnection(number: usual.number)
@@ -81,6 +85,7 @@ final class WatchCall: GRPCCallHandler {
         if call.outgoingBytes > Self.backpressureBytes { call.holdsMessages = true }
     }
 
+    /// Called by gRPC when the send buffer empties. This is what lets a watcher that fell behind start catching up.
     func callDrained(_ call: GRPCServerCall) {
         // The send buffer is empty, but the stream isn't drained until our queue is too. If we told the member any
         // earlier, it would keep producing events for a slow client, and they'd pile up in the queue.
@@ -105,7 +110,8 @@ final class WatchCall: GRPCCallHandler {
     func send(_ message: ByteSlice) {
         undrainedBytes += message.count
 
-        // If a long message is in progress, this one has to wait, or its bytes would land in the middle of it.
+        // Normally the queue is empty and we send right away. But if a long message is in progress, this one has to
+        // wait, or its bytes would land in the middle of it.
         guard !sendQueue.isEmpty else { return call.send { $0.append(message) } }
         sendQueue.append(.short(message))
         queuedBytes += message.count

@@ -1,11 +1,13 @@
 // Range.swift: executing a range request, which is how clients read one key or many.
 //
-// Clients ask for data by key, but the backend stores it by revision. So a read first asks the in-memory index which
-// keys existed and which revision holds each one's value, and then fetches those revisions from the backend:
+// Clients ask for data by key, but the backend (the on-disk B+tree) stores it by revision, the store-wide counter that
+// each write increments. So a read first asks the in-memory index which keys existed and which revision holds each
+// one's value, and then fetches those revisions from the backend:
 //
 //     request -> RangePlan -> index: the keys and their revisions -> backend: key-value pairs -> response
 //
-// One function, `read`, does this for range requests (inside transactions too), `prev_kv` and RangeStream.
+// Start at `range`, which plans the request, and then see `read`, which does the scan. Transactions, RangeStream and
+// writes that return the previous value (`prev_kv`) use `read` too.
 //
 // Reading a large range in one go would block other requests, so we read it in slices: bounded pieces of work, each
 // with its own budget. When the budget runs out, whichever iterator `read` is using throws `.paused`. The next call
@@ -46,9 +48,9 @@ extension Store {
     /// Writes a range's key-value pairs to `reader`, followed by `more` and `count` if they're for a range request.
     /// Throws `.paused` when the budget runs out. Call it again with the same `progress` to resume.
     func read(_ plan: RangePlan, _ progress: inout RangeProgress, _ reader: inout Reader) throws(StoreError) {
-        // The response's `count` covers every key in the range, regardless of the limit and filters. We may already
-        // know it from an earlier page of the same list (PageCounts.swift) or from the first pass over a long response
-        // (Response.swift). That's only an optimization, so if you're new to this code, assume `total` is nil.
+        // The response's `count` covers every key in the range, regardless of the limit and filters. As an
+        // optimization, we may remember it from an earlier scan (PageCounts.swift). On a first read, assume `total` is
+        // nil.
         let total = try progress.total?.value(in: index, &reader)
 
         // Scan the range in key order. Unless we know the total, we have to keep going past the limit just to count the
@@ -129,6 +131,8 @@ extension Store {
             // The value is too large or the budget ran out. Discard this attempt and start over in slices.
             buffer.truncate(to: start)
         }
+
+        // The general path. The caller runs the response's slices (Response.swift), and each one calls `read`.
         return .incremental(Response(to: .range(at: revision, PlannedRange(plan)), header))
     }
 

@@ -17,7 +17,7 @@
 //     settling   Commit until the old pages are free. Then either walk again, or truncate the file and erase.
 //
 // A reader such as a backup holds on to old pages by pinning a version, which is a read-only snapshot of the tree
-// (Versions.swift). A defragmentation can't finish until all the readers that started before it have.
+// (Versions.swift). A defragmentation can't finish until every reader that started before it is done.
 //
 // We don't look for nested buckets to move, since etcd doesn't use them.
 //
@@ -77,10 +77,10 @@ package struct Defragmentation: Sendable {
         pause = nil
         switch phase {
         case .walking:
-            // A copy needs a new page right away, but the old page stays pending until the commit is durable and no
-            // reader needs it. If we ran too far ahead, we'd grow the file we're trying to shrink. So we pause if
-            // there's a reader and over 1/16 of the file is pending, and we commit after replacing 1/16 of the file or
-            // 2,048 pages, whichever is less.
+            // A copy needs a new page right away, but the old page stays pending (not yet reusable) until the commit is
+            // durable and no reader needs it. If we ran too far ahead, we'd grow the file we're trying to shrink, so we
+            // set a limit of 1/16 of the file, but at least 64 pages. We wait for any readers while more than that is
+            // pending, and we commit after replacing that many pages or 2,048, whichever is less.
             let limit = max(64, Int(file.highWater) / 16)
             if !file.pins.isEmpty, file.freePages.pendingCount > limit { return wait(.forReaders) }
             guard replacedPages < min(limit, Self.pagesPerCommit) else {
@@ -146,8 +146,8 @@ package struct Defragmentation: Sendable {
         guard walks < Self.maximumWalks, free > all / 64 + 4 else { return false }
 
         // There's enough free space left to matter, so always try a second walk, and keep going while the file shrinks.
-        // A walk can also fail to shrink it because concurrent writes took the free pages its last leaves needed. We
-        // only retry that if more than a quarter of the file is free.
+        // If a walk didn't shrink it, concurrent writes may have taken the free pages that its last leaves needed.
+        // That's only worth a retry if more than a quarter of the file is free.
         return walks == 1 || file.highWater < highWaterBeforeWalk || free > all / 4
     }
 

@@ -43,8 +43,9 @@ extension BoltFile {
 
     /// Adds writes to a batch that zero the next group of free pages, keeping `writes` in file order.
     ///
-    /// This has to happen at commit time. A transaction can allocate a page and free it again without ever writing it
-    /// (BoltFile-F2). If we looked in between, we'd skip the page as being in use, and its old contents would survive.
+    /// We have to choose the pages at commit time. A transaction can allocate a page and free it again without ever
+    /// writing it (BoltFile-F2). If we looked in between, we'd skip the page as being in use, and its old contents
+    /// would survive.
     mutating func addErasedPages(to writes: inout [PageWrite]) {
         guard !erasing.isFinished else { return }
 
