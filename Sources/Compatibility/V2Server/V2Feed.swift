@@ -54,7 +54,7 @@ final class V2Feed {
         let start = max(wanted, server.member.compacted.next, Revision(rawValue: 1))
         (messages, events) = (Queue(), [])
         watchers.restart(from: start)
-        server.enter()
+        server.prepareForInput()
         if stream.rawValue != 0 { server.member.closeWatch(stream) }
         stream = server.handlers.newWatchStream()
         let create = WatchCreateRequest(
@@ -65,7 +65,7 @@ final class V2Feed {
 
     /// Advances `position` over revisions without events. The member responds only if it has sent all events.
     func requestProgress() {
-        server.enter()
+        server.prepareForInput()
         send(WatchRequest(requestUnion: .progressRequest(WatchProgressRequest())))
     }
 
@@ -96,7 +96,7 @@ final class V2Feed {
         if let event = events.popFirst() { return complete(event) }
         if let message = messages.popFirst() { return read(message) }
         (isWorking, events) = (false, [])
-        server.enter()
+        server.prepareForInput()
         server.member.watchDrained(stream)
     }
 

@@ -109,7 +109,7 @@ extension Raft {
     /// Ends a step by turning the changes it made into effects, then checking the invariants.
     mutating func finish(into output: inout Output) {
         if hasUnwritten { writeChanges(into: &output) }
-        if log.committed > log.applying { applyCommitted(into: &output) }
+        if log.committed > log.applying { emitApplyEffect(into: &output) }
         if !rejectedReads.isEmpty {
             for context in rejectedReads { output.effects.append(.rejectRead(context: context)) }
             rejectedReads.removeAll()
@@ -153,7 +153,7 @@ extension Raft {
     }
 
     /// Emits an `.apply` effect for newly committed entries, keeping the caller's backlog within `maxApplyingBytes`.
-    private mutating func applyCommitted(into output: inout Output) {
+    private mutating func emitApplyEffect(into output: inout Output) {
         // Entries that come after a snapshot can't be applied until the state machine has restored it.
         guard restoring == nil else { return }
 

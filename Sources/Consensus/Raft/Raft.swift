@@ -43,11 +43,11 @@ package import Trace
 /// That lets us run a whole cluster inside one test and reproduce any run exactly from its seed.
 ///
 ///        Input                         +--------+                   Effect
-///     tick ------------------------->  |        |   ---> persist      append this to the write-ahead log (WAL)
-///     received(message) ------------>  |  Raft  |   ---> send         send this now
-///     propose(entries) ------------->  |        |   ---> sendDeferred send this once a write is durable
-///     durable(ticket) -------------->  |  pure  |   ---> apply        apply these entries to the state machine
-///     applied(through) ------------->  |        |   ---> replyToRead  answer this client's read
+///     tick ------------------------->  |        |  ---> persist         append this to the write-ahead log (WAL)
+///     received(message) ------------>  |  Raft  |  ---> send            send this now
+///     propose(entries) ------------->  |        |  ---> sendDeferred    send this once a write is durable
+///     durable(ticket) -------------->  |  pure  |  ---> apply           apply these entries to the state machine
+///     applied(through) ------------->  |        |  ---> readIndexReady  a read may run once this index is applied
 ///                                      +--------+
 ///
 ///     in the paper (Figure 2)            here                               messages
@@ -246,7 +246,7 @@ extension Raft {
         /// Restore the state machine from this snapshot, which is already durable, then step `.applied`.
         indirect case restore(Snapshot)
         /// The read with this context may be served once the state machine has applied `index`.
-        case replyToRead(index: LogIndex, context: ByteSlice)
+        case readIndexReady(index: LogIndex, context: ByteSlice)
         /// The read with this context can't be served, so the client has to retry it.
         case rejectRead(context: ByteSlice)
         /// These entries were not appended to the log.
@@ -354,7 +354,7 @@ extension Raft {
             if role == .leader { tickAsLeader(into: &output) } else { tickAsFollower(into: &output) }
         case .propose(let entries): propose(entries, into: &output)
         case .proposeChange(let change): propose([change.entry], into: &output)
-        case .readIndex(let context): read(context, for: id, into: &output)
+        case .readIndex(let context): requestReadIndex(context, for: id, into: &output)
         case .pipelineReads: if canPipelineReads { beginRound(into: &output) }
         case .transferLeadership(let target): transfer(to: target, into: &output)
         case .campaign: campaign(into: &output)

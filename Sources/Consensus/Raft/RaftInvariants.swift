@@ -297,7 +297,7 @@ extension Raft {
                     .noReplyBeforeDurable,
                     "a \(message.type) waits for write \(ticket.rawValue), not for "
                         + "\(writes.issued.rawValue)")
-            case .replyToRead: try checkRead()
+            case .readIndexReady: try checkRead()
             default: continue
             }
         }

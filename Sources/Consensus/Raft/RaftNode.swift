@@ -333,7 +333,7 @@ public struct RaftNode {
             case .apply(let first, let last):
                 steps += raft.log.entries(from: first, through: last, limit: .max).map { .apply($0) }
             case .restore(let snapshot): steps.append(.restore(snapshot))
-            case .replyToRead(let index, let context):
+            case .readIndexReady(let index, let context):
                 // Only the first response to a read counts. Drop duplicates, and responses to reads that timed out.
                 guard let id = UInt64(context.lossyText), pendingReads.removeValue(forKey: id) != nil else { continue }
                 reads.append((index, id))

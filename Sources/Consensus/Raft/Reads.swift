@@ -90,7 +90,7 @@ extension Raft {
     // MARK: - The leader
 
     /// Requests a read index for a read that a client sent to `member`. A follower forwards the request to the leader.
-    mutating func read(_ context: ByteSlice, for member: MemberID, into output: inout Output) {
+    mutating func requestReadIndex(_ context: ByteSlice, for member: MemberID, into output: inout Output) {
         guard role == .leader else { return forwardRead(context, for: member, into: &output) }
 
         // Queue the read for the next round. It can't join one in flight, because a write may have been acknowledged
@@ -174,7 +174,7 @@ extension Raft {
         for request in requests {
             trace.emit(ReadConfirmed(index: index, peer: request.from))
             if request.from == id || request.from == .none {
-                output.effects.append(.replyToRead(index: index, context: request.context))
+                output.effects.append(.readIndexReady(index: index, context: request.context))
             } else {
                 send(.readIndexResp, to: request.from, into: &output) {
                     $0.index = index
@@ -207,14 +207,14 @@ extension Raft {
     /// Handles a read that another member has forwarded.
     mutating func receiveReadRequest(_ message: Message, into output: inout Output) {
         guard let context = readContext(of: message, into: &output) else { return }
-        read(context, for: message.from, into: &output)
+        requestReadIndex(context, for: message.from, into: &output)
     }
 
     /// Passes the leader's read index to the caller, which must apply the log that far before serving the read.
     mutating func receiveReadResponse(_ message: Message, into output: inout Output) {
         guard role == .follower, let context = readContext(of: message, into: &output) else { return }
         trace.emit(ReadConfirmed(index: message.index, peer: id))
-        output.effects.append(.replyToRead(index: message.index, context: context))
+        output.effects.append(.readIndexReady(index: message.index, context: context))
     }
 
     /// Extracts a read's context, which is sent as the data of the message's only entry.

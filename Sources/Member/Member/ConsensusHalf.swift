@@ -117,12 +117,12 @@ struct ConsensusHalf {
     /// Feeds Raft one input and routes the effects it produces.
     mutating func step(_ input: Raft.Input, into output: inout Output) {
         raft.step(input, into: &raftOutput)
-        executeEffects(&output)
+        routeEffects(&output)
     }
 
     mutating func receive(_ message: Message, as name: MessageName?, into output: inout Output) {
         raft.receive(message, as: name, into: &raftOutput)
-        executeEffects(&output)
+        routeEffects(&output)
     }
 
     /// Advances Raft's clock, normally by one tick.
@@ -170,7 +170,7 @@ struct ConsensusHalf {
 
     // MARK: Raft's effects
 
-    private mutating func executeEffects(_ output: inout Output) {
+    private mutating func routeEffects(_ output: inout Output) {
         for effect in raftOutput.effects where !hasFailed { execute(effect, &output) }
         raftOutput.removeAll()
         updateStatus()
@@ -186,13 +186,13 @@ struct ConsensusHalf {
             if ticket <= durableTicket { return output.effects.append(.send(message, event: event)) }
             add(DeferredMessage(message: message, after: ticket, event: event))
         case .apply(_, let through): status.lastToApply = through
-        case .replyToRead(_, let context) where context == Self.confirmationContext:
+        case .readIndexReady(_, let context) where context == Self.confirmationContext:
             // A quorum has answered `confirmLeadership`. Record when the leader asked rather than the current time,
             // because it could have been deposed while the answers were in transit.
             guard let since = confirmingSince.take() else { return }
             confirmedAt = since
             status.lastConfirmation = nextConfirmation - 1
-        case .replyToRead(let index, let context): raftEvents.append(.readIndex(index, context: context))
+        case .readIndexReady(let index, let context): raftEvents.append(.readIndex(index, context: context))
 
         // There's no leader to ask, or this member stepped down before answering. LinearizableReads.swift retries.
         case .rejectRead: break

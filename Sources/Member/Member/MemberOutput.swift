@@ -107,7 +107,7 @@ extension Member {
             /// Sign a token for this login, add it to its response, and send that.
             indirect case signToken(RequestID, LogIn)
             /// Forward this body to the leader's peer URLs, using `POST /leases` for a keepalive and `POST
-            /// /leases/internal` otherwise. Then call `leaseForwarded`, even if there's no response.
+            /// /leases/internal` otherwise. Then call `receivedLeaseResponse`, even if there's no response.
             indirect case forwardLease(RequestID, isRenewal: Bool, body: ByteSlice)
             /// Log a warning that tells the operator what's wrong and how to fix it.
             case warn(String)

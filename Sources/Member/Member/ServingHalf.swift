@@ -45,7 +45,7 @@ struct ServingHalf: ~Copyable {
     var proposals = Proposals()
     var reads = LinearizableReads()
     var longReads = LongReads()
-    var watchers: Watchers
+    var watchers: WatchScheduler
     var leaderCalls = LeaderCalls()
 
     // Maintenance.
@@ -69,7 +69,7 @@ struct ServingHalf: ~Copyable {
     private var wasRemoved = false
 
     init(_ shared: consuming SharedState, _ hub: consuming WatchHub) {
-        watchers = Watchers(hub)
+        watchers = WatchScheduler(hub)
         snapshots = MemberSnapshots(last: shared.applied)
         autoCompaction = AutoCompaction(shared.options.retention)
         corruptionChecker = CorruptionChecker(shared.options)
@@ -121,7 +121,7 @@ struct ServingHalf: ~Copyable {
 
             // Handle the events, then apply entries and report our progress to Raft. That can produce more events and
             // more entries to apply, which is why we loop.
-            while let raftEvent = consensus.takeEvent() { take(raftEvent, into: &output) }
+            while let raftEvent = consensus.takeEvent() { handle(raftEvent, into: &output) }
             guard applyCommitted(&consensus, into: &output) else { break }
         }
 
@@ -130,7 +130,7 @@ struct ServingHalf: ~Copyable {
         if wasRemoved, !shared.isLeader { consensus.reportRemoval(into: &output) }
     }
 
-    private mutating func take(_ raftEvent: ConsensusHalf.RaftEvent, into output: inout Output) {
+    private mutating func handle(_ raftEvent: ConsensusHalf.RaftEvent, into output: inout Output) {
         switch raftEvent {
         case .leadership(let isNewLeader):
             publishing.noteNewTerm(&proposals)
@@ -141,7 +141,7 @@ struct ServingHalf: ~Copyable {
             guard isNewLeader else { return }
             if reads.fail(.leaderChanged) { serveDueReads(into: &output) }
         case .readIndex(let index, let context):
-            if reads.indexKnown(index, context, shared) { serveDueReads(into: &output) }
+            if reads.receiveReadIndex(index, context, shared) { serveDueReads(into: &output) }
         case .sendSnapshot(let message, let event): pages.wait(to: .offer(message, event))
         case .restore(let snapshot):
             // `reactToRaft` has already called `release`, so the shell gets all of the old database's page batches

@@ -89,7 +89,8 @@ extension Member {
             RequestReceivedOf<ByteView>(method: .lease, call: client.id.rawValue, sizeBytes: message.count))
         let deadline = now + options.requestMilliseconds
         do throws(WireError) {
-            begin(try LeaseCall(method, message, of: client, from: credentials, until: deadline), into: &output)
+            beginLeaseCall(
+                try LeaseCall(method, message, of: client, from: credentials, until: deadline), into: &output)
         } catch { output.effects.append(.malformed(client.id, error)) }
     }
 

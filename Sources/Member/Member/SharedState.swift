@@ -84,7 +84,7 @@ struct SharedState: ~Copyable {
     ///
     /// The only voter can't be deposed without knowing it. Once it has committed an entry in its own term, its commit
     /// index covers every write that was ever acknowledged (thesis 6.4), so it only needs to have applied that far.
-    var isCurrent: Bool { raft.isOnlyVoter && isLeader && raft.committed == applied && raft.isTermCommitted }
+    var canSkipReadIndex: Bool { raft.isOnlyVoter && isLeader && raft.committed == applied && raft.isTermCommitted }
 
     /// Whether some members may be running etcd 3.4, which doesn't understand all of 3.5's commands and fields. A
     /// cluster version of 3.0 doesn't count, since it only means that some members haven't reported theirs yet.
@@ -92,9 +92,9 @@ struct SharedState: ~Copyable {
 
     /// Returns an error if the cluster version isn't known yet, or if this member is a learner and the request isn't
     /// serializable. These are checks 1 and 2 in Requests.swift.
-    func rejection(isSerializable: Bool = false) -> APIError? {
+    func rejection(learnerMayServe: Bool = false) -> APIError? {
         if state.membership.version == nil { return .notCapable }
-        if isLearner, !isSerializable { return .notSupportedForLearner }
+        if isLearner, !learnerMayServe { return .notSupportedForLearner }
         return nil
     }
 
@@ -103,16 +103,16 @@ struct SharedState: ~Copyable {
     /// Traces a request's arrival. The event identifies the request in the trace, and is recorded as the cause of
     /// further events until `ServingHalf.request` returns.
     @inline(__always)
-    func recordArrival(of call: inout Call, _ event: @autoclosure () -> RequestReceivedOf<ByteView>) {
+    func traceArrival(of call: inout Call, _ event: @autoclosure () -> RequestReceivedOf<ByteView>) {
         guard trace.isOn else { return }
         call.arrival = trace.emit(event())
         trace.cause = call.arrival
     }
 
     /// Traces the arrival of a request that has no key.
-    func recordArrival(of call: inout Call, _ method: TraceMethod, _ message: ByteView) {
+    func traceArrival(of call: inout Call, _ method: TraceMethod, _ message: ByteView) {
         let number = call.id.rawValue
-        recordArrival(of: &call, RequestReceivedOf(method: method, call: number, sizeBytes: message.count))
+        traceArrival(of: &call, RequestReceivedOf(method: method, call: number, sizeBytes: message.count))
     }
 
     /// Parks a call in the table of waiting requests, noting what it's waiting for.

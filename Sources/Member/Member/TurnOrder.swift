@@ -148,9 +148,9 @@ struct TurnWork {
 
     /// What's left of the turn's budget: up to five slices in a quiet turn, and one even in a busy turn so that the
     /// step doesn't starve.
-    var rest: Budget { limits.budget(max(limits.turn - spent, limits.slice)) }
+    var remainingBudget: Budget { limits.budget(max(limits.turn - spent, limits.slice)) }
 
-    mutating func count(_ budget: Budget) { spent += budget.spent }
+    mutating func charge(_ budget: Budget) { spent += budget.spent }
 
     mutating func countEntry(costing units: Int) {
         entries.spend(units)

@@ -5,7 +5,7 @@
 // loop's mailbox once its writes are durable:
 //
 //     effects of a turn --> logWrites --> LogThread  ==> wal/, snap/*.snap --+
-//                       ---------------> PageThread ==> snap/db -------------+--> mailbox --> `take` (Turn.swift)
+//                       ---------------> PageThread ==> snap/db -------------+--> mailbox --> `handle` (Turn.swift)
 //
 // Only `stop` blocks on the disk. Everything else here queues its work and returns.
 //

@@ -40,7 +40,8 @@ package import ServerSettings
 /// A cluster member together with its disks and sockets. Use it only on its event loop's thread.
 ///
 /// This class holds the member and the per-turn state (Turn.swift), and leaves everything else to its components. A
-/// component with input for the member calls `enter` first, then calls the member with `output` to collect the effects.
+/// component with input for the member calls `prepareForInput` first, then calls the member with `output` to collect
+/// the effects.
 package final class EtcdServer {
     package let settings: Settings
     package let log: ServerLog
@@ -55,9 +56,10 @@ package final class EtcdServer {
     package var output = Member.Output()
     /// The effects being executed. They're kept apart from `output` because executing one can produce more.
     var inFlight = Member.Output()
-    /// When `enter` scheduled the current call to `finishTurn`, in monotonic nanoseconds. Used to report slow turns.
+    /// When `prepareForInput` scheduled the current call to `finishTurn`, in monotonic nanoseconds. Used to report slow
+    /// turns.
     var turnBegan: UInt64 = 0
-    /// The loop's time at the latest `enter`, or nil if no call to `finishTurn` is scheduled.
+    /// The loop's time at the latest `prepareForInput`, or nil if no call to `finishTurn` is scheduled.
     var enteredAt: UInt64?
     /// Replies sent in this turn, for the trace.
     var replied = (count: 0, bytes: 0)

@@ -56,7 +56,7 @@ extension EtcdServer {
         _ method: Member.Method, _ request: some WireMessage, as credentials: Credentials, for owner: AnyObject,
         charging exchange: HTTPExchange? = nil, then done: @escaping (Result<InternalReply, GRPCStatus>) -> Void
     ) -> RequestID {
-        enter()
+        prepareForInput()
         let (id, message) = (calls.reserve(), request.encoded())
         internalCalls[id] = InternalCall(exchange: exchange, done: done)
         let connection =

@@ -32,7 +32,7 @@ final class Jobs {
         // The member may only be used on the event loop, so a finished job returns there through a mailbox.
         let finished = Mailbox<Handover<Job>>(on: server.loop) { [unowned self, unowned server] jobs in
             for job in jobs.compactMap({ $0.take() }) {
-                server.enter()
+                server.prepareForInput()
                 server.slowRequests.report(job, since: began)
                 server.member.takeBack(job, into: &server.output)
             }

@@ -85,7 +85,7 @@ extension EtcdServer {
         let directory = settings.files
         let relay = ReportRelay()
         let reports = Mailbox<StorageReport>(on: loop) { batch in
-            for report in batch { relay.server?.take(report) }
+            for report in batch { relay.server?.handle(report) }
         }
         let tokens = try starting(in: settings) { try settings.tokens() }
         // This changes the files, so nothing that can refuse the start may come after it.
@@ -241,7 +241,7 @@ extension EtcdServer {
         if faultPage != nil { log.warn("clients can inject faults into this member (--enable-fault-injection)") }
         timers.start()
         shutdown.watchSignals()
-        enter()
+        prepareForInput()
         member.start(into: &output)
         reportSkippedDefragmentation()
         peerMessages.connect()

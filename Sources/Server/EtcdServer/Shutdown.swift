@@ -83,7 +83,7 @@ package final class Shutdown {
         guard !isClosing else { return }
         isClosing = true
         server.trace.exportRest { [unowned self] in
-            server.enter()
+            server.prepareForInput()
             server.member.stop()
         }
     }

@@ -36,7 +36,7 @@ final class Timers {
 
     private func tick() {
         if server.isPaused { return }
-        server.enter()
+        server.prepareForInput()
         server.slowRequests.reportLateHeartbeat()
         server.peerMessages.firstContact.askPeers()
         server.peerMessages.versions.reportPossibleUpgrade()
@@ -79,6 +79,6 @@ final class Timers {
 
         // There's no input to pass. Entering updates the member's clock and schedules `finishTurn`, which is enough for
         // it to do whatever is due.
-        server.enter()
+        server.prepareForInput()
     }
 }

@@ -19,7 +19,7 @@
 //     follower   news of the commit        apply the put                                Applying.swift
 //     each       a timer, after 100 ms     write the database file                      PageBatches.swift
 //
-// Messages from other members come in through PeerMessages.swift, and finished fsyncs through `take` below.
+// Messages from other members come in through PeerMessages.swift, and finished fsyncs through `handle` below.
 //
 // A turn with no input for the member skips all of this and costs nothing.
 //
@@ -49,7 +49,7 @@ internal import Watch
 
 extension EtcdServer: TurnParticipant {
     /// Updates the member's clock and schedules `finishTurn`. Call it before passing any input to the member.
-    package func enter() {
+    package func prepareForInput() {
         // The clock can advance during a turn, so telling the member the time once per turn isn't enough. It must never
         // handle an input using a time from before that input arrived (EventLoop-L6).
         guard enteredAt != loop.now else { return }
@@ -62,7 +62,7 @@ extension EtcdServer: TurnParticipant {
         member.advance(toMilliseconds: now, into: &output)
     }
 
-    /// Executes the member's effects. The event loop calls this at the end of any turn that called `enter`.
+    /// Executes the member's effects. The event loop calls this at the end of any turn that called `prepareForInput`.
     func finishTurn() {
         enteredAt = nil
         if isPaused { return }
@@ -219,7 +219,7 @@ extension EtcdServer: TurnParticipant {
 
     /// Asks the member for the next message or piece of a response.
     func continueStream(_ id: RequestID) {
-        enter()
+        prepareForInput()
         member.continueStream(id)
     }
 
@@ -261,10 +261,10 @@ extension EtcdServer: TurnParticipant {
     func removeOldFiles() { disks.removeOldFiles(settings, applied: member.durableApplied) }
 
     /// Handles a report from a storage thread. This is how the member learns that its writes are durable.
-    func take(_ report: StorageReport) {
-        enter()
+    func handle(_ report: StorageReport) {
+        prepareForInput()
         switch report {
-        case .logDurable(let writes, let times): take(writes, times)
+        case .logDurable(let writes, let times): handle(writes, times)
         case .pagesDurable(let transaction, let bytes, let nanoseconds):
             metrics.commits.add(nanoseconds)
             member.pagesDurable(transaction, bytes: bytes, nanoseconds: nanoseconds, into: &output)
@@ -282,7 +282,7 @@ extension EtcdServer: TurnParticipant {
     }
 
     /// Tells the member what a WAL fsync has made durable.
-    private func take(_ writes: DurableWrites, _ times: LogTimes) {
+    private func handle(_ writes: DurableWrites, _ times: LogTimes) {
         metrics.logBytes += writes.bytes
         metrics.logWrites.add(times.writing)
         metrics.logSyncs.add(times.syncing)
@@ -310,7 +310,7 @@ extension EtcdServer: TurnParticipant {
         loop.offload {
             Result { Handover(try restorer.restore(new.backend(limits), snapshot)) }
         } then: { [self] result in
-            enter()
+            prepareForInput()
             switch result {
             case .success(let restored): adopt(restored, new, snapshot)
             case .failure(let error):

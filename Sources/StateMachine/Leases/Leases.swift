@@ -40,7 +40,7 @@ package struct Leases {
         /// The time to live, in seconds.
         package let ttl: Int64
         /// The seconds left as of the last checkpoint (Member/Leases/LeaseExpiry.swift), or 0 if there isn't one.
-        package fileprivate(set) var remaining: Int64 = 0
+        package fileprivate(set) var checkpointedTTL: Int64 = 0
         package fileprivate(set) var keyCount = 0
         /// The head of this lease's linked list of keys.
         fileprivate var firstKey = Leases.none
@@ -95,7 +95,7 @@ package struct Leases {
             guard let lease = try? StoredLease(decoding: cursor.value) else { return nil }
             let key = lease.id.key
             guard key.view == cursor.key else { return nil }
-            leases[lease.id] = Lease(ttl: max(lease.ttl, options.minimumTTL), remaining: lease.remainingTTL)
+            leases[lease.id] = Lease(ttl: max(lease.ttl, options.minimumTTL), checkpointedTTL: lease.remainingTTL)
             try cursor.next()
         }
     }
@@ -163,7 +163,7 @@ package struct Leases {
         for checkpoint in request.checkpoints {
             // The lease may have been revoked by an entry that the leader hadn't applied when it took the checkpoint.
             guard var lease = leases[checkpoint.id] else { continue }
-            lease.remaining = checkpoint.remainingTTL
+            lease.checkpointedTTL = checkpoint.remainingTTL
             leases[checkpoint.id] = lease
             if isStored || options.storesCheckpoints { try store(checkpoint.id, lease, in: &backend) }
         }
@@ -171,7 +171,7 @@ package struct Leases {
 
     private func store(_ id: LeaseID, _ lease: Lease, in backend: inout Backend) throws(BoltError) {
         let key = id.key
-        let value = StoredLease(id: id, ttl: lease.ttl, remainingTTL: lease.remaining).encoded()
+        let value = StoredLease(id: id, ttl: lease.ttl, remainingTTL: lease.checkpointedTTL).encoded()
         try backend.put(key.view, value.view, in: .lease)
     }
 

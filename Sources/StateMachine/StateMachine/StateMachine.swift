@@ -78,7 +78,7 @@ package struct StateMachine: ~Copyable {
         // snapshot at entry 100 and the database at 140, applying 101 to 140 again would create revisions that no other
         // member has. Membership is the exception: it's restored from the snapshot, so it needs the replay.
         let isNew = command.index > backend.applied.index
-        guard isNew || command.kind.isKeptInMemory else { return .repeated }
+        guard isNew || command.kind.needsReplay else { return .repeated }
 
         // Check alarms and permissions, then execute. Being committed only fixes a command's position in the log. It
         // can still fail here, and since every member has the same state at this index, it then fails everywhere.
@@ -251,7 +251,7 @@ extension Command.Kind {
 
     /// Whether the command must be replayed after a restart even if the database already has it. The in-memory
     /// membership is restored from the last snapshot, so it needs every change since. Replaying a no-op is harmless.
-    fileprivate var isKeptInMemory: Bool {
+    fileprivate var needsReplay: Bool {
         switch self {
         case .nothing, .memberChange, .v2, .clusterVersionSet, .clusterMemberAttrSet, .downgradeInfoSet: true
         default: false

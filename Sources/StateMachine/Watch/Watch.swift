@@ -140,6 +140,17 @@ package struct WatchHub: ~Copyable {
         return .finished
     }
 
+    /// Call this when the client has taken everything that was sent on a stream. It unblocks the stream and queues its
+    /// unsynced watchers to catch up on the events they missed.
+    package mutating func drained(_ id: WatchStreamID) {
+        guard let stream = streams.find(id) else { return }
+        if isBlocked(stream) {
+            trace.emit(WatchStreamDrained(stream: id.rawValue))
+        }
+        releaseResponses(of: stream)
+        enqueue(stream)
+    }
+
     // MARK: Snapshots
 
     /// Call this after a snapshot from the leader has replaced the store. Each watcher resumes in the new store where

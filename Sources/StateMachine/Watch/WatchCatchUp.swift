@@ -74,13 +74,14 @@ struct WatchReader {
 
 extension WatchHub {
     /// Whether `catchUp` has anything to do right now.
-    package var hasWork: Bool { scan.largeRevision != nil || (!scan.queue.isEmpty && !lacksMemory) }
+    package var needsCatchUp: Bool { scan.largeRevision != nil || (!scan.queue.isEmpty && !lacksMemory) }
 
     /// The watchers that are in the middle of a large revision. They aren't included in `counts.unsynced`.
     package var readingCount: Int { scan.readers.count { watchers[$0.watcher].state == .reading } }
 
-    /// Reads one slice of history and sends its events to a group of unsynced watchers. Keep calling it while `hasWork`
-    /// is true, but only after `notify` has finished, because a watcher can only become synced at the latest revision.
+    /// Reads one slice of history and sends its events to a group of unsynced watchers. Keep calling it while
+    /// `needsCatchUp` is true, but only after `notify` has finished, because a watcher can only become synced at the
+    /// latest revision.
     ///
     /// `budget` determines the size of the slice. A revision that costs `limit` or more gets a slice to itself, which
     /// is spread over several calls (WatchLargeRevision.swift).
@@ -116,11 +117,11 @@ extension WatchHub {
         if let first = scan.streams.first { requeue(first) }
         scan.readers = []
         scan.streams = []
-        return hasWork ? .unfinished : .finished
+        return needsCatchUp ? .unfinished : .finished
     }
 
     /// Adds a stream to the catch-up queue if it has unsynced watchers and isn't blocked. For a blocked stream,
-    /// `drained` (WatchLimits.swift) calls this again later.
+    /// `drained` (Watch.swift) calls this again later.
     mutating func enqueue(_ stream: StreamRow) {
         guard streams[stream].unsynced.first != .none, !streams[stream].isQueued, !isBlocked(stream) else { return }
         streams[stream].isQueued = true
@@ -317,7 +318,7 @@ extension WatchHub {
 
             // Send the events and advance the cursor to the end of the slice, or to where the response filled up. A
             // reader with no events advances too, since we now know that nothing in the slice concerns it.
-            if !events.isEmpty { send(row, events, of: batch, notified, header) }
+            if !events.isEmpty { sendEvents(to: row, events, of: batch, notified, header) }
             leaveScan(row, next: min(reader.firstOmitted ?? end, end))
         }
     }

@@ -66,7 +66,7 @@ extension WatchHub {
                 "Watch-W2: stream \(stream.id.rawValue) has a wrong number of unsynced watchers")
 
             // A stream that has unsynced watchers and isn't blocked must be queued, or they might never catch up.
-            let shouldBeQueued = stream.unsyncedCount > 0 && stream.outstandingBytes <= limits.streamBytes
+            let shouldBeQueued = stream.unsyncedCount > 0 && stream.undrainedBytes <= limits.streamBytes
             precondition(
                 stream.isQueued || !shouldBeQueued, "Watch-W1: stream \(stream.id.rawValue) is not in the queue")
         }

@@ -129,10 +129,10 @@ extension WatchHub {
             guard watchers[row].state == .synced else { continue }
 
             // If the client is keeping up, send the events. If not, buffering them would let it fill our memory, so we
-            // drop them and make the watcher unsynced. Once the backlog is gone, `drained` (WatchLimits.swift) queues
+            // drop them and make the watcher unsynced. Once the backlog is gone, `drained` (Watch.swift) queues
             // the stream for `catchUp`, which rereads them from the history.
             if hasCapacity(watchers[row].stream, for: matches, of: batch) {
-                send(row, matches, of: batch, revision, header)
+                sendEvents(to: row, matches, of: batch, revision, header)
             } else {
                 fallBehind(row, next: revision)
             }

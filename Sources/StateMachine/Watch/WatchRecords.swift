@@ -100,9 +100,9 @@ struct WatchStream {
     var nextID: Int64 = 0
     /// The bytes of responses that the client hasn't taken yet. When there are too many, the stream is blocked and gets
     /// no more events until it has drained.
-    var outstandingBytes = 0
+    var undrainedBytes = 0
     /// The number of events in those responses, and the size of just the responses that carry events.
-    var outstandingEvents = 0
+    var undrainedEvents = 0
     var eventBytes = 0
     /// The number of watchers that want progress notifications, and when the next ones are due.
     var progressCount = 0

@@ -204,7 +204,7 @@ extension WatchHub {
     }
 
     /// Sends the collected events. If the watcher's stream has no room for them, sends nothing and returns false.
-    mutating func send(_ response: CollectedEvents, to row: WatcherRow, _ header: HeaderFields) -> Bool {
+    mutating func sendCollected(_ response: CollectedEvents, to row: WatcherRow, _ header: HeaderFields) -> Bool {
         // Check for room only once. A revision's events must arrive together (Watch-W1), so we send every fragment even
         // if the first one blocks the stream.
         guard response.messages.isEmpty || hasCapacity(watchers[row].stream) else { return false }
@@ -225,8 +225,8 @@ extension WatchHub {
 
     /// Sends a watcher the changes in `matches`, as one response or several fragments, with `revision` in the header.
     /// The caller must have checked `hasCapacity`.
-    mutating func send(
-        _ row: WatcherRow, _ matches: Range<Int>, of batch: EventBatch, _ revision: Revision,
+    mutating func sendEvents(
+        to row: WatcherRow, _ matches: Range<Int>, of batch: EventBatch, _ revision: Revision,
         _ header: HeaderFields
     ) {
         let watcher = watchers[row]
@@ -273,12 +273,12 @@ extension WatchHub {
     /// Adds a response to `replies` and counts its bytes as unread, which may block the stream (WatchLimits.swift).
     private mutating func add(_ message: WatchReply.Message, _ byteCount: Int, _ stream: StreamRow) {
         let wasBlocked = isBlocked(stream)
-        streams[stream].outstandingBytes += byteCount
+        streams[stream].undrainedBytes += byteCount
         replies.append(WatchReply(stream: streams[stream].id, message: message))
         if !wasBlocked, isBlocked(stream) {
             trace.emit(
                 WatchStreamBlocked(
-                    stream: streams[stream].id.rawValue, waitingBytes: streams[stream].outstandingBytes))
+                    stream: streams[stream].id.rawValue, waitingBytes: streams[stream].undrainedBytes))
         }
     }
 }

@@ -92,7 +92,7 @@ extension WatchHub {
         let isSynced = request.startRevision == .zero || request.startRevision > store.revision
         watcher.next = isSynced ? max(request.startRevision, store.revision.next) : request.startRevision
         if request.startRevision > store.revision { watcher.options.insert(.startsInFuture) }
-        withExtendedLifetime(request) {}
+        withExtendedLifetime(request) {}  // `end` is a view of the request's bytes.
 
         // No events go out yet. The member calls `notify` and `catchUp` at the end of its turn (Watching.swift).
         let row = add(watcher)

@@ -6,11 +6,11 @@
 //     client --LeaseKeepAlive 7--> follower --POST /leases--> leader
 //            <-- TTL 10 ----------          <-- 200, TTL 10 --            or 404 if there's no such lease
 //
-// A forwarded keepalive goes through `serve` on both members:
+// A forwarded keepalive goes through `serveLeaseCall` on both members:
 //
-//     follower   `serve` queues it, `forwardLeaseCalls` emits an effect, and PeerMessages.swift sends the POST
-//     leader     PeerPages.swift turns the POST back into a keepalive request, and `serve` passes it to `renew`
-//     follower   `leaseForwarded` receives the leader's response and answers the client
+//     follower   `serveLeaseCall` queues it, `forwardLeaseCalls` emits an effect, and PeerMessages.swift sends the POST
+//     leader     PeerPages.swift turns the POST back into a keepalive request, and `serveLeaseCall` passes it to `renew`
+//     follower   `receivedLeaseResponse` receives the leader's response and answers the client
 //
 // These calls don't go through the Raft log, so they need their own protection against a stale leader, one that has
 // been replaced without knowing it. The check depends on the response:
@@ -20,8 +20,8 @@
 //     the list of all leases          none: as in etcd, each member answers from its own data
 //
 // A call often can't finish right away. It may need an election, a quorum's confirmation or an entry that hasn't been
-// applied yet. `serve` then returns the reason as a `LeaseQueue.Wait`, and the call is queued. Each retry runs `serve`
-// from the top, so the call picks up anything that changed while it waited, such as the leader.
+// applied yet. `serveLeaseCall` then returns the reason as a `LeaseQueue.Wait`, and the call is queued. Each retry runs
+// `serveLeaseCall` from the top, so the call picks up anything that changed while it waited, such as the leader.
 //
 // COST     a few lookups per keepalive on the leader.
 // IN ETCD    server/etcdserver/v3_server.go: LeaseRenew, LeaseTimeToLive.
@@ -42,7 +42,7 @@ import Work
 struct LeaseCall {
     enum Kind: Equatable {
         /// A keepalive.
-        case renewal
+        case keepAlive
         case timeToLive(listsKeys: Bool)
         /// A list of all leases.
         case list
@@ -74,7 +74,7 @@ struct LeaseCall {
     /// When the call times out.
     fileprivate var deadline: Int64
     /// Whether this is a keepalive that arrived in time, so its lease mustn't expire while it waits (Member-L3).
-    var keepsLeaseAlive = false
+    var blocksExpiry = false
     /// The index to apply and the leadership confirmation to wait for. Set when the call first reaches `readBarrier`.
     fileprivate var barrier: (index: LogIndex, confirmation: Int)?
     /// Set on a follower once the leader has answered this TimeToLive request.
@@ -88,7 +88,7 @@ struct LeaseCall {
         switch method {
         case .leaseKeepAlive:
             lease = try LeaseKeepAliveRequest(decoding: message).id
-            kind = .renewal
+            kind = .keepAlive
         case .leaseTimeToLive:
             let request = try LeaseTimeToLiveRequest(decoding: message)
             lease = request.id
@@ -112,12 +112,13 @@ struct LeaseCall {
 
 extension Member {
     /// Responds to the call, or returns what it has to wait for before the next attempt.
-    mutating func serve(_ call: inout LeaseCall, _ state: AppliedLeases, into output: inout Output) throws(APIError)
+    mutating func serveLeaseCall(_ call: inout LeaseCall, _ state: AppliedLeases, into output: inout Output)
+        throws(APIError)
         -> LeaseCall.Outcome
     {
         // Keep pushing back a keepalive's timeout during a background job (Job.swift), because dropping the call could
         // let its lease expire. A token whose login isn't committed may be forged, so it gets no extension.
-        if call.kind == .renewal, isBusyWithJob, !call.awaitsLogin(after: committed) {
+        if call.kind == .keepAlive, isBusyWithJob, !call.awaitsLogin(after: committed) {
             call.deadline = now + options.requestMilliseconds
         }
         if now >= call.deadline {
@@ -133,13 +134,13 @@ extension Member {
         if call.kind == .list || call.response != nil { return answer(call, state, into: &output) }
         guard isLeader else {
             if leader == .none { return .waits(for: .election) }
-            return .waits(for: .connection(forRenewals: call.kind == .renewal))
+            return .waits(for: .connection(forRenewals: call.kind == .keepAlive))
         }
 
         // This member is the leader. If it's new, it first has to apply all entries from earlier terms and start a
         // timer for every lease (LeaseExpiry.swift).
         guard lessor.expiry.isRunning(for: consensus.status) else { return .waits(for: .leaseTakeover) }
-        if call.kind == .renewal { return try renew(&call, state, into: &output) }
+        if call.kind == .keepAlive { return try renew(&call, state, into: &output) }
 
         // That leaves TimeToLive, which is served as a linearizable read. A stale leader could otherwise report a lease
         // that its successor has revoked, or miss one that it has granted.
@@ -155,7 +156,7 @@ extension Member {
 
         // Users and keys belong to the serving half, which owns the state machine and is unavailable during a job. A
         // forwarded keepalive doesn't need them, because the follower has done the check.
-        let wasChecked = call.isForwarded && call.kind == .renewal
+        let wasChecked = call.isForwarded && call.kind == .keepAlive
         if state.authRevision != nil, !wasChecked {
             guard !isBusyWithJob else { return .job }
             if let wait = try servingIfAvailable?.check(credentials, of: &call, &lessor.budget) { return wait }
@@ -163,7 +164,7 @@ extension Member {
 
         // Drop the credentials so later attempts skip the check, unless this is a keepalive for an unknown lease. Its
         // grant may not have been applied here yet, so the next attempt may find keys to check.
-        if call.kind != .renewal || state.leases.contains(call.lease) { call.credentials = nil }
+        if call.kind != .keepAlive || state.leases.contains(call.lease) { call.credentials = nil }
         return nil
     }
 
@@ -245,15 +246,15 @@ extension Member {
     }
 
     /// Responds to a keepalive. A missing lease is reported as a TTL of 0 rather than an error.
-    private func reply(to renewal: LeaseCall, ttl: Int64, _ state: AppliedLeases, into output: inout Output) {
+    private func reply(to keepAlive: LeaseCall, ttl: Int64, _ state: AppliedLeases, into output: inout Output) {
         let start = output.bytes.count
         let header = HeaderFields(cluster: cluster, member: id, term: term).response(at: state.revision)
-        LeaseKeepAliveResponse(header: header, id: renewal.lease, ttl: ttl).encode(into: &output.bytes)
+        LeaseKeepAliveResponse(header: header, id: keepAlive.lease, ttl: ttl).encode(into: &output.bytes)
         let size = output.bytes.count - start
         trace.emit(
-            RequestCompleted(request: renewal.client.arrival, revision: state.revision, code: 0, sizeBytes: size),
-            because: renewal.client.arrival)
-        output.reply(renewal.client.id, since: start)
+            RequestCompleted(request: keepAlive.client.arrival, revision: state.revision, code: 0, sizeBytes: size),
+            because: keepAlive.client.arrival)
+        output.reply(keepAlive.client.id, since: start)
     }
 
     // MARK: Forwarding from a follower
@@ -265,19 +266,22 @@ extension Member {
             guard let call = lessor.queue.takeForLeader(at: now) else { return }
 
             // While the call waited for a connection, it may have timed out, or this member may have lost its leader or
-            // been elected itself. Send it back through `serve`, which handles all three.
+            // been elected itself. Send it back through `serveLeaseCall`, which handles all three.
             guard leader != .none, !isLeader, now < call.deadline else {
                 lessor.queue.freeConnection(of: call.client.id)
                 lessor.queue.add(call, waitingFor: .turn)
                 continue
             }
-            output.effects.append(.forwardLease(call.client.id, isRenewal: call.kind == .renewal, body: call.forLeader))
+            output.effects.append(
+                .forwardLease(call.client.id, isRenewal: call.kind == .keepAlive, body: call.forLeader))
             lessor.queue.add(call, waitingFor: .leaderResponse)
         }
     }
 
     /// Handles the leader's HTTP response to a forwarded call. `status` is 0 if there was no response.
-    package mutating func leaseForwarded(_ id: RequestID, status: Int, body: ByteSlice, into output: inout Output) {
+    package mutating func receivedLeaseResponse(
+        _ id: RequestID, status: Int, body: ByteSlice, into output: inout Output
+    ) {
         guard !hasFailed else { return }
         if status != 0 { lessor.queue.noteResponse(to: id, at: now) }
         lessor.queue.freeConnection(of: id)
@@ -288,8 +292,9 @@ extension Member {
             return reply(to: call, ttl: ttl, appliedLeases, into: &output)
         }
 
-        // A TimeToLive result goes back through `serve`, since the user may not be allowed to read its keys. Anything
-        // else means forwarding failed. Both kinds of call are safe to repeat, so we retry until the call times out.
+        // A TimeToLive result goes back through `serveLeaseCall`, since the user may not be allowed to read its keys.
+        // Anything else means forwarding failed. Both kinds of call are safe to repeat, so we retry until the call
+        // times out.
         call.response = call.answer(in: body, status: status)
         lessor.queue.add(call, waitingFor: call.response == nil ? .retry : .turn)
     }
@@ -305,7 +310,7 @@ extension LeaseCall {
 
     /// Decodes the leader's response to a keepalive. Returns nil if forwarding failed or this is another kind of call.
     fileprivate func ttl(in body: ByteSlice, status: Int) -> Int64? {
-        guard kind == .renewal else { return nil }
+        guard kind == .keepAlive else { return nil }
         if status == 404 { return 0 }
         return status == 200 ? try? LeaseKeepAliveResponse(decoding: body).ttl : nil
     }

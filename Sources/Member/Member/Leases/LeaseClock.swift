@@ -65,7 +65,7 @@ struct LeaseClock {
     private static let longestWait = Int64(threshold(600, atLeast: 2))
     /// A sentinel deadline for a lease whose revocation has been proposed. It's only half of `Int64.min` so that
     /// subtracting the current time can't overflow.
-    private static let isEnding = Int64.min / 2
+    private static let revoking = Int64.min / 2
 
     init() {}
 
@@ -83,7 +83,7 @@ struct LeaseClock {
     /// Starts the timer for a lease that was just granted, or that a new leader is taking over.
     mutating func add(_ lease: LeaseID, until deadline: Int64) {
         times[lease] = Time(deadline: deadline, step: 0)
-        list(lease, until: deadline)
+        schedule(lease, until: deadline)
     }
 
     /// Stops timing a lease. Its ID stays in its step's list, and is dropped when that step is examined.
@@ -94,7 +94,7 @@ struct LeaseClock {
         times.update(lease) { time in
             // The leader can't take back a revocation that's in its log. Acknowledging the keepalive now would promise
             // the client a full TTL just before its keys are deleted.
-            if time.deadline == Self.isEnding { return false }
+            if time.deadline == Self.revoking { return false }
 
             // Never shorten a lease. Just after an election, its deadline includes an extra election timeout, so it may
             // be later than the one requested.
@@ -110,7 +110,7 @@ struct LeaseClock {
 
     /// Advances the clock toward `now`, as far as the budget allows, and returns whether there are candidates for
     /// `takeExpired`.
-    mutating func hasExpired(at now: Int64, _ budget: inout Budget) -> Bool {
+    mutating func collectExpired(at now: Int64, _ budget: inout Budget) -> Bool {
         // Only examine steps that have completely elapsed. That way a lease with time left always moves to a later
         // step, never back into the list we're draining.
         while step < now / Self.stepMilliseconds, !budget.isSpent {
@@ -130,7 +130,7 @@ struct LeaseClock {
     }
 
     /// Schedules a lease to be examined at the end of the step containing `deadline`, or sooner if that's far off.
-    private mutating func list(_ lease: LeaseID, until deadline: Int64) {
+    private mutating func schedule(_ lease: LeaseID, until deadline: Int64) {
         // Don't pick a step we've already passed, or the lease would never expire. Don't go more than a minute ahead
         // either, or a revoked lease with a TTL of years would stay in its list for years.
         let next = min(max(deadline / Self.stepMilliseconds, step), step + Self.longestWait)
@@ -152,11 +152,11 @@ struct LeaseClock {
         // still expired, which makes `renew` refuse them from now on.
         var ending: [LeaseID] = []
         for lease in candidates {
-            guard let deadline = times[lease]?.deadline, deadline != Self.isEnding else { continue }
+            guard let deadline = times[lease]?.deadline, deadline != Self.revoking else { continue }
             if deadline > now || isSpared(lease) {
-                list(lease, until: max(deadline, now))
+                schedule(lease, until: max(deadline, now))
             } else {
-                times[lease]?.deadline = Self.isEnding
+                times[lease]?.deadline = Self.revoking
                 ending.append(lease)
             }
         }
@@ -169,15 +169,15 @@ struct LeaseClock {
 
         // Being in this step's list doesn't mean the lease has expired. It may have been renewed, or have a TTL longer
         // than we schedule ahead. In that case it needs a new step, or we'd never look at it again.
-        if deadline > now { list(lease, until: deadline) } else { expired.append(lease) }
+        if deadline > now { schedule(lease, until: deadline) } else { expired.append(lease) }
     }
 
     /// Schedules another attempt to revoke a lease whose revocation was rejected when it was applied. The lease can be
     /// renewed in the meantime.
     mutating func retry(_ lease: LeaseID, at now: Int64, after delay: Int64) {
-        guard times[lease]?.deadline == Self.isEnding else { return }
+        guard times[lease]?.deadline == Self.revoking else { return }
         times[lease]?.deadline = now + delay
-        if delay > 0 { list(lease, until: now + delay) } else { expired.append(lease) }
+        if delay > 0 { schedule(lease, until: now + delay) } else { expired.append(lease) }
     }
 
     /// Undoes `takeExpired` for leases whose revocations couldn't be proposed. They go first in the next batch.

@@ -47,9 +47,9 @@ package struct LeaseCounts: Sendable {
 /// The result of applying a grant or revocation, as reported to the lessor.
 enum LeaseChange {
     case granted(LeaseID, ttl: Int64)
-    /// If `unless` is set, every member rejected the revocation with that error. That happens, for example, when its
+    /// If `rejection` is set, every member rejected the revocation with that error. That happens, for example, when its
     /// user lacks a permission or the CORRUPT alarm is active.
-    case revoked(LeaseID, at: LogIndex, unless: APIError?)
+    case revocation(LeaseID, at: LogIndex, rejection: APIError?)
 }
 
 /// Owns the leader's lease clock, and proposes revocations and checkpoints based on it.
@@ -104,7 +104,7 @@ struct LeaseExpiry {
         // A clock is only valid for one term. Even if this member has been reelected, another leader may have renewed
         // leases in between.
         if clock.term != .zero, clock.term != consensus.status.term || !consensus.status.isLeader {
-            if options.flaws.contains(.revokesWhenDeposed), clock.hasExpired(at: now, &budget) {
+            if options.flaws.contains(.revokesWhenDeposed), clock.collectExpired(at: now, &budget) {
                 revoke(clock.takeExpired(at: now) { _ in false }, state, &consensus, into: &output)
             }
             discardClock()
@@ -130,7 +130,7 @@ struct LeaseExpiry {
 
                 // Resume from the checkpoint if there is one, and otherwise assume the lease was just renewed. Add an
                 // election timeout, because the old leader may acknowledge keepalives for that long (LeaseClock.swift).
-                let seconds = lease.remaining > 0 ? lease.remaining : lease.ttl
+                let seconds = lease.checkpointedTTL > 0 ? lease.checkpointedTTL : lease.ttl
                 clock.add(id, until: now + seconds * 1000 + options.electionMilliseconds)
             }
         }
@@ -161,7 +161,7 @@ struct LeaseExpiry {
         case .granted(let lease, let ttl):
             counts.addGrant(ttl)
             if clock.term != .zero { clock.add(lease, until: now + ttl * 1000) }
-        case .revoked(let lease, let index, let error):
+        case .revocation(let lease, let index, let error):
             if revocations[lease] == index { revocations[lease] = nil }
             if let error {
                 // The revocation was rejected, so if the lease had expired the leader has to try again. A stale auth
@@ -203,13 +203,13 @@ struct LeaseExpiry {
         guard clock.renew(id, until: now + lease.ttl * 1000) else { return .revocation }
 
         // The rest only matters with checkpoints (`writeCheckpoints`). An unapplied checkpoint entry might include this
-        // lease, so until it's applied, `lease.remaining` can't tell us whether the lease has a checkpoint.
+        // lease, so until it's applied, `lease.checkpointedTTL` can't tell us whether the lease has a checkpoint.
         guard applied >= lastCheckpoint else { return .checkpoint }
 
         // A checkpoint has to be deleted, through Raft, before we acknowledge the keepalive. Suppose a one-hour lease
         // was checkpointed with 10 minutes left. The client would count on another hour, but after an election the new
         // leader would give it only those 10 minutes.
-        guard lease.remaining <= 0 else {
+        guard lease.checkpointedTTL <= 0 else {
             checkpointsToDelete.insert(id)
             return .checkpoint
         }
@@ -225,7 +225,7 @@ struct LeaseExpiry {
         _ budget: inout Budget,
         into output: inout Output
     ) {
-        guard isRunning(for: consensus.status), clock.hasExpired(at: consensus.now, &budget) else { return }
+        guard isRunning(for: consensus.status), clock.collectExpired(at: consensus.now, &budget) else { return }
 
         // Suppose this leader was paused for a minute and another was elected. When the old one resumes, the leases
         // have expired by its clock, although their clients have been renewing them at the new leader. So it first

@@ -170,7 +170,7 @@ struct LeaseQueue {
 
     private mutating func count(_ call: LeaseCall, _ difference: Int) {
         callCounts.add(difference, to: call.client.connection.number)
-        if call.keepsLeaseAlive { renewalCounts.add(difference, to: call.lease) }
+        if call.blocksExpiry { renewalCounts.add(difference, to: call.lease) }
         if call.response != nil { forOthers.responseCount += difference }
     }
 

@@ -53,8 +53,9 @@ extension ServingHalf {
     /// `noteLeaseEntries` and, on the leader, starts or stops the lease's timer.
     mutating func noteLease(in command: Command, _ outcome: StateMachine.Outcome) throws(StopReason) {
         switch (command.revokedLease, outcome) {
-        case (let lease?, .applied): leaseChanges.append(.revoked(lease, at: command.index, unless: nil))
-        case (let lease?, .rejected(let error)): leaseChanges.append(.revoked(lease, at: command.index, unless: error))
+        case (let lease?, .applied): leaseChanges.append(.revocation(lease, at: command.index, rejection: nil))
+        case (let lease?, .rejected(let error)):
+            leaseChanges.append(.revocation(lease, at: command.index, rejection: error))
         case (nil, .applied):
             let id = try command.request(LeaseGrantRequest.self).id
             if let lease = shared.state.leases[id] { leaseChanges.append(.granted(id, ttl: lease.ttl)) }
@@ -81,7 +82,7 @@ extension ServingHalf {
         // A keepalive stops the lease's keys from being deleted, so it takes write permission for all of them. Usually
         // there are few enough to check in one go.
         let isRoot = shared.state.auth.rejectionUnlessRoot(user.caller) == nil
-        guard call.kind == .renewal, !isRoot, let lease = shared.state.leases[call.lease] else { return nil }
+        guard call.kind == .keepAlive, !isRoot, let lease = shared.state.leases[call.lease] else { return nil }
         if lease.keyCount <= shared.options.work.turn {
             budget.spend(2 * lease.keyCount)
             if let error = shared.state.rejection(of: user.caller, writingKeysOf: [call.lease]) { throw error }

@@ -16,8 +16,8 @@
 //                                   |
 //                                   +------- looks up leases, users and keys ---------> ServingHalf
 //
-// A keepalive enters at `begin`, and `finishLessorTurn` drives expiry. On a first read, skip auth, jobs and checkpoints
-// (optional log entries that record how long a lease has left).
+// A keepalive enters at `beginLeaseCall`, and `finishLessorTurn` drives expiry. On a first read, skip auth, jobs and
+// checkpoints (optional log entries that record how long a lease has left).
 //
 // RULES    Member-L1  a lease never expires less than one TTL after its last acknowledged keepalive was sent.
 //          Member-L2  expiry revocations and checkpoints enter the Raft log only through the leader that timed them.
@@ -84,7 +84,7 @@ extension Member {
     var appliedLeases: AppliedLeases { appliedLeasesBeforeJob ?? AppliedLeases(serving.shared) }
 
     /// Accepts a new keepalive, TimeToLive or list request, and either serves it right away or queues it.
-    mutating func begin(_ call: consuming LeaseCall, into output: inout Output) {
+    mutating func beginLeaseCall(_ call: consuming LeaseCall, into output: inout Output) {
         let state = appliedLeases
         if let error = state.rejection { return call.client.reject(error, trace, into: &output) }
         if lessor.queue.isFull(for: call.client.connection) {
@@ -95,8 +95,8 @@ extension Member {
         // A keepalive that arrives before the lease's deadline holds off expiry while it waits (Member-L3), since the
         // delay isn't the client's fault. The exception is an auth token from an uncommitted login (`awaitsLogin`):
         // anyone could forge one to keep someone else's lease alive.
-        if call.kind == .renewal, !call.awaitsLogin(after: committed) {
-            call.keepsLeaseAlive = !lessor.expiry.isOverdue(call.lease, at: now)
+        if call.kind == .keepAlive, !call.awaitsLogin(after: committed) {
+            call.blocksExpiry = !lessor.expiry.isOverdue(call.lease, at: now)
         }
 
         // Don't overtake calls that are ready to run, or a steady stream of new ones could starve them.
@@ -145,7 +145,7 @@ extension Member {
     private mutating func attempt(_ call: consuming LeaseCall, _ state: AppliedLeases, into output: inout Output) {
         lessor.budget.spend()
         do throws(APIError) {
-            if case .waits(let wait) = try serve(&call, state, into: &output) {
+            if case .waits(let wait) = try serveLeaseCall(&call, state, into: &output) {
                 lessor.queue.add(call, waitingFor: wait)
             }
         } catch { call.client.reject(error, trace, into: &output) }

@@ -96,7 +96,7 @@ struct Compacting {
         since = since ?? now
         output.hasCompacted = true
         var slice = shared.turn.slice
-        defer { shared.turn.count(slice) }
+        defer { shared.turn.charge(slice) }
 
         // Run the slice. The store may have another compaction queued, so we detect the end of this one by watching
         // `finishedCompaction` rather than waiting for the store to run out of work.

@@ -84,7 +84,7 @@ struct CorruptionChecker {
         // ask the peers for their hashes at the same revision.
         guard let cursor = hash else { return }
         var slice = shared.turn.slice
-        defer { shared.turn.count(slice) }
+        defer { shared.turn.charge(slice) }
         do throws(StoreError) {
             guard try shared.state.store.runSlice(cursor, from: shared.state.backend, &slice) == .finished else {
                 return

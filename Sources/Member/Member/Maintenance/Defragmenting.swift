@@ -111,7 +111,7 @@ struct Defragmenting {
             return
         }
         var slice = shared.turn.slice
-        defer { shared.turn.count(slice) }
+        defer { shared.turn.charge(slice) }
         do throws(BoltError) {
             if try shared.state.backend.defragment(&work, &slice) == .finished { return end(&shared, into: &output) }
         } catch { return shared.fail("the database cannot be defragmented: \(error)", into: &output) }

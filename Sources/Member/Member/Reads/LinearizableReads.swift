@@ -11,7 +11,7 @@
 //     gathering   reads that arrived since the last batch was closed           r7 r8 r9
 //                    | `requestIndex` closes the batch and asks Raft, which on a follower asks the leader
 //     requested   batches waiting for their ReadIndex                          [r3 r4] [r5 r6]
-//                    | `indexKnown` gets the answer, say 40
+//                    | `receiveReadIndex` gets the answer, say 40
 //     known       batches waiting for entry 40 to be applied                   [r1 r2]
 //                    | `takeDue` releases each read once applied >= 40
 //     served      by `serveDueReads` in Requests.swift
@@ -70,7 +70,7 @@ struct LinearizableReads {
     private var gathering: [RequestID] = []
     private var nextBatch: UInt64 = 1
     /// The ReadIndex requests in flight, oldest first.
-    private var requested: [IndexRequest] = []
+    private var awaitingIndex: [IndexRequest] = []
     /// The context of the latest attempt, and when to try again if it gets no response.
     private var lastContext: UInt64 = 0
     private var retryAt: Int64 = 0
@@ -78,7 +78,7 @@ struct LinearizableReads {
     /// of heartbeats, and each round can make etcd resend a megabyte of entries to a follower that's behind.
     var isLeaderEtcd = false
     /// Batches waiting for their index to be applied. Failed batches go at the front.
-    private var known: [ResolvedBatch] = []
+    private var awaitingApply: [ResolvedBatch] = []
     /// Metrics. `failed` counts batches that never got a ReadIndex, and `slow` counts late responses and timeouts.
     private(set) var indexCounts = (failed: 0, slow: 0)
     /// The number of waiting reads and the total size of their messages.
@@ -127,7 +127,7 @@ struct LinearizableReads {
 
     /// When the next batch or retry is due, or the oldest batch times out.
     func nextWake(_ shared: borrowing SharedState) -> Int64? {
-        guard let oldest = requested.first?.since else { return nextBatchTime(shared) }
+        guard let oldest = awaitingIndex.first?.since else { return nextBatchTime(shared) }
         return min(nextBatchTime(shared) ?? .max, retryAt, oldest + shared.options.requestMilliseconds)
     }
 
@@ -136,11 +136,11 @@ struct LinearizableReads {
         if gathering.isEmpty { return nil }
 
         // With nothing in flight, ask right away, so a lone read doesn't pay for batching.
-        guard let newest = requested.last?.since else { return .atOnce }
+        guard let newest = awaitingIndex.last?.since else { return .atOnce }
 
         // The rest is an optimization that you can skip on a first read. It would be correct to always wait for the
         // response, but if that's slow to arrive, we pipeline another request behind it (see `batchMilliseconds`).
-        guard requested.count < Self.maxRequests, shared.raft.leader != .none, !isLeaderEtcd else { return nil }
+        guard awaitingIndex.count < Self.maxRequests, shared.raft.leader != .none, !isLeaderEtcd else { return nil }
         return newest + Self.batchMilliseconds
     }
 
@@ -151,22 +151,22 @@ struct LinearizableReads {
         // The request or its response can get lost, and Raft drops the request if it doesn't know of a leader. So we
         // ask again after half a second, even if there's no new batch.
         let isBatchDue = shared.now >= nextBatchTime(shared) ?? .max
-        guard isBatchDue || !requested.isEmpty && shared.now >= retryAt else { return }
+        guard isBatchDue || !awaitingIndex.isEmpty && shared.now >= retryAt else { return }
 
-        // Every attempt gets a higher number than the last, which lets `indexKnown` tell which batches were already
-        // closed when we asked. The response will be valid for all of those, so one attempt doubles as a retry for
-        // every batch in flight.
+        // Every attempt gets a higher number than the last, which lets `receiveReadIndex` tell which batches were
+        // already closed when we asked. The response will be valid for all of those, so one attempt doubles as a retry
+        // for every batch in flight.
         let number = shared.numbers.next()
         (lastContext, retryAt) = (number, shared.now + Self.retryMilliseconds)
         if isBatchDue { closeBatch(shared) }
 
-        // Hand the request to Raft (`read` in Raft/Reads.swift), with the number as its 8-byte big-endian context. The
-        // answer is a `.replyToRead` effect, which ConsensusHalf.swift queues as a `.readIndex` event and
-        // ServingHalf.swift passes to `indexKnown`.
+        // Hand the request to Raft (`requestReadIndex` in Raft/Reads.swift), with the number as its 8-byte big-endian
+        // context. The answer is a `.readIndexReady` effect, which ConsensusHalf.swift queues as a `.readIndex` event
+        // and ServingHalf.swift passes to `receiveReadIndex`.
         let context = ByteSlice(backward: 8) { bytes in
             for shift in stride(from: 0, to: 64, by: 8) { bytes.prepend(UInt8(truncatingIfNeeded: number >> shift)) }
         }
-        shared.trace.cause = requested.last?.event ?? .none
+        shared.trace.cause = awaitingIndex.last?.event ?? .none
         consensus.step(.readIndex(context: context), into: &output)
         shared.trace.cause = .none
     }
@@ -184,13 +184,13 @@ struct LinearizableReads {
             }
             event = shared.trace.emit(ReadIndexRequested(batch: batch, reads: readers.count), because: causes)
         }
-        requested.append(
+        awaitingIndex.append(
             IndexRequest(batch: batch, firstContext: lastContext, since: shared.now, readers: readers, event: event))
         nextBatch += 1
     }
 
     /// Assigns a ReadIndex from Raft to every batch that can safely use it. Returns false if there are none.
-    mutating func indexKnown(_ index: LogIndex, _ context: ByteSlice, _ shared: borrowing SharedState) -> Bool {
+    mutating func receiveReadIndex(_ index: LogIndex, _ context: ByteSlice, _ shared: borrowing SharedState) -> Bool {
         // The index is only valid for batches that were already closed when we asked for it (Member-R2). Say the
         // batches in flight were first requested with contexts 7, 8 and 9, and this is the response to 8. It covers
         // batch 7 too, since a newer index than necessary is harmless. But batch 9 has to keep waiting, because its
@@ -199,7 +199,7 @@ struct LinearizableReads {
         // We compare against each batch's first attempt, so a late response still counts after a retry. Otherwise no
         // read would ever finish on a network whose round-trip time exceeds the retry interval.
         let number: UInt64 = context.count == 8 ? context.view.bigEndian(at: 0) : 0
-        let covered = requested.prefix { $0.firstContext <= number }.count
+        let covered = awaitingIndex.prefix { $0.firstContext <= number }.count
 
         // Ignore the response if its batches have already been answered or failed, or if its context is higher than any
         // we've sent.
@@ -210,12 +210,12 @@ struct LinearizableReads {
 
         // The index is committed, but a follower may not have applied that entry yet, or even received it. Normal
         // replication will deliver it, and Applying.swift checks for due reads after applying entries.
-        for request in requested[..<covered] {
+        for request in awaitingIndex[..<covered] {
             let event = shared.trace.emit(
                 ReadIndexKnown(batch: request.batch, index: index, applied: shared.applied), because: request.event)
-            known.append(ResolvedBatch(index: index, readers: request.readers[...], event: event))
+            awaitingApply.append(ResolvedBatch(index: index, readers: request.readers[...], event: event))
         }
-        requested.removeFirst(covered)
+        awaitingIndex.removeFirst(covered)
         return true
     }
 
@@ -223,20 +223,21 @@ struct LinearizableReads {
     ///
     /// Called on a timeout or a leader change. etcd fails its reads in both cases too, so clients know to retry.
     mutating func fail(_ error: APIError) -> Bool {
-        guard !requested.isEmpty else { return false }
-        let request = requested.removeFirst()
+        guard !awaitingIndex.isEmpty else { return false }
+        let request = awaitingIndex.removeFirst()
         retryAt = .atOnce
         indexCounts.failed += 1
 
         // The batch may be huge, so let `takeDue` send the errors a few at a time. Putting it at the front with index
         // zero makes it due immediately.
-        known.insert(ResolvedBatch(index: .zero, readers: request.readers[...], event: .none, error: error), at: 0)
+        awaitingApply.insert(
+            ResolvedBatch(index: .zero, readers: request.readers[...], event: .none, error: error), at: 0)
         return true
     }
 
     /// Fails the oldest batch in flight if it has reached the request timeout. Returns whether it did.
     mutating func expire(_ shared: borrowing SharedState) -> Bool {
-        guard let since = requested.first?.since, shared.now >= since + shared.options.requestMilliseconds else {
+        guard let since = awaitingIndex.first?.since, shared.now >= since + shared.options.requestMilliseconds else {
             return false
         }
         indexCounts.slow += 1
@@ -246,7 +247,9 @@ struct LinearizableReads {
     // MARK: Serving
 
     /// Whether the batch at the front of the queue is ready to be answered.
-    func areDue(_ shared: borrowing SharedState) -> Bool { !known.isEmpty && known[0].index <= shared.applied }
+    func areDue(_ shared: borrowing SharedState) -> Bool {
+        !awaitingApply.isEmpty && awaitingApply[0].index <= shared.applied
+    }
 
     /// Removes and returns the next read that's safe to serve, along with the trace event that reported its ReadIndex.
     /// Rejects reads from failed batches along the way. Returns nil if no read is due or this turn's budget is spent.
@@ -259,10 +262,10 @@ struct LinearizableReads {
         // A hundred thousand reads may be waiting for the same index, and serving them all at once would hold up
         // heartbeats. So each one is charged to the turn's budget, and the rest wait for the next turn.
         while areDue(shared), !shared.hasFailed, !shared.turn.dueReads.isSpent {
-            let id = known[0].readers.popFirst()
-            let event = known[0].event
-            let error = known[0].error
-            if known[0].readers.isEmpty { known.removeFirst() }
+            let id = awaitingApply[0].readers.popFirst()
+            let event = awaitingApply[0].event
+            let error = awaitingApply[0].error
+            if awaitingApply[0].readers.isEmpty { awaitingApply.removeFirst() }
             guard let id else { continue }
             shared.turn.dueReads.spend(Cost.request)
 

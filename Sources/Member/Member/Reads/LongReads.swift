@@ -93,7 +93,7 @@ struct LongReads {
     ) {
         var slice = shared.turn.firstSlice
         runSlice(Read(operation, because: cause), call, &slice, &shared, into: &output)
-        shared.turn.count(slice)
+        shared.turn.charge(slice)
     }
 
     /// Like `begin`, but the read waits in the queue for its first slice.
@@ -110,7 +110,7 @@ struct LongReads {
 
         // All reads share one budget, so the turn doesn't get longer when more of them are waiting. The queue rotates
         // between connections, so a client with a thousand reads can't starve a client with one.
-        var rest = shared.turn.rest
+        var rest = shared.turn.remainingBudget
         while !rest.isSpent, !shared.hasFailed, let (_, id) = queue.popFirst() {
             rest.spend()
             guard let request = shared.waiting[id], case .slices(let read) = request.work else { continue }
@@ -122,7 +122,7 @@ struct LongReads {
             runSlice(read, request.call, &slice, &shared, into: &output)
             rest.spend(slice.spent)
         }
-        shared.turn.count(rest)
+        shared.turn.charge(rest)
     }
 
     /// The budget for one piece of a response, which caps it at 500 KB plus one key-value pair.

@@ -15,7 +15,7 @@
 // For backpressure, the hub counts the bytes it has produced for each stream and connection, and stops sending events
 // at a limit. The shell (the I/O code) calls `watchDrained` once it has sent them all, which lets the events resume.
 //
-// On a first read, follow `request`, `update` and `sendReplies`. Skip `needsJob`, and the budgets (`slice`,
+// On a first read, follow `request`, `update` and `sendReplies`. Skip `needsJob`, and the budgets (`budget`,
 // `shared.turn`), which only keep a turn short.
 //
 // IN ETCD    server/etcdserver/api/v3rpc/watch.go: serverWatchStream.
@@ -41,7 +41,7 @@ package struct WatcherCounts {
 }
 
 /// The watchers connected to this member. They aren't replicated, so a client that fails over has to recreate them.
-struct Watchers: ~Copyable {
+struct WatchScheduler: ~Copyable {
     private var hub: WatchHub
     /// Streams that have ended but still have watchers to remove.
     private var closing: [WatchStreamID] = []
@@ -81,14 +81,14 @@ struct Watchers: ~Copyable {
         if shared.options.flaws.contains(.watchesFromNow), let flawed = Member.Flaws.withoutStartRevision(message) {
             return withExtendedLifetime(flawed) { request(flawed.view, on: stream, by: user, &shared, into: &output) }
         }
-        var slice = Budget(shared.turn.isOverloaded ? 0 : shared.options.work.expensive)
+        var budget = Budget(shared.turn.isOverloaded ? 0 : shared.options.work.expensive)
         do throws(WireError) {
             let error = shared.isAuthEnabled ? try Self.rejection(of: message, by: user, shared.state.auth) : nil
-            try hub.request(message, on: stream, unless: error, shared.state.store, shared.header, &slice)
+            try hub.request(message, on: stream, unless: error, shared.state.store, shared.header, &budget)
         } catch {
             output.effects.append(.malformedWatch(stream, error))
         }
-        shared.turn.count(slice)
+        shared.turn.charge(budget)
 
         // Send one queued response now, normally the answer to this request. Events, even past ones, come from
         // `update`.
@@ -116,9 +116,9 @@ struct Watchers: ~Copyable {
 
     /// Closes a stream. It can have a million watchers, so removing them may continue over the next turns.
     mutating func close(_ stream: WatchStreamID, _ shared: inout SharedState) {
-        var slice = shared.turn.firstSlice
-        if hub.close(stream, &slice) != .finished { closing.append(stream) }
-        shared.turn.count(slice)
+        var budget = shared.turn.firstSlice
+        if hub.close(stream, &budget) != .finished { closing.append(stream) }
+        shared.turn.charge(budget)
     }
 
     // MARK: Each turn
@@ -126,28 +126,28 @@ struct Watchers: ~Copyable {
     /// When `update` next needs to run. Nil if nothing is scheduled or we're waiting for a background job.
     func nextWake(_ shared: borrowing SharedState) -> Int64? {
         guard !needsJob else { return nil }
-        let hasWork = hub.notified < shared.state.store.revision || hub.hasWork || hub.isSendingProgress
+        let hasWork = hub.notified < shared.state.store.revision || hub.needsCatchUp || hub.isSendingProgress
         return hasWork || !hub.replies.isEmpty || !closing.isEmpty ? .atOnce : hub.nextWakeMilliseconds
     }
 
     /// Does one turn's worth of watch work and passes the responses to the shell. Called from TurnOrder.swift.
     mutating func update(_ shared: inout SharedState, into output: inout Output) {
         // Keep cleaning up closed streams first, so we don't produce events for watchers we could have removed.
-        var slice = shared.turn.rest
-        while let stream = closing.last, hub.close(stream, &slice) == .finished { closing.removeLast() }
-        shared.turn.count(slice)
+        var budget = shared.turn.remainingBudget
+        while let stream = closing.last, hub.close(stream, &budget) == .finished { closing.removeLast() }
+        shared.turn.charge(budget)
 
         // Serve the synced watchers, then replay one slice of history to the unsynced ones. The order matters: if a
         // watcher replayed through revision 13 while the synced ones were still at 12, it would be out of step with the
         // group it's about to join.
-        if notify(&shared, into: &output) == .finished, hub.hasWork, mayAddReplies(shared) {
+        if notify(&shared, into: &output) == .finished, hub.needsCatchUp, mayAddReplies(shared) {
             catchUp(&shared, into: &output)
         }
 
         // Progress notifications tell idle watchers which revision we've reached, so they come last.
-        slice = Budget(mayAddReplies(shared) ? shared.options.work.slice : 0)
-        _ = hub.advance(toMilliseconds: shared.now, shared.header, &slice)
-        shared.turn.count(slice)
+        budget = Budget(mayAddReplies(shared) ? shared.options.work.slice : 0)
+        _ = hub.advance(toMilliseconds: shared.now, shared.header, &budget)
+        shared.turn.charge(budget)
         sendReplies(Budget(shared.options.work.turn), &shared, into: &output)
     }
 
@@ -162,11 +162,11 @@ struct Watchers: ~Copyable {
     mutating func notify(_ shared: inout SharedState, into output: inout Output) -> Completion {
         guard hub.notified < shared.state.store.revision else { return .finished }
         guard mayAddReplies(shared) else { return .unfinished }
-        var slice = shared.turn.rest
-        defer { shared.turn.count(slice) }
+        var budget = shared.turn.remainingBudget
+        defer { shared.turn.charge(budget) }
         do throws(StoreError) {
             let limit = shared.options.work.expensive
-            let result = try hub.notify(shared.state.store, shared.state.backend, shared.header, &slice, limit: limit)
+            let result = try hub.notify(shared.state.store, shared.state.backend, shared.header, &budget, limit: limit)
             needsJob = result == .expensive
             return result
         } catch { Self.fail(error, &shared, into: &output) }
@@ -187,12 +187,12 @@ struct Watchers: ~Copyable {
     }
 
     private mutating func catchUp(_ shared: inout SharedState, into output: inout Output) {
-        var slice = shared.options.work.budget(shared.options.work.history)
+        var budget = shared.options.work.budget(shared.options.work.history)
         do throws(StoreError) {
             let limit = shared.options.work.expensive
-            _ = try hub.catchUp(shared.state.store, shared.state.backend, shared.header, &slice, limit: limit)
+            _ = try hub.catchUp(shared.state.store, shared.state.backend, shared.header, &budget, limit: limit)
         } catch { Self.fail(error, &shared, into: &output) }
-        shared.turn.count(slice)
+        shared.turn.charge(budget)
     }
 
     static func fail(_ error: StoreError, _ shared: inout SharedState, into output: inout Output) {
@@ -210,6 +210,6 @@ struct Watchers: ~Copyable {
             case .long: budget.spend(shared.options.work.slice)
             }
         }
-        shared.turn.count(budget)
+        shared.turn.charge(budget)
     }
 }

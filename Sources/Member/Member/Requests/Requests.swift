@@ -71,7 +71,7 @@ extension ServingHalf {
                 // The cluster version and learner errors (checks 1 and 2) take precedence over an auth error, except
                 // for the four calls that a learner can serve.
                 let priorError = [.range, .rangeStream, .status, .snapshot].contains(method) ? nil : shared.rejection()
-                shared.recordArrival(of: &call, method.traced, message)
+                shared.traceArrival(of: &call, method.traced, message)
                 return shared.reject(call, priorError ?? error, into: &output)
             }
         }
@@ -97,17 +97,17 @@ extension ServingHalf {
             guard !isFileBusy(for: call.connection) else { return output.reject(call.id, .tooManyRequests) }
             pages.wait(to: .copy(call.id), for: call, &shared)
         case .memberAdd, .memberRemove, .memberUpdate, .memberPromote, .moveLeader:
-            shared.recordArrival(of: &call, method.traced, message)
+            shared.traceArrival(of: &call, method.traced, message)
             try leaderCalls.begin(method, message, call, &proposals, &shared, into: &output)
         case .leaseGrant, .leaseRevoke:
-            shared.recordArrival(of: &call, method.traced, message)
+            shared.traceArrival(of: &call, method.traced, message)
             try proposeLease(method, message, call, into: &output)
         case .command(let kind):
             guard kind.isSupported else { return output.effects.append(.unimplemented(call.id)) }
-            shared.recordArrival(of: &call, method.traced, message)
+            shared.traceArrival(of: &call, method.traced, message)
             try command(kind, message, call, into: &output)
         case .memberList, .status, .hash, .hashKV, .downgrade, .defragment, .alarm:
-            shared.recordArrival(of: &call, method.traced, message)
+            shared.traceArrival(of: &call, method.traced, message)
             try serveMaintenance(method, message, call, isInternal: isInternal, into: &output)
         case .leaseKeepAlive, .leaseTimeToLive, .leaseLeases: preconditionFailure("the lessor serves these calls")
         }
@@ -126,7 +126,7 @@ extension ServingHalf {
     private mutating func put(_ message: ByteView, _ call: inout Call, into output: inout Output) throws(WireError) {
         let request = try PutRequest.View(decoding: message)
         let id = call.id.rawValue
-        shared.recordArrival(
+        shared.traceArrival(
             of: &call, RequestReceivedOf(method: .put, call: id, key: request.key, sizeBytes: message.count))
 
         // A put that exceeds the quota raises the NOSPACE alarm, which blocks puts across the whole cluster. A user who
@@ -157,7 +157,7 @@ extension ServingHalf {
     {
         let request = try DeleteRangeRequest.View(decoding: message)
         let id = call.id.rawValue
-        shared.recordArrival(
+        shared.traceArrival(
             of: &call,
             RequestReceivedOf(
                 method: .deleteRange, call: id, key: request.key, rangeEnd: request.rangeEnd, sizeBytes: message.count))
@@ -169,7 +169,7 @@ extension ServingHalf {
     private mutating func txn(_ message: ByteView, _ call: inout Call, into output: inout Output) throws(WireError) {
         let request = try TxnRequest.View(decoding: message)
         let id = call.id.rawValue
-        shared.recordArrival(
+        shared.traceArrival(
             of: &call, RequestReceivedOf(method: .txn, call: id, key: request.firstKey, sizeBytes: message.count))
 
         // We don't know yet which branch will run, so a write in either one makes the whole transaction a write. As in
@@ -215,7 +215,7 @@ extension ServingHalf {
     {
         let request = try CompactionRequest(decoding: message)
         let id = call.id.rawValue
-        shared.recordArrival(
+        shared.traceArrival(
             of: &call,
             RequestReceivedOf(method: .compact, call: id, revision: request.revision, sizeBytes: message.count))
         let purpose: ProposedEntry.Purpose = request.physical ? .physicalCompaction : .client
@@ -231,13 +231,13 @@ extension ServingHalf {
     ) throws(WireError) {
         let request = try RangeRequest.View(decoding: message)
         let id = call.id.rawValue
-        shared.recordArrival(
+        shared.traceArrival(
             of: &call,
             RequestReceivedOf(
                 method: .range, call: id, key: request.key, rangeEnd: request.rangeEnd, revision: request.revision,
                 serializable: request.serializable, sizeBytes: message.count))
         let validationError = method == .rangeStream ? RequestCheck.checkStream(request) : RequestCheck.check(request)
-        if let error = shared.rejection(isSerializable: request.serializable || isInternal) ?? validationError {
+        if let error = shared.rejection(learnerMayServe: request.serializable || isInternal) ?? validationError {
             return shared.reject(call, error, into: &output)
         }
 
@@ -246,8 +246,8 @@ extension ServingHalf {
         // quorum (Raft thesis, section 6.4). `serveDueReads` resumes it once this member has applied that far.
         //
         // There's no need to wait if the client accepts stale data, or if this member is the only voter and is fully
-        // caught up (`isCurrent`).
-        guard request.serializable || shared.isCurrent else {
+        // caught up (`canSkipReadIndex`).
+        guard request.serializable || shared.canSkipReadIndex else {
             return reads.add(method, message, of: call, &shared, into: &output)
         }
 
@@ -255,7 +255,7 @@ extension ServingHalf {
         if shared.trace.isOn, !request.serializable {
             shared.trace.emit(ReadIndexKnown(batch: 0, index: shared.raft.committed, applied: shared.applied))
         }
-        serve(method, request, call, because: .none, into: &output)
+        serveRange(method, request, call, because: .none, into: &output)
     }
 
     /// Serves a read now if it's serializable or this member is known to be up to date. Otherwise, queues it to wait
@@ -264,7 +264,7 @@ extension ServingHalf {
         _ method: Member.Method, _ message: ByteView, _ call: Call, isSerializable: Bool = false,
         into output: inout Output
     ) throws(WireError) {
-        guard isSerializable || shared.isCurrent else {
+        guard isSerializable || shared.canSkipReadIndex else {
             return reads.add(method, message, of: call, &shared, into: &output)
         }
         try serveRead(method, message, call, because: .none, into: &output)
@@ -298,7 +298,7 @@ extension ServingHalf {
     ) throws(WireError) {
         switch method {
         case .range, .rangeStream:
-            serve(method, try RangeRequest.View(decoding: message), call, because: cause, into: &output)
+            serveRange(method, try RangeRequest.View(decoding: message), call, because: cause, into: &output)
         case .txn:
             let txn = try TxnRequest.View(decoding: message)
             let denied = permissionError(of: txn, call)
@@ -323,7 +323,7 @@ extension ServingHalf {
     }
 
     /// Runs a range request against the store's current state.
-    private mutating func serve(
+    private mutating func serveRange(
         _ method: Member.Method, _ request: RangeRequest.View, _ call: Call, because cause: EventSequence,
         into output: inout Output
     ) {
@@ -344,7 +344,7 @@ extension ServingHalf {
                 method == .rangeStream
                 ? .incremental(try shared.state.store.stream(request, header))
                 : try shared.state.store.range(request, header, from: shared.state.backend, &slice, into: &output.bytes)
-            shared.turn.count(slice)
+            shared.turn.charge(slice)
             switch encoding {
             case .appended: shared.reply(to: call, since: start, because: cause, into: &output)
             case .incremental(let response):
@@ -379,7 +379,7 @@ extension ServingHalf {
     mutating func continueEarlyRequests(into output: inout Output) {
         // Empty the queue and go through it in order, putting back whatever isn't ready. One login can release many
         // requests, so we also put back the rest once we've used up the work budget for this event loop iteration.
-        var budget = shared.turn.rest
+        var budget = shared.turn.remainingBudget
         for early in admission.takeEarly() {
             guard !budget.isSpent, let credentials = early.credentialsIfDue(shared) else {
                 admission.keep(early)
@@ -438,7 +438,7 @@ extension ServingHalf {
 
         // Of these calls, a learner only serves Status and internal HashKV requests. It needs the latter because the
         // leader's corruption check covers learners too.
-        if let error = shared.rejection(isSerializable: method == .status || method == .hashKV && isInternal) {
+        if let error = shared.rejection(learnerMayServe: method == .status || method == .hashKV && isInternal) {
             return shared.reject(call, error, into: &output)
         }
         switch method {

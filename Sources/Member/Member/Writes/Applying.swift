@@ -111,7 +111,7 @@ extension ServingHalf {
             let start = output.bytes.count
             let header = shared.header
             let outcome = try shared.state.apply(command, header: header, into: &output.bytes)
-            try noteEffects(of: command, entry, outcome, &consensus, into: &output)
+            try didApply(of: command, entry, outcome, &consensus, into: &output)
             reply(to: command, outcome, since: start, into: &output)
         } catch { shared.fail(error.description, into: &output) }
         return true
@@ -119,7 +119,7 @@ extension ServingHalf {
 
     /// Advances the applied index past `entry`, and updates the parts of the member that track the replicated state.
     @inline(__always)
-    private mutating func noteEffects(
+    private mutating func didApply(
         of command: Command, _ entry: borrowing Entry, _ outcome: StateMachine.Outcome,
         _ consensus: inout ConsensusHalf, into output: inout Output
     ) throws(StopReason) {
@@ -251,7 +251,7 @@ extension ServingHalf {
             let start = output.bytes.count
             let long = done.response.isShort ? nil : done.response
             if long == nil { done.response.takeAll(into: &output.bytes) }
-            try noteEffects(of: command, done.entry, outcome, &consensus, into: &output)
+            try didApply(of: command, done.entry, outcome, &consensus, into: &output)
             reply(to: command, outcome, since: start, or: long, into: &output)
         } catch { shared.fail(error.description, into: &output) }
         withExtendedLifetime(done) {}

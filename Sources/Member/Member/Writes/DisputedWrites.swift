@@ -47,7 +47,7 @@ enum DisputedWrites {
         // This runs on the event loop, so the work is capped by a budget. If that runs out, we let the transaction
         // through.
         var budget = Budget(shared.options.work.expensive)
-        defer { shared.turn.count(budget) }
+        defer { shared.turn.charge(budget) }
         return shared.state.store.rejection(of: txn, in: shared.state.backend, &budget) { leases.contains($0) }
     }
 }

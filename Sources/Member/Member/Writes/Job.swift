@@ -127,7 +127,7 @@ extension ServingHalf {
         // The inbox has already sent these clients an error. Remove their requests before replying to the entry, whose
         // own client may be among them and mustn't get a second response.
         for id in timedOut { if let request = shared.waiting.take(id) { forget(request) } }
-        if let error = job.watchersError { return Watchers.fail(error, &shared, into: &output) }
+        if let error = job.watchersError { return WatchScheduler.fail(error, &shared, into: &output) }
         if let entry = job.entry { finish(entry, &consensus, into: &output) }
     }
 }

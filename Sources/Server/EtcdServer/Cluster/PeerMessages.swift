@@ -98,7 +98,7 @@ final class PeerMessages: PeersDelegate {
         // read (PeerVersions.swift). Both are safe, because Raft tolerates message loss.
         if firstContact.ignores(message.from) || versions.refuses(message) { return }
         if message.type == .app { server.v2Service?.count(.receivedAppend) }
-        server.enter()
+        server.prepareForInput()
         server.member.received(message, as: name ?? randomMessageName(), into: &server.output)
     }
 
@@ -134,7 +134,7 @@ final class PeerMessages: PeersDelegate {
 
     /// Handles a transport event, such as a lost connection or a finished snapshot transfer.
     func peers(_ peers: Peers, reports report: PeerReport) {
-        server.enter()
+        server.prepareForInput()
         switch report {
         case .connected(let id):
             server.member.peer(id, isConnected: true, into: &server.output)
@@ -145,8 +145,8 @@ final class PeerMessages: PeersDelegate {
             log.warn("peer became inactive (message send to peer failed)") { $0.text("peer-id", "\(id)") }
         case .unreachable(let id): server.member.unreachable(id, into: &server.output)
 
-        // The congestion has cleared. Calling `enter` was enough, because the member forwards its waiting proposals at
-        // the end of the turn.
+        // The congestion has cleared. Calling `prepareForInput` was enough, because the member forwards its waiting
+        // proposals at the end of the turn.
         case .drained: break
         case .snapshotSent(let id, let isDelivered):
             log.info(isDelivered ? "sent database snapshot" : "failed to send database snapshot") {
@@ -192,7 +192,8 @@ final class PeerMessages: PeersDelegate {
     }
 
     /// Sends a GET request to all other members in parallel and parses each response with `read`. Once every request
-    /// has finished or failed, calls `enter` and then `done` with the usable results. `timeout` is in milliseconds.
+    /// has finished or failed, calls `prepareForInput` and then `done` with the usable results. `timeout` is in
+    /// milliseconds.
     ///
     /// If there are no other members, `done` is never called.
     private func askOthers<Found>(
@@ -211,7 +212,7 @@ final class PeerMessages: PeersDelegate {
                 }
                 outstanding -= 1
                 guard outstanding == 0 else { return }
-                server.enter()
+                server.prepareForInput()
                 done(found)
             }
         }
@@ -223,7 +224,7 @@ final class PeerMessages: PeersDelegate {
         let token = server.calls[request].flatMap { $0.token?.lossyText }
         let (path, fields) = ("/members/promote/\(learner.rawValue)", token.map { [("authorization", $0)] } ?? [])
         peers.fetch("POST", path, from: server.member.leader, fields: fields) { [unowned self] reply in
-            server.enter()
+            server.prepareForInput()
             switch reply {
             case .reply(let status, _, let body):
                 server.member.promotionForwarded(request, status: status, body: body.view, into: &server.output)
@@ -236,11 +237,12 @@ final class PeerMessages: PeersDelegate {
     func forwardLease(_ request: RequestID, _ isRenewal: Bool, _ body: ByteSlice) {
         let path = isRenewal ? "/leases" : "/leases/internal"
         peers.fetch("POST", path, from: server.member.leader, body: body) { [unowned self] reply in
-            server.enter()
+            server.prepareForInput()
             switch reply {
             case .reply(let status, _, let body):
-                server.member.leaseForwarded(request, status: status, body: body, into: &server.output)
-            case .failed: server.member.leaseForwarded(request, status: 0, body: ByteSlice(), into: &server.output)
+                server.member.receivedLeaseResponse(request, status: status, body: body, into: &server.output)
+            case .failed:
+                server.member.receivedLeaseResponse(request, status: 0, body: ByteSlice(), into: &server.output)
             }
         }
     }

@@ -96,9 +96,9 @@ private final class OutgoingDatabase: SnapshotSource {
             let part = copy.read(upTo: Self.partBytes)
             return (copy, part)
         } then: { [self] read in
-            // If the file was truncated during the read, this chunk may contain zeros. Calling `enter` makes the server
-            // check for that at the end of the turn, and exit rather than send it (EtcdServer-E2).
-            server.enter()
+            // If the file was truncated during the read, this chunk may contain zeros. Calling `prepareForInput` makes
+            // the server check for that at the end of the turn, and exit rather than send it (EtcdServer-E2).
+            server.prepareForInput()
             copy = read.0
             done(read.1)
         }
@@ -106,7 +106,7 @@ private final class OutgoingDatabase: SnapshotSource {
 
     deinit {
         server.metrics.databaseCopies.add(EventLoop.preciseNow &- began)
-        server.enter()
+        server.prepareForInput()
         server.member.unpin(version)
     }
 }

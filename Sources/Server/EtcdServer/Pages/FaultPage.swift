@@ -208,7 +208,7 @@ final class FaultPage: HTTPService {
             if reported.insert(event).inserted { server.member.trace.emit(event) }
         }
         // Now this turn can end, with all effects since the beginning of the pause.
-        if !ended.isEmpty { server.enter() }
+        if !ended.isEmpty { server.prepareForInput() }
         return ended
     }
 

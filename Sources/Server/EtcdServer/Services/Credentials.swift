@@ -152,7 +152,7 @@ package final class Authenticator {
     private func finishPasswordWork() {
         running -= 1
         startPasswordWork()
-        server.enter()
+        server.prepareForInput()
     }
 
     // MARK: Signed tokens

@@ -142,8 +142,8 @@ final class SnapshotCall: GRPCCallHandler {
         guard let call, !call.isEnded else { return unpinVersion() }
 
         // If the file was truncated while we were reading it, these bytes must not reach the client (EtcdServer-E2).
-        // Calling `enter` makes the server check for that at the end of this turn, and exit if so.
-        server.enter()
+        // Calling `prepareForInput` makes the server check for that at the end of this turn, and exit if so.
+        server.prepareForInput()
         var rest = bytes
         while !rest.isEmpty {
             let piece = rest.prefix(min(rest.count, Self.pieceBytes))
@@ -187,7 +187,7 @@ final class SnapshotCall: GRPCCallHandler {
         self.version = nil
         copy = nil
         server.metrics.databaseCopies.add(EventLoop.preciseNow &- began)
-        server.enter()
+        server.prepareForInput()
         server.member.unpin(version)
     }
 }

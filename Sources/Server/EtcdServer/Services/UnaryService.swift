@@ -23,7 +23,7 @@ internal import Protobuf
 extension EtcdServer {
     /// Passes a request to the member. The response comes back later, as an effect (see Turn.swift).
     func receive(_ method: Member.Method, _ call: GRPCServerCall, _ message: ByteView) {
-        enter()
+        prepareForInput()
         if lacksLeader(call) { return call.finish(APIError.noLeader.status) }
         let credentials = member.needsCredentials ? authenticator.credentials(of: call) : .none
 

@@ -63,14 +63,14 @@ final class WatchCall: GRPCCallHandler {
         self.server = server
         stream = server.handlers.newWatchStream()
         server.handlers.watches[stream.rawValue] = self
-        server.enter()
+        server.prepareForInput()
         server.member.openWatch(stream, over: ClientConnection(call.exchange.connection))
     }
 
     /// Passes a create, cancel or progress request to the member.
     func call(_ call: GRPCServerCall, received message: ByteView) {
         if server.lacksLeader(call) { return call.finish(APIError.noLeader.status) }
-        server.enter()
+        server.prepareForInput()
         let credentials = server.member.needsCredentials ? server.authenticator.credentials(of: call) : .none
 
         // An overload rule you can skip: a quiet connection gets extra room in the member's queues. A stream looks
@@ -94,7 +94,7 @@ final class WatchCall: GRPCCallHandler {
 
         // Everything has been sent, so the member can produce more events and we can read requests again.
         undrainedBytes = 0
-        server.enter()
+        server.prepareForInput()
         server.member.watchDrained(stream)
         if call.holdsMessages { call.releaseMessages() }
     }
@@ -102,7 +102,7 @@ final class WatchCall: GRPCCallHandler {
     func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {
         guard server.handlers.watches.removeValue(forKey: stream.rawValue) != nil else { return }
         undrainedBytes = 0
-        server.enter()
+        server.prepareForInput()
         server.member.closeWatch(stream)
     }
 

@@ -96,10 +96,11 @@ extension Cluster {
         plan(after: delay) { [unowned self] in
             guard let target = members[leader], target.role == .leader, target.isRunning,
                 !network.cutLinks.contains(there), !network.cutLinks.contains(back)
-            else { return leaseForwarded(request, status: 0, ByteSlice(), to: member) }
+            else { return receivedLeaseResponse(request, status: 0, ByteSlice(), to: member) }
             let number = takeRequestNumber()
             forwardedLeases[number] = { [unowned self] status, body in
-                plan(after: delay) { [unowned self] in leaseForwarded(request, status: status, body, to: member) }
+                plan(after: delay) { [unowned self] in receivedLeaseResponse(request, status: status, body, to: member)
+                }
             }
             // As in the server, the request times out if the leader crashes before its response.
             plan(after: 5_000) { [unowned self] in forwardedLeases.removeValue(forKey: number)?(0, ByteSlice()) }
@@ -107,8 +108,9 @@ extension Cluster {
         }
     }
 
-    private func leaseForwarded(_ request: RequestID, status: Int, _ body: ByteSlice, to member: SimulatedMember) {
-        turn(member) { $0.leaseForwarded(request, status: status, body: body, into: &$1) }
+    private func receivedLeaseResponse(_ request: RequestID, status: Int, _ body: ByteSlice, to member: SimulatedMember)
+    {
+        turn(member) { $0.receivedLeaseResponse(request, status: status, body: body, into: &$1) }
     }
 
     /// Returns whether this was the response to a forwarded renewal.

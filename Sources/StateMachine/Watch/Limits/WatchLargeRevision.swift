@@ -90,7 +90,7 @@ extension WatchHub {
     /// stream has no room for its events, keeps its `next` and reads the revision again later.
     private mutating func sendToReaders(_ large: LargeRevision, _ header: HeaderFields) {
         for (reader, response) in zip(scan.readers, large.responses) where watchers[reader.watcher].state == .reading {
-            let wasSent = !reader.isPostponed && send(response, to: reader.watcher, header)
+            let wasSent = !reader.isPostponed && sendCollected(response, to: reader.watcher, header)
             leaveScan(reader.watcher, next: wasSent ? large.next.main.next : watchers[reader.watcher].next)
         }
     }

@@ -3,7 +3,7 @@
 // Writes don't wait for watchers, so events can be produced faster than a client reads them. If we kept sending, they'd
 // pile up in the server's buffers without bound. Instead, the hub (`WatchHub`) counts each stream's unread bytes:
 //
-//     1  Every response adds its size to the stream's `outstandingBytes`.
+//     1  Every response adds its size to the stream's `undrainedBytes`.
 //     2  Above 512 KiB, the stream is blocked. Its watchers become unsynced instead of receiving their next event.
 //     3  Once everything has gone out to the client, the server calls `drained`, which resets the count.
 //     4  The watchers catch up from the store's history, so no events are lost.
@@ -15,7 +15,6 @@
 //
 // READ NEXT  WatchMemory.swift: the limits that all clients share.
 
-import Trace
 import Work
 
 extension WatchHub {
@@ -45,7 +44,7 @@ extension WatchHub {
     }
 
     /// Whether the client has left too much of this stream unread.
-    func isBlocked(_ stream: StreamRow) -> Bool { streams[stream].outstandingBytes > limits.streamBytes }
+    func isBlocked(_ stream: StreamRow) -> Bool { streams[stream].undrainedBytes > limits.streamBytes }
 
     /// Whether we may send events to a stream: its client is keeping up, and the shared memory limits allow it.
     func hasCapacity(_ stream: StreamRow) -> Bool { !isBlocked(stream) && hasMemoryForEvents(on: stream) }
@@ -56,15 +55,4 @@ extension WatchHub {
     }
 
     func isFull(_ batch: EventBatch) -> Bool { batch.matches.count >= limits.eventsInBatch }
-
-    /// Call this when the client has taken everything that was sent on a stream. It unblocks the stream and queues its
-    /// unsynced watchers to catch up on the events they missed.
-    package mutating func drained(_ id: WatchStreamID) {
-        guard let stream = streams.find(id) else { return }
-        if isBlocked(stream) {
-            trace.emit(WatchStreamDrained(stream: id.rawValue))
-        }
-        releaseResponses(of: stream)
-        enqueue(stream)
-    }
 }

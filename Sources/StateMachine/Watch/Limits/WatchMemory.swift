@@ -117,8 +117,8 @@ extension WatchHub {
         let client = streams[stream].client
         if isHalfEmpty || isKeepingUp(client) { return false }
 
-        // If the stream went back in the queue, `hasWork` would stay true and we'd spin without sending anything. Its
-        // `isQueued` flag stays set while it's parked, which stops `enqueue` from adding it.
+        // If the stream went back in the queue, `needsCatchUp` would stay true and we'd spin without sending anything.
+        // Its `isQueued` flag stays set while it's parked, which stops `enqueue` from adding it.
         client.parkedStreams.append(stream)
         if !client.isListed { memory.blockedClients.append(client) }
         client.isListed = true
@@ -128,7 +128,7 @@ extension WatchHub {
     /// Charges a response's events to its stream and client until `releaseResponses`.
     mutating func charge(events: Int, byteCount: Int, to stream: StreamRow) {
         counts.pendingEvents += events
-        streams[stream].outstandingEvents += events
+        streams[stream].undrainedEvents += events
         memory.eventBytes += byteCount
         streams[stream].eventBytes += byteCount
         streams[stream].client.eventBytes += byteCount
@@ -139,10 +139,10 @@ extension WatchHub {
         let client = streams[stream].client
         client.eventBytes -= streams[stream].eventBytes
         memory.eventBytes -= streams[stream].eventBytes
-        counts.pendingEvents -= streams[stream].outstandingEvents
+        counts.pendingEvents -= streams[stream].undrainedEvents
         streams[stream].eventBytes = 0
-        streams[stream].outstandingBytes = 0
-        streams[stream].outstandingEvents = 0
+        streams[stream].undrainedBytes = 0
+        streams[stream].undrainedEvents = 0
 
         // Freeing memory may let parked streams resume. This client's streams can if it's now keeping up, and
         // everyone's can if the total is down to half the limit.

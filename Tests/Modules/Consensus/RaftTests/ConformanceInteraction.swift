@@ -250,7 +250,7 @@ final class ScriptedCluster {
                 default: transcript.append("raft proposal dropped")
                 }
             case .alarm(let alarm): transcript.append("alarm: \(alarm)")
-            case .replyToRead, .rejectRead, .leadership: break
+            case .readIndexReady, .rejectRead, .leadership: break
             }
         }
     }

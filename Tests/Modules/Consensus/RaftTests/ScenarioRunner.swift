@@ -214,7 +214,7 @@ final class ScenarioRunner {
             report("\(name) restores the snapshot at \(snapshot.metadata.index)")
             node.disk.applied = snapshot.metadata.index
             act(node, .applied(through: snapshot.metadata.index))
-        case .replyToRead(let index, let context):
+        case .readIndexReady(let index, let context):
             report("\(name) answers the read \(context.lossyText) as of \(index)")
         case .rejectRead(let context): report("\(name) cannot answer the read \(context.lossyText)")
         case .rejectProposal(let rejection, let entries):

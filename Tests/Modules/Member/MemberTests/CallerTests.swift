@@ -302,7 +302,7 @@ struct CallerTests {
         let lease = LeaseTimeToLiveResponse(
             id: 1, ttl: 99, keys: ["b", ByteSlice([UInt8](repeating: 99, count: 70_000))])
         let body = LeaseInternalResponse(leaseTimeToLiveResponse: lease).encoded()
-        follower.member.leaseForwarded(id, status: 200, body: body, into: &follower.output)
+        follower.member.receivedLeaseResponse(id, status: 200, body: body, into: &follower.output)
         follower.runUntilIdle()
         #expect(follower.errors[id] == .permissionDenied)
     }

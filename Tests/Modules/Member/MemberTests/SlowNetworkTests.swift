@@ -167,7 +167,7 @@ struct SlowNetworkTests {
             }
             follower.turn(after: 10)
             for (request, due) in inFlight where due <= follower.now {
-                follower.member.leaseForwarded(request, status: 404, body: ByteSlice(), into: &follower.output)
+                follower.member.receivedLeaseResponse(request, status: 404, body: ByteSlice(), into: &follower.output)
                 follower.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 7))
             }
             inFlight.removeAll { $0.due <= follower.now }

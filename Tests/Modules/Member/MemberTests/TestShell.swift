@@ -455,7 +455,7 @@ final class Group {
                 for forward in leaseForwards {
                     isBusy = true
                     let (status, body) = forwardLease(forward.isRenewal, forward.body, from: shell)
-                    shell.member.leaseForwarded(forward.request, status: status, body: body, into: &shell.output)
+                    shell.member.receivedLeaseResponse(forward.request, status: status, body: body, into: &shell.output)
                 }
             }
         }

@@ -169,7 +169,7 @@ struct WaitingReadTests {
         let lease = try LeaseTimeToLiveResponse(decoding: try #require(leader.leaseResponses[there]))
         try #require(lease.keys == ["b"])
         let body = LeaseInternalResponse(leaseTimeToLiveResponse: lease).encoded()
-        follower.member.leaseForwarded(here, status: 200, body: body, into: &follower.output)
+        follower.member.receivedLeaseResponse(here, status: 200, body: body, into: &follower.output)
         group.isolated = []
         group.wait(milliseconds: 500)
         #expect(follower.errors[here] == .invalidAuthToken)

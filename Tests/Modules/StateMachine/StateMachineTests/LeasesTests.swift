@@ -90,14 +90,14 @@ struct LeasesTests {
             LeaseCheckpoint(id: 7, remainingTTL: 33), LeaseCheckpoint(id: 1234, remainingTTL: 5),
         ])
         #expect(try rig.apply(.leaseCheckpoint(checkpoint)) == "applied")
-        #expect(rig.state.leases[7]?.remaining == 33)
+        #expect(rig.state.leases[7]?.checkpointedTTL == 33)
         try rig.commit()
         _ = try rig.apply(put("d", 7))
         try rig.reopen()
         #expect(rig.state.leases.ids == [-9, 7] && rig.state.leases[7]?.ttl == 60)
         #expect(keys(rig, 7) == ["a"] && keys(rig, -9) == ["c"])
         // Without the option, checkpoints are only in memory.
-        #expect(rig.state.leases[7]?.remaining == 0)
+        #expect(rig.state.leases[7]?.checkpointedTTL == 0)
         rig.last = rig.state.backend.applied.index.rawValue
         #expect(try rig.apply(revoke(7)) == "applied")
         #expect(rig.state.store.changes.count == 1)

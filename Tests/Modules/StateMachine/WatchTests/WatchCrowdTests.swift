@@ -154,7 +154,7 @@ struct WatchCrowdTests {
         }
         for stream in rig.received.keys { rig.received[stream] = [] }
         // After three rounds each stream must have received something.
-        for _ in 0..<60 where rig.hub.hasWork { try rig.catchUpOnce() }
+        for _ in 0..<60 where rig.hub.needsCatchUp { try rig.catchUpOnce() }
         for stream in 1...20 as ClosedRange<UInt64> {
             #expect(!(rig.received[WatchStreamID(rawValue: stream)] ?? []).isEmpty, "stream \(stream) received nothing")
         }
@@ -196,7 +196,7 @@ struct WatchCrowdTests {
         let stuck = rig.take(1)
         #expect(stuck.map(\.encodedSize).reduce(0, +) < 10_000 + 1100)
         #expect(rig.take(2).flatMap(\.events).count == 500)
-        #expect(rig.hub.counts.unsynced == 1 && !rig.hub.hasWork)
+        #expect(rig.hub.counts.unsynced == 1 && !rig.hub.needsCatchUp)
         rig.unblock(1)
         var events = stuck.flatMap(\.events)
         // The client may stop reading repeatedly while it catches up.

@@ -135,7 +135,7 @@ final class WatchRig {
     func catchUp() throws -> Int {
         var slices = 0
         try notifyAll()
-        while hub.hasWork {
+        while hub.needsCatchUp {
             try catchUpOnce()
             slices += 1
             if slices > 1_000_000 { throw RigError.endless }

@@ -179,7 +179,7 @@ struct WatchTests {
         rig.open(1)
         for value in 0..<5 { try rig.put("a", ByteSlice(utf8: "\(value)")) }
         try rig.watch(watching("a", from: 3))
-        #expect(rig.hub.counts.unsynced == 1 && rig.hub.hasWork)
+        #expect(rig.hub.counts.unsynced == 1 && rig.hub.needsCatchUp)
         // A new event is not sent before the older ones.
         try rig.put("a", "5")
         try rig.catchUp()
@@ -188,7 +188,7 @@ struct WatchTests {
         #expect(responses.map { $0.events.map { $0.kv!.modRevision } } == [[3, 4, 5, 6, 7], [8]])
         // A watcher that reads history receives the store's current revision in the header.
         #expect(responses.map { $0.header?.revision } == [7, 8])
-        #expect(rig.hub.counts.unsynced == 0 && !rig.hub.hasWork)
+        #expect(rig.hub.counts.unsynced == 0 && !rig.hub.needsCatchUp)
     }
 
     @Test("a watcher that starts in the future receives nothing before its start revision")

@@ -119,7 +119,7 @@ struct OwnStudent {
         case .restore(let snapshot):
             puts = try JSONValue(parsing: snapshot.data.view).elements!
             return [.applied(through: snapshot.metadata.index)]
-        case .replyToRead(let index, let context): reads.append((index, try JSONValue(parsing: context.view)))
+        case .readIndexReady(let index, let context): reads.append((index, try JSONValue(parsing: context.view)))
         case .rejectRead, .rejectProposal, .leadership: break
         case .alarm(let alarm): fatalError(alarm.description)
         }

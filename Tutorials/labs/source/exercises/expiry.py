@@ -6,8 +6,8 @@ The leader keeps each lease in the list for the time at which it may expire. At 
 You can use:
 
     times[lease]?.deadline              in milliseconds; nil if the lease was revoked. You can assign to it
-    Self.isEnding                       the deadline of a lease whose revocation is already in the leader's log
-    list(lease, until: deadline)        lets `examine` be called at that time
+    Self.revoking                       the deadline of a lease whose revocation is already in the leader's log
+    schedule(lease, until: deadline)        lets `examine` be called at that time
     expired.append(lease)               lets the leader revoke it
 
 `guard let old = times[lease]?.deadline else { return }` gives you the number, or leaves the function.
@@ -37,10 +37,10 @@ wait 400
 renew 7 => nothing
 """
 OTHER_STYLE = {"renew": """
-    guard let old = times[lease]?.deadline, old != Self.isEnding else { return false }
+    guard let old = times[lease]?.deadline, old != Self.revoking else { return false }
     if deadline > old { times[lease]?.deadline = deadline }
     return true""", "examine": """
     if let time = times[lease] {
-        if time.deadline <= now { expired.append(lease) } else { list(lease, until: time.deadline) }
+        if time.deadline <= now { expired.append(lease) } else { schedule(lease, until: time.deadline) }
     }"""}
-MISTAKES = {"and then expires": (" else { list(lease, until: time.deadline) }", ""), "not confirmed": (", old != Self.isEnding", "")}
+MISTAKES = {"and then expires": (" else { schedule(lease, until: time.deadline) }", ""), "not confirmed": (", old != Self.revoking", "")}
