@@ -24,7 +24,7 @@ import RaftMessages
 import Trace
 
 extension Raft {
-    /// Starts transferring leadership to `target`. The leader ignores the request unless `target` is another voter.
+    /// Starts transferring leadership to `target`. The leader ignores the request unless `target` is a voter.
     mutating func transfer(to target: MemberID, into output: inout Output) {
         guard role == .leader else {
             // A follower forwards the request to its leader. This message type uses `from` to name the transferee.
@@ -33,7 +33,10 @@ extension Raft {
             return
         }
         guard configuration.voters.contains(target), let position = tracker.position(of: target) else { return }
-        guard target != transferee, target != id else { return }
+        guard target != transferee else { return }
+
+        // A new request replaces the pending one, so naming the leader itself just cancels the transfer.
+        guard target != id else { return abortTransfer() }
 
         // Restart the timer so the transfer gets a full election timeout before `tickAsLeader` aborts it. While there's
         // a transferee, the leader rejects proposals. Otherwise its log could keep growing and the transferee might

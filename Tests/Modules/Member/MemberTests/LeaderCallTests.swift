@@ -29,6 +29,19 @@ struct LeaderCallTests {
         #expect(leader.isLeader)
     }
 
+    @Test("a transfer to the leader itself aborts the pending transfer, so writes are accepted again")
+    func transferToSelf() throws {
+        let (group, leader, follower) = try MemberChangeTests.connected()
+        group.isolated = [follower.member.id.rawValue]
+        for target in [follower.member.id, leader.member.id] {
+            leader.send(.moveLeader, MoveLeaderRequest(targetID: target))
+            group.wait(milliseconds: 100)
+        }
+        leader.put("a", "1")
+        group.wait(milliseconds: 100)
+        #expect(leader.member.revision == 2)
+    }
+
     @Test("a leader that shuts down first hands over to the voter with the longest connection")
     func shutdown() throws {
         let (group, leader, _) = try MemberChangeTests.connected()
