@@ -299,7 +299,8 @@ struct LeaseExpiry {
         for id in Self.next(of: &leasesToCheckpoint) {
             let left = (clock.deadline(of: id) ?? 0) - consensus.now
             if left > Self.checkpointMilliseconds {
-                checkpoints.append(LeaseCheckpoint(id: id, remainingTTL: left / 1000))
+                // Round up to whole seconds, or a new leader could expire the lease early.
+                checkpoints.append(LeaseCheckpoint(id: id, remainingTTL: (left + 999) / 1000))
             }
         }
 

@@ -332,8 +332,8 @@ struct LeaseTests {
         next.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: 7))
         next.send(.leaseTimeToLive, LeaseTimeToLiveRequest(id: 8))
         group.runUntilIdle()
-        // The last checkpoint was written after 900 s.
-        #expect(next.responses() == ["#1 2700 of 3600 s, keys []", "#2 3600 of 3600 s, keys []"])
+        // The last checkpoint was written 899.9 s after the grant, and the remaining 2700.1 s were rounded up.
+        #expect(next.responses() == ["#1 2701 of 3600 s, keys []", "#2 3600 of 3600 s, keys []"])
     }
 
     @Test("a renewal waits for a checkpoint in progress, which contains the time before the renewal")
