@@ -275,9 +275,11 @@ struct LongReads {
     /// Aborts every read, including unfinished responses to writes. Call it when a leader's snapshot replaces the
     /// database.
     mutating func endAll(_ shared: inout SharedState, into output: inout Output) {
-        for (call, _) in sortedReads(shared) {
+        for (call, read) in sortedReads(shared) {
             end(call.id, &shared)
-            shared.reject(call, .leaderChanged, into: &output)
+
+            // `leader changed` invites a retry, which would apply a write twice, so a write gets a timeout instead.
+            shared.reject(call, read.operation.isWrite ? .timeout : .leaderChanged, into: &output)
         }
     }
 

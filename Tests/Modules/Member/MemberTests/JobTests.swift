@@ -139,6 +139,12 @@ struct JobTests {
         var options = TestShell.options
         (options.snapshotCount, options.keptEntries, options.work.slice) = (10, 1, 2)
         let (group, leader, follower) = try ReadTests.three(options)
+        // This write is applied, but its client never reads the long response.
+        follower.readsPieces = false
+        follower.put("large", String(repeating: "x", count: 200_000))
+        let put = RequestOp(request: .requestPut(PutRequest(key: "a")))
+        let range = RequestOp(request: .requestRange(RangeRequest(key: "large")))
+        let write = follower.send(.txn, TxnRequest(success: [put, range]))
         for number in 0..<60 {
             if number == 20 { group.isolated = [follower.member.id.rawValue] }
             leader.put("k\(number % 20)", "\(number)")
@@ -153,6 +159,7 @@ struct JobTests {
         follower.adopt(leader.shell.database(for: offer), try #require(follower.restores.last))
         follower.runUntilIdle()
         #expect(follower.errors[read] == .leaderChanged)
+        #expect(follower.pieces[write] == [] && follower.errors[write] == .timeout)
     }
 
     @Test(
