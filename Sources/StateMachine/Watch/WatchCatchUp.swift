@@ -112,7 +112,8 @@ extension WatchHub {
 
         // The slice is done, so requeue its streams. The one that was first goes last, which lets another stream decide
         // where the next slice starts. Watchers rotate within their stream too, so one that's far behind can't keep
-        // every slice for itself.
+        // every slice for itself. This isn't strictly fair: a stream with thousands of watchers that can't join may be
+        // passed over until another stream has caught up.
         for stream in scan.streams.dropFirst() { requeue(stream) }
         if let first = scan.streams.first { requeue(first) }
         scan.readers = []

@@ -51,6 +51,7 @@ struct WatcherOptions: OptionSet {
     /// notification.
     static let hasResponse = WatcherOptions(rawValue: 32)
     /// Set by the hub: the start revision was in the future, so we report no progress until the store reaches it.
+    /// Cleared if the watcher becomes unsynced, since `next` then stops being its start revision.
     static let startsInFuture = WatcherOptions(rawValue: 64)
 
     /// Whether a filter drops the event.

@@ -51,6 +51,10 @@ extension WatchHub {
     /// Hands a watcher to `catchUp`, which will replay the history from its `next`. It must not be in a synced,
     /// unsynced or reading list.
     mutating func becomeUnsynced(_ row: WatcherRow) {
+        // A watcher can only be behind once the store has reached its start revision. Catching up moves `next` past
+        // `notified`, which we'd otherwise take for a start in the future, and withhold progress notifications.
+        watchers[row].options.remove(.startsInFuture)
+
         let stream = watchers[row].stream
         watchers[row].state = .unsynced
         watchers.append(row, to: &streams[stream].unsynced)

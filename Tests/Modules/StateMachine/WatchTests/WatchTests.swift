@@ -402,6 +402,19 @@ struct WatchProgressTests {
         #expect(rig.nextWake == nil)
     }
 
+    @Test("at intervals: for a watcher that started in the future, fell behind and caught up")
+    func futureWatcherCaughtUp() throws {
+        let rig = try WatchRig()
+        rig.open(1)
+        try rig.watch(watching("a", from: 2, progress: true))
+        try rig.write([.put("other", "v")], isQuiet: true)
+        rig.hub.storeReplaced(rig.store)
+        #expect(try rig.catchUp() > 0)
+        rig.received[1] = []
+        try rig.advance(#require(rig.nextWake))
+        #expect(rig.take().map { $0.header?.revision } == [2])
+    }
+
     @Test("notifications are scheduled only while a watcher of the stream wants them")
     func clocks() throws {
         var limits = WatchHub.Limits()
