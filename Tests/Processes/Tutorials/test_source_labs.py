@@ -1,6 +1,7 @@
 """test_source_labs.py: the exercises that are cut from the source still fit it, and their promises tell right from wrong."""
 import os
 import re
+import runpy
 import sys
 from pathlib import Path
 
@@ -31,12 +32,20 @@ def started(name):
     return Path(work_directory(), name)
 
 
+def unwrapped(file):
+    return re.sub(r"\s+(?:///?\s+)?", " ", file.read_text())
+
+
 @pytest.mark.parametrize("name", SOURCE_LABS)
 def test_an_exercise_fits_the_source_and_its_chapter(name):
     lab = started(name)
     assert int(output(sys.executable, "-c", CUT_ALL_CASES, LABS, folder=lab)) >= (2 if name.startswith("bug-") else 5)
     assert not (lab / "Sources/System").exists(), "it needs more than the pure layers"
     assert [file.name for file in lab.rglob("*.swift") if re.search(r"[Ff]lawed|flaws\.contains|= Flaws\(", file.read_text())] == []
+    for path, spoilers in runpy.run_path(str(TUTORIALS / f"labs/source/exercises/{name}.py")).get("SPOILERS", {}).items():
+        for words in spoilers:
+            assert words in unwrapped(TUTORIALS.parent / path)
+            assert [file.name for file in lab.rglob("*.swift") if words in unwrapped(file)] == [], f"the student can read `{words}`"
     assert "\n+++ " in output(LABS, "solve", folder=lab)
     chapter = re.search(r"Tutorials/(source/\w+\.md)", (lab / "task.md").read_text())[1]
     assert f"labs start {name}" in (TUTORIALS / chapter).read_text()

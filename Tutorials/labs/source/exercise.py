@@ -9,6 +9,7 @@ Each file in `exercises` is one lab. Its docstring is the task, and it defines:
     HINTS
     FUNCTIONS    to write it yourself: for each name, its file and the body with which the student begins
     BUG          to find a bug: a file, a text in it, and what replaces this text
+    SPOILERS     optional: for each file, a few words from each comment paragraph that gives the answer away. Only `labs solve` shows these
     OTHER_STYLE  for the test: correct bodies that differ from ours
     MISTAKES     for the test: words of the promise that must fail, and a replacement that breaks it: in OTHER_STYLE, or in the file of BUG
 
@@ -74,15 +75,24 @@ class Exercise:
 
     # ---- Versions of the source
 
-    def with_bodies(self, bodies):
+    def without_spoilers(self):
         files = package.cut(self.checks)
+        for path, spoilers in getattr(self.definition, "SPOILERS", {}).items():
+            if path not in files:
+                raise package.Misfit(f"SPOILERS names {path}, which isn't in the student's copy")
+            for words in spoilers:
+                files[path] = package.without_spoiler(path, files[path].decode(), words).encode()
+        return files
+
+    def with_bodies(self, bodies):
+        files = self.without_spoilers()
         for name, body in bodies.items():
             path = self.functions[name][0]
             files[path] = with_body(files[path].decode(), name, body).encode()
         return files
 
     def with_bug(self, path, correct, wrong):
-        files = package.cut(self.checks)
+        files = self.without_spoilers()
         files[path] = package.replace(files[path].decode(), correct, wrong).encode()
         return files
 
@@ -103,7 +113,7 @@ class Exercise:
         else:
             for words, (correct, wrong) in getattr(self.definition, "MISTAKES", {}).items():
                 yield f"mistake `{words}`", self.with_bug(self.definition.BUG[0], correct, wrong), words
-        yield "the project's code", package.cut(self.checks), "solved"
+        yield "the project's code", self.without_spoilers(), "solved"
 
     def built(self, lab, product):
         files = {**package.cut(self.checks, with_server=product == "etcd"), **package.read(lab.directory, "Sources")}

@@ -30,6 +30,7 @@ extension %s {
 """
 #: The forms in which a flaw is used.
 USES_OF_FLAWS = [
+    r"(?<=\{\n) *if (has\(|[\w.]*flaws\.contains\().*\}\n\n",  # At the top of a body, the blank line after it goes too.
     r"(?m)^ *if (has\(|[\w.]*flaws\.contains\().*\}\n",
     r"(?ms)^( *)if [\w.]*flaws\.contains\([^\n]*\{\n.*?^\1\}\n",
     r" \?\? \([\w.]*flaws\.contains\(\.\w+\) \? [\w.]+ : nil\)",
@@ -54,6 +55,20 @@ def replace(text, old, new):
     if text.count(old) != 1:
         raise Misfit(f"the source has `{old}` {text.count(old)} times, and not once")
     return text.replace(old, new)
+
+
+def without_spoiler(path, text, words):
+    """Drops the comment paragraph that contains these words, however its lines are wrapped."""
+    found = [paragraph for paragraph in re.finditer(r"(?m)(^ *///? .+\n)+", text)
+             if words in " ".join(re.sub(r"(?m)^ *///?", "", paragraph[0]).split())]
+    if len(found) != 1:
+        raise Misfit(f"{path} has {len(found)} comment paragraphs with `{words}`, but SPOILERS needs exactly one")
+    before, after = text[:found[0].start()], text[found[0].end():]
+
+    # In a longer comment, also drop the empty line that separated the paragraph from its neighbor.
+    if separator := re.match(r" *///?\n", after):
+        return before + after[separator.end():]
+    return re.sub(r"(?m)^ *///?\n\Z", "", before) + after
 
 
 def without_flaws(path, text):

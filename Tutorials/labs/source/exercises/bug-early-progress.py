@@ -7,6 +7,7 @@ One place in Sources is wrong. `labs check` repeats the incident. Find the place
 """
 CHAPTER, PLAYER, PICTURE = "watches.md", "MemberPlayer.swift", "mvcc"
 BUG = ("Sources/StateMachine/Watch/WatchProgress.swift", ", streams[stream].syncedCount == streams[stream].activeCount else", " else")
+SPOILERS = {BUG[0]: ["a single unsynced one rules it out", "So does one whose start revision"]}
 HINTS = ["For which watchers is `notified` the true position? A server may ignore a request for progress.",
          "Read `sendProgress(on:)` in WatchProgress.swift. WatchRecords.swift shows what a stream counts."]
 PROMISES = """

@@ -8,6 +8,7 @@ One place in Sources is wrong. `labs check` repeats the incident. Find the place
 CHAPTER, PLAYER, PICTURE = "replication.md", "ClusterPlayer.swift", "timeline"
 BUG = ("Sources/Consensus/Raft/Proposals.swift", "appendOwn(consume entries)\n",
        "appendOwn(consume entries)\n            if configuration.isOnlyVoter(id) { commit(through: log.last.index) }\n")
+SPOILERS = {BUG[0]: ["That's safe because the leader's copy"]}
 HINTS = ["The first promise is kept, and the second is not. How do their clusters differ?",
          "The entry is committed before any disk has it. Which functions of Raft call `commit(through:)`?"]
 PROMISES = """

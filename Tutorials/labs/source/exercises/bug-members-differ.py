@@ -7,10 +7,12 @@ One place in Sources is wrong. `labs check` repeats the incident with that membe
 """
 CHAPTER, PLAYER, PICTURE = "member.md", "MemberPlayer.swift", "mvcc"
 BUG = ("Sources/Member/Member/Maintenance/PageBatches.swift", "let why = reason(shared)\n", """let why = reason(shared)
+
         // The batch records how far this member is in the log.
         let position = shared.state.backend.applied
         shared.state.backend.setApplied(max(position.index, shared.raft.lastToApply), term: position.term)
         defer { shared.state.backend.beginNewLog(at: position) }
+
 """)
 HINTS = ["The log has all the puts. Why does `StateMachine.apply` skip some after the restart?",
          "Count the replies before the crash, and compare them with what `show` says. Which functions call `setApplied`?"]

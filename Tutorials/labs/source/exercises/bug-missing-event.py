@@ -8,6 +8,7 @@ One function in Sources is wrong. `labs check` repeats the incident. Find the fu
 CHAPTER, PLAYER, PICTURE = "mvcc.md", "MemberPlayer.swift", "mvcc"
 BUG = ("Sources/StateMachine/MVCC/Index/KeyTable.swift", "change.detail.isTombstone && change.main < revision",
        "change.detail.isTombstone && change.main <= revision")
+SPOILERS = {BUG[0]: ["A tombstone at exactly `revision` stays"]}
 HINTS = ["Copy the script, and try it with `labs run`: without the compaction, with `compact 2`, and with a put in place of the deletion.",
          "The watcher sends all that is in the file. Follow `cutIndex` in Compaction.swift to the function that decides what stays."]
 PROMISES = """

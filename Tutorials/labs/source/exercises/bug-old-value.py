@@ -7,8 +7,11 @@ One place in Sources is wrong. `labs check` repeats the incident. Find the place
 """
 CHAPTER, PLAYER, PICTURE = "reads.md", "ClusterPlayer.swift", "timeline"
 BUG = ("Sources/Member/Member/SharedState.swift", "raft.isOnlyVoter && isLeader", "isLeader")
+SPOILERS = {BUG[0]: ["clusters with a single voter", "The only voter can't be deposed"],
+            "Sources/Member/Member/ConsensusHalf.swift": ["serve reads without asking other members"],
+            "Sources/Member/Member/Requests/Requests.swift": ["the only voter and is fully caught up"]}
 HINTS = ["Which messages does n1 send between the request and its reply? Compare that with a read at a follower.",
-         "Raft is never asked. Follow a get from Sources/Member/Member/Requests/Requests.swift, and look for a shortcut."]
+         "Raft is never asked. Follow a range request from Sources/Member/Member/Requests/Requests.swift, and look for a shortcut."]
 PROMISES = """
 # A read never returns a value that was replaced before the read began.
 option checkquorum off; members n1 n2 n3; elect n1

@@ -1,6 +1,6 @@
 """# A watcher that catches up
 
-A watcher is either synced, and gets each new event, or lagging, and reads the history. Write the two functions that move it between these
+A watcher is either synced, and gets each new event, or unsynced, and reads the history. Write the two functions that move it between these
 states, so that it gets every event exactly once.
 
 `fallBehind` is called for a synced watcher that cannot take the events of revision `next`. `finishReading` is called when a watcher has read
@@ -8,14 +8,14 @@ one slice of the history. At that point it is in no list, and its `next` is alre
 
 You can use:
 
-    watchers[slot].next                        the first revision that it needs. Nothing updates it while the watcher is synced
+    watchers[row].next                         the first revision that it needs. Nothing updates it while the watcher is synced
     notified                                   the last revision that the synced watchers have received
-    leaveList(slot)                            removes the watcher from the list of its state
-    becomeSynced(slot), becomeUnsynced(slot)    add a watcher that is in no list
+    leaveList(row)                             removes the watcher from the list of its state
+    becomeSynced(row), becomeUnsynced(row)     add a watcher that is in no list
 """
 CHAPTER, PLAYER, PICTURE = "watches.md", "MemberPlayer.swift", "mvcc"
-FUNCTIONS = {"fallBehind": ("Sources/StateMachine/Watch/WatchRecords.swift", ""),
-             "finishReading(_ slot:)": ("Sources/StateMachine/Watch/WatchCatchUp.swift", "becomeSynced(slot)")}
+FUNCTIONS = {"fallBehind": ("Sources/StateMachine/Watch/WatchStates.swift", ""),
+             "finishReading(_ row:)": ("Sources/StateMachine/Watch/WatchCatchUp.swift", "becomeSynced(row)")}
 HINTS = ["If `next` is 7 and `notified` is 7, has the watcher received revision 7?",
          "`fallBehind` has three steps: leave one list, note where to continue, and enter the other list."]
 PROMISES = """
@@ -43,8 +43,8 @@ put k b; put k c; compact 4
 drain => cancelled
 """
 OTHER_STYLE = {"fallBehind": """
-    watchers[slot].next = next
-    leaveList(slot)
-    becomeUnsynced(slot)""",
-               "finishReading(_ slot:)": "if watchers[slot].next <= notified { becomeUnsynced(slot) } else { becomeSynced(slot) }"}
-MISTAKES = {"all old events": ("<= notified", "< notified"), "exactly once": ("watchers[slot].next = next", "")}
+    watchers[row].next = next
+    leaveList(row)
+    becomeUnsynced(row)""",
+               "finishReading(_ row:)": "if watchers[row].next <= notified { becomeUnsynced(row) } else { becomeSynced(row) }"}
+MISTAKES = {"all old events": ("<= notified", "< notified"), "exactly once": ("watchers[row].next = next", "")}

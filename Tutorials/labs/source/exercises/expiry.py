@@ -7,7 +7,7 @@ You can use:
 
     times[lease]?.deadline              in milliseconds; nil if the lease was revoked. You can assign to it
     Self.revoking                       the deadline of a lease whose revocation is already in the leader's log
-    schedule(lease, until: deadline)        lets `examine` be called at that time
+    schedule(lease, until: deadline)    lets `examine` be called at that time
     expired.append(lease)               lets the leader revoke it
 
 `guard let old = times[lease]?.deadline else { return }` gives you the number, or leaves the function.
@@ -16,7 +16,7 @@ CHAPTER, PLAYER, PICTURE = "leases.md", "MemberPlayer.swift", "mvcc"
 FILE = "Sources/Member/Member/Leases/LeaseClock.swift"
 FUNCTIONS = {"renew": (FILE, "return true"), "examine": (FILE, "")}
 HINTS = ["`examine` can find a lease that was renewed meanwhile. If it does nothing then, what will ever look at this lease again?",
-         "An entry cannot be taken out of the log, so a lease that is ending cannot be renewed."]
+         "An entry cannot be taken out of the log, so a lease that is being revoked cannot be renewed."]
 PROMISES = """
 # Without a renewal, a key disappears after the TTL of its lease, and not before.
 grant 7 5; put lock me 7

@@ -16,6 +16,7 @@ You can use:
 """
 CHAPTER, PLAYER, PICTURE = "replication.md", "ClusterPlayer.swift", "replication"
 FUNCTIONS = {"firstToAppend": ("Sources/Consensus/Raft/Safety.swift", "return nil")}
+SPOILERS = {"Sources/Consensus/Raft/Replication.swift": ["Skip the entries the follower already has"]}
 HINTS = ["Two entries with the same index and the same term are the same entry.",
          "Skip the entries that the follower has. A missing entry and a different entry need the same answer."]
 PROMISES = """

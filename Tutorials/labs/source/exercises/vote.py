@@ -17,6 +17,7 @@ You can use:
 """
 CHAPTER, PLAYER, PICTURE = "elections.md", "ClusterPlayer.swift", "election"
 FUNCTIONS = {"grantsVote": ("Sources/Consensus/Raft/Safety.swift", "return true")}
+SPOILERS = {"Sources/Consensus/Raft/Log.swift": ["length only breaks ties"]}
 HINTS = ["Answer two questions separately: is my vote free, and is the candidate's log recent enough? Both must be true.",
          "Compare the terms of the last entries first. The indexes matter only if these terms are equal.",
          "After an election, `vote` and `leader` are set. A pre-vote with `request.term > term` must succeed in spite of them."]
