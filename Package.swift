@@ -772,7 +772,7 @@ for target in package.targets where target.type != .system && !cTargets.contains
         settings.append(.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)))
     }
     // Debug information for every module would slow the build by up to a seventh, so only the core gets it, and only
-    // in the debug build (Tutorials/source/debugging.md). Backtraces still name the other modules' functions.
+    // in the debug build (Tutorials/project/debugging.md). Backtraces still name the other modules' functions.
     if !isSanitized {
         let isCore = debuggable.contains(target.name)
         let condition: BuildSettingCondition =

@@ -4,7 +4,7 @@
 // meaning one iteration of the event loop. The member takes the turn's input first, and then we execute all of its
 // effects (the I/O it has asked for) together:
 //
-//     input ---> enter() ---> member.received, request, ...                    any number of times
+//     input ---> prepareForInput ---> member.received, request, ...            any number of times
 //     end of the turn ---> member.finishTurn ---> effects ---> flush           usually once
 //
 // The loop never waits for the disk or the network, so a put takes several turns. Here's one sent to the leader of
@@ -13,7 +13,7 @@
 //     member     input                     what it does                                 see
 //     leader     the put                   write the entry to the WAL, and send it      Raft/Proposals.swift
 //     follower   the entry                 write it to the WAL                          Raft/Replication.swift
-//     leader     its fsync is done         none: one copy isn't a quorum                Raft/Durability.swift
+//     leader     its fsync is done         nothing: one copy isn't a quorum             Raft/Durability.swift
 //     follower   its fsync is done         acknowledge the entry                        ConsensusHalf.swift
 //     leader     the acknowledgment        announce the commit, apply the put, reply    Applying.swift
 //     follower   news of the commit        apply the put                                Applying.swift

@@ -175,7 +175,7 @@ extension WatchHub {
         let next = watchers[row].next
 
         // If the history it needs has been compacted, cancel the watcher rather than silently skip events (Watch-W5). A
-        // compaction keeps the changes made at its own revision, so a cursor exactly there is fine.
+        // compaction keeps each key's last change at its own revision, so a cursor exactly there is fine.
         if next < store.compacted { return cancelCompacted(row, store, header) }
 
         // A watcher that isn't missing anything can become synced without reading.

@@ -8,13 +8,13 @@
 // Getting a ReadIndex costs a round of heartbeats, so we batch reads and let a thousand of them share one round. Each
 // read moves through three queues:
 //
-//     gathering   reads that arrived since the last batch was closed           r7 r8 r9
-//                    | `requestIndex` closes the batch and asks Raft, which on a follower asks the leader
-//     requested   batches waiting for their ReadIndex                          [r3 r4] [r5 r6]
-//                    | `receiveReadIndex` gets the answer, say 40
-//     known       batches waiting for entry 40 to be applied                   [r1 r2]
-//                    | `takeDue` releases each read once applied >= 40
-//     served      by `serveDueReads` in Requests.swift
+//     gathering       reads that arrived since the last batch was closed           r7 r8 r9
+//                        | `requestIndex` closes the batch and asks Raft, which on a follower asks the leader
+//     awaitingIndex   batches waiting for their ReadIndex                          [r3 r4] [r5 r6]
+//                        | `receiveReadIndex` gets the answer, say 40
+//     awaitingApply   batches waiting for entry 40 to be applied                   [r1 r2]
+//                        | `takeDue` releases each read once applied >= 40
+//     served          by `serveDueReads` in Requests.swift
 //
 // On a first read, assume that only one batch is in flight at a time. Pipelining, or asking again before the last
 // answer has arrived, is an optimization. You can also skip every `event` and `cause`, which are only for tracing.

@@ -1,0 +1,16 @@
+"""test_debugging.py: the debug build has line numbers for the breakpoints in Tutorials/project/debugging.md."""
+import re
+import subprocess
+
+import pytest
+
+from harness.servers import IS_QUICK_BUILD, program
+
+
+@pytest.mark.essential
+@pytest.mark.skipif(not IS_QUICK_BUILD, reason="the release build has no debug information")
+def test_the_functions_on_the_debugging_page_have_line_numbers():
+    symbols = subprocess.check_output(["nm", program("visualizer")], text=True)
+    for mangled_name, file in [("4RaftAAV10grantsVote", "Safety.swift"), ("4MVCC5StoreV3put", "PutAndDelete.swift")]:
+        address = re.search(rf"(?m)^(\w+) [tT] \$s{mangled_name}\w*F$", symbols)[1]
+        assert re.search(rf"/{file}:[1-9]", subprocess.check_output(["addr2line", "-e", program("visualizer"), address], text=True))
