@@ -11,13 +11,11 @@
 #
 # ENVIRONMENT  ETCD_TEST_SANITIZE=X   builds in .build/X with the sanitizer X, which is `thread` or `address`
 #              ETCD_TEST_SLOWER=N     multiplies all timeouts
-#              POISON_STALE_VIEWS=0   stops poisoning expired bytes (Poison.swift), as does ETCD_BENCH=1
+#              POISON_STALE_VIEWS=1   overwrites expired bytes (Poison.swift); the default for the essential tests
 # READ NEXT    README.md
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export LC_ALL=C.UTF-8 PATH=$PWD/.toolchain/usr/bin:$PATH ETCD_TEST_PROGRAMS=1
-export POISON_STALE_VIEWS=${POISON_STALE_VIEWS:-1}
-[[ ${ETCD_BENCH:-} != 1 ]] || POISON_STALE_VIEWS=0
 
 # The parts of the pre-release check, and what each one runs in Tests/Processes.
 declare -A parts=(
@@ -82,7 +80,7 @@ case $tier in
     essential)
         install
         build debug --build-tests
-        run_tests 'essential or generated' "$@"
+        POISON_STALE_VIEWS=${POISON_STALE_VIEWS:-1} run_tests 'essential or generated' "$@"
         ;;
     ci)
         install

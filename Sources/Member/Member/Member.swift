@@ -91,7 +91,7 @@ package struct Member: ~Copyable {
         _read {
             switch servingIfAvailable {
             case .some(let serving): yield serving
-            case .none: preconditionFailure("the serving half is used while it is away")
+            case .none: preconditionFailure("the serving half is used during a background job")
             }
         }
         _modify { yield &servingIfAvailable! }

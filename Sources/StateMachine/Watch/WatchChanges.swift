@@ -92,7 +92,7 @@ struct EventMatch: Comparable {
 
     init(_ watcher: WatcherRow, change: Int) { bits = UInt64(watcher.number) << 32 | UInt64(change) }
 
-    var watcher: WatcherRow { Row(number: UInt32(truncatingIfNeeded: bits >> 32)) }
+    var watcher: WatcherRow { WatcherRow(number: UInt32(truncatingIfNeeded: bits >> 32)) }
     var change: Int { Int(UInt32(truncatingIfNeeded: bits)) }
 
     static func < (left: EventMatch, right: EventMatch) -> Bool { left.bits < right.bits }

@@ -22,7 +22,9 @@ extension WatchHub {
         var alive = 0
         var unsynced = 0
         var reading = 0
+        var usedRows = 0
         for row in watchers.allRows where watchers[row].state != .free {
+            usedRows += 1
             let watcher = watchers[row]
             precondition(
                 watchers.find(watcher.id, on: watcher.stream) == row, "Watch-H1: a watcher is not found")
@@ -36,13 +38,13 @@ extension WatchHub {
         }
         precondition(alive == counts.watchers, "Watch-W3: \(alive) watchers, counted \(counts.watchers)")
         precondition(unsynced == counts.unsynced, "Watch-W2: \(unsynced) unsynced watchers, counted \(counts.unsynced)")
-        checkStreams()
+        checkStreams(usedRows)
         precondition(reading == readingCount, "Watch-W3: \(reading) watchers are still reading")
         checkRanges(reading)
     }
 
     /// Checks that every watcher belongs to an open stream, and that each stream's counters match its lists.
-    private func checkStreams() {
+    private func checkStreams(_ usedRows: Int) {
         var bytes = 0
         var siblings = 0
         for (index, stream) in streams.rows.enumerated() where stream.isOpen {
@@ -52,7 +54,7 @@ extension WatchHub {
             var synced = 0
             while row != .none {
                 precondition(
-                    watchers[row].stream == Row(index), "Watch-W3: a watcher is in the list of another stream")
+                    watchers[row].stream.index == index, "Watch-W3: a watcher is in the list of another stream")
                 siblings += 1
                 if watchers[row].state != .compacted { active += 1 }
                 if watchers[row].state == .synced { synced += 1 }
@@ -72,7 +74,7 @@ extension WatchHub {
         }
         precondition(bytes == memory.eventBytes, "\(bytes) bytes of events are unread, counted \(memory.eventBytes)")
         precondition(
-            siblings == watchers.allRows.count(where: { watchers[$0].state != .free }),
+            siblings == usedRows,
             "Watch-W3: a watcher without a stream")
     }
 
@@ -103,7 +105,7 @@ extension WatchHub {
             while row != .none {
                 precondition(
                     watchers[row].state == .synced, "Watch-W3: a watcher that is not synced is in the list of a range")
-                precondition(watchers[row].range.index == range, "Watch-W3: a watcher is in the list of another range")
+                precondition(watchers[row].range.number == range, "Watch-W3: a watcher is in the list of another range")
                 synced += 1
                 row = watchers[row].after
             }

@@ -36,7 +36,7 @@ extension WatchHub {
     ) throws(StoreError) -> Completion {
         // A rare case you can skip at first: a snapshot has replaced the store since the last call.
         if let revision = replacedAt {
-            guard watchers.allRows.count <= limit else { return .expensive }
+            guard watchers.rowCount <= limit else { return .expensive }
             skip(to: revision)
         }
 

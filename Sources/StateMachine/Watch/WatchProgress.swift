@@ -155,7 +155,7 @@ extension WatchHub {
             progress.cursor = nil
             return
         }
-        let stream = StreamRow(index)
+        let stream = StreamRow(number: UInt32(index))
         guard streams[stream].isOpen, streams[stream].progressCount > 0 else { return }
 
         // If this stream is due, visit its watchers next and restart its timer. Otherwise just note when it will be.

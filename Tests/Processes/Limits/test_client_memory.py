@@ -162,7 +162,7 @@ def test_unread_responses_to_writes_stay_within_the_budget(server):
             stack.enter_context(connection.socket)
             with contextlib.suppress(ConnectionError):
                 connection.request(METHODS["Txn"].path, request, times=count)
-        wait_for(lambda: measures(server, "closed") + measures(server, "refused"), "a shortage")
+        wait_for(lambda: measures(server, "closed") + measures(server, "refused"), "memory pressure")
         # The member itself rejects a put while thousands of others wait.
         wait_for(lambda: serves_others(server) is None, "that others are served")
 

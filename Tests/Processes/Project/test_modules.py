@@ -13,4 +13,6 @@ pytestmark = [pytest.mark.essential, pytest.mark.benchmark, pytest.mark.slow]
 
 @pytest.mark.parametrize("module", MODULES)
 def test_the_swift_tests_pass(module):
-    run_swift_tests(rf"^{module}\.", POISON_STALE_VIEWS=os.environ.get("POISON_STALE_VIEWS", "0"))
+    # The pre-release check has more seeds, so it poisons stale views too, unless it's measuring times.
+    default = "0" if os.environ.get("ETCD_BENCH") else "1"
+    run_swift_tests(rf"^{module}\.", POISON_STALE_VIEWS=os.environ.get("POISON_STALE_VIEWS", default))

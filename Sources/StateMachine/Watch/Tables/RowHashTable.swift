@@ -29,10 +29,10 @@ private let slotsPerStep = 32
 /// A table only shrinks if it has more slots than this.
 private let shrinksAbove = threshold(1024, atLeast: 16)
 
-struct RowHashTable<Record> {
-    private var slots = Slots<Record>(size: 16)
+struct RowHashTable {
+    private var slots = Slots(size: 16)
     /// The array we're migrating from during a resize. Otherwise it's a single free slot, so searches end immediately.
-    private var old = Slots<Record>(size: 1)
+    private var old = Slots(size: 1)
     /// The migration's position in `old`. This slot is always free, and the one before it is migrated next.
     private var boundary = 0
 
@@ -42,21 +42,21 @@ struct RowHashTable<Record> {
     /// Returns the first candidate row for this hash that satisfies `matches`. The closure has to compare the actual
     /// records, because probing also visits rows with other hashes.
     @inline(__always)
-    func find(_ hash: UInt32, where matches: (Row<Record>) -> Bool) -> Row<Record>? {
+    func find(_ hash: UInt32, where matches: (UInt32) -> Bool) -> UInt32? {
         slots.find(hash, where: matches) ?? old.find(hash, where: matches)
     }
 
     /// Adds a row. `hash` must work for every row in the table, since others may have to move.
-    mutating func insert(_ row: Row<Record>, hash: (Row<Record>) -> UInt32) {
+    mutating func insert(_ row: UInt32, hash: (UInt32) -> UInt32) {
         if (count + 1) * 4 > slots.size * 3 { resize(to: slots.size * 2) }
         slots.insert(row, hash(row))
         moveOldRows(hash)
     }
 
     /// Removes a row. It must be in the table.
-    mutating func remove(_ row: Row<Record>, hash: (Row<Record>) -> UInt32) {
+    mutating func remove(_ row: UInt32, hash: (UInt32) -> UInt32) {
         let wasFound = slots.remove(row, hash) || old.remove(row, hash)
-        precondition(wasFound, "Watch-H1: row \(row.index) is not in the table")
+        precondition(wasFound, "Watch-H1: row \(row) is not in the table")
 
         // Shrink when less than an eighth full. That's far from the point where we grow, so alternating insertions and
         // removals can't make the table resize back and forth.
@@ -69,10 +69,10 @@ struct RowHashTable<Record> {
         precondition(old.count == 0, "Watch-H2: the last resizing has not ended")
         old = slots
         slots = Slots(size: size)
-        boundary = old.rows.firstIndex(of: .none)!
+        boundary = old.rows.firstIndex(of: Slots.free)!
     }
 
-    private mutating func moveOldRows(_ hash: (Row<Record>) -> UInt32) {
+    private mutating func moveOldRows(_ hash: (UInt32) -> UInt32) {
         guard old.size > 1 else { return }
 
         // Lookups still use `old`, so we mustn't open a gap between a row and its home slot (Watch-H1). In the diagram
@@ -87,20 +87,21 @@ struct RowHashTable<Record> {
 }
 
 /// A fixed-size hash table. Its size is a power of two, so `& mask` wraps a position around to the start.
-private struct Slots<Record> {
-    /// A free slot holds `.none`.
-    private(set) var rows: [Row<Record>]
+private struct Slots {
+    /// Marks a free slot.
+    static var free: UInt32 { .max }
+    private(set) var rows: [UInt32]
     private(set) var count = 0
 
-    init(size: Int) { rows = [Row<Record>](repeating: .none, count: size) }
+    init(size: Int) { rows = [UInt32](repeating: Self.free, count: size) }
 
     var size: Int { rows.count }
     var mask: Int { size - 1 }
 
     @inline(__always)
-    func find(_ hash: UInt32, where matches: (Row<Record>) -> Bool) -> Row<Record>? {
+    func find(_ hash: UInt32, where matches: (UInt32) -> Bool) -> UInt32? {
         var position = Int(truncatingIfNeeded: hash) & mask
-        while rows[position] != .none {
+        while rows[position] != Self.free {
             let row = rows[position]
             if matches(row) { return row }
             position = (position + 1) & mask
@@ -108,18 +109,18 @@ private struct Slots<Record> {
         return nil
     }
 
-    mutating func insert(_ row: Row<Record>, _ hash: UInt32) {
+    mutating func insert(_ row: UInt32, _ hash: UInt32) {
         var position = Int(truncatingIfNeeded: hash) & mask
-        while rows[position] != .none { position = (position + 1) & mask }
+        while rows[position] != Self.free { position = (position + 1) & mask }
         rows[position] = row
         count += 1
     }
 
     /// Removes a row, or returns false if it isn't in this array.
-    mutating func remove(_ row: Row<Record>, _ hash: (Row<Record>) -> UInt32) -> Bool {
+    mutating func remove(_ row: UInt32, _ hash: (UInt32) -> UInt32) -> Bool {
         var position = Int(truncatingIfNeeded: hash(row)) & mask
         while rows[position] != row {
-            if rows[position] == .none { return false }
+            if rows[position] == Self.free { return false }
             position = (position + 1) & mask
         }
         closeGap(at: position, hash)
@@ -128,16 +129,16 @@ private struct Slots<Record> {
     }
 
     /// Empties a slot and returns its row, if any. The next slot must be free, or later rows could become unreachable.
-    mutating func take(at position: Int) -> Row<Record>? {
+    mutating func take(at position: Int) -> UInt32? {
         let row = rows[position]
-        guard row != .none else { return nil }
-        rows[position] = .none
+        guard row != Self.free else { return nil }
+        rows[position] = Self.free
         count -= 1
         return row
     }
 
     /// Removes the row at `emptied` while keeping all the others reachable. This is known as backward-shift deletion.
-    private mutating func closeGap(at emptied: Int, _ hash: (Row<Record>) -> UInt32) {
+    private mutating func closeGap(at emptied: Int, _ hash: (UInt32) -> UInt32) {
         // A search stops at the first free slot, so just clearing this one could hide the rows after it (Watch-H1).
         // Instead, we scan the rest of the run for a row that can fill the gap. Moving it leaves a new gap, and we
         // repeat. Removing "a" in the diagram above moves "b" to slot 5 and "c" to slot 6, and frees slot 7.
@@ -146,7 +147,7 @@ private struct Slots<Record> {
         while true {
             position = (position + 1) & mask
             let row = rows[position]
-            guard row != .none else { break }
+            guard row != Self.free else { break }
 
             // A row can't move to before its home slot, because that's where searches for it start. So it only fills
             // the gap if its home is at least as far back. Comparing distances makes this work across the wraparound.
@@ -156,6 +157,6 @@ private struct Slots<Record> {
                 gap = position
             }
         }
-        rows[gap] = .none
+        rows[gap] = Self.free
     }
 }

@@ -118,7 +118,7 @@ extension WatchRanges {
 
     /// Removes a range from a subtree and returns the subtree's new root.
     private mutating func remove(_ row: RangeRow, under node: RangeRow) -> RangeRow {
-        precondition(node != .none, "Watch-I1: range \(row.index) is not in the tree")
+        precondition(node != .none, "Watch-I1: range \(row.number) is not in the tree")
 
         // Descend to the node and replace it by merging its two subtrees. Any ancestor's `maxEnd` may refer to the
         // removed range, so recompute them on the way back up.

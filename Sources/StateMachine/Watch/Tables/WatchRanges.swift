@@ -55,7 +55,7 @@ struct WatchRanges: ~Copyable {
     var rows = Slab<WatchRange>()
     private var freeRows: [RangeRow] = []
     /// Looks up a range by its exact start and end. It holds all the ranges, not just single keys.
-    private var table = RowHashTable<WatchRange>()
+    private var table = RowHashTable()
     private var keys = KeyArena()
     private let seed: UInt64
     /// The root of the interval tree, which contains every range except single keys.
@@ -93,7 +93,8 @@ struct WatchRanges: ~Copyable {
     }
 
     private func find(_ key: ByteView, _ end: RangeEnd, _ hash: UInt32) -> RangeRow? {
-        table.find(hash) { row in
+        let number = table.find(hash) { number in
+            let row = RangeRow(number: number)
             guard rows[row].hash == hash, self.key(row) == key else { return false }
             switch end {
             case .point: return rows[row].isPoint
@@ -101,6 +102,7 @@ struct WatchRanges: ~Copyable {
             case .open: return rows[row].isOpen
             }
         }
+        return number.map(RangeRow.init)
     }
 
     private mutating func add(_ key: ByteView, _ end: RangeEnd, _ hash: UInt32) -> RangeRow {
@@ -113,9 +115,9 @@ struct WatchRanges: ~Copyable {
 
         // Store the range, reusing a free row if there is one, and index it. Every range goes in the hash table so that
         // `acquire` can share it. A single key only ever matches exactly, so it doesn't need to be in the tree.
-        let row = freeRows.popLast() ?? Row(rows.append(range))
+        let row = freeRows.popLast() ?? RangeRow(number: UInt32(rows.append(range)))
         rows[row] = range
-        table.insert(row) { rows[$0].hash }
+        table.insert(row.number) { rows[$0].hash }
         if !range.isPoint { addInterval(row) }
         return row
     }
@@ -128,7 +130,7 @@ struct WatchRanges: ~Copyable {
 
         // Take the range out of both indexes before freeing it, since they need its keys and hash to find it.
         if !range.isPoint { removeInterval(row) }
-        table.remove(row) { rows[$0].hash }
+        table.remove(row.number) { rows[$0].hash }
         keys.remove(range.key)
         if !range.isPoint, !range.isOpen { keys.remove(range.end) }
         rows[row] = WatchRange()

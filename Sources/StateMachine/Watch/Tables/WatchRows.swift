@@ -22,27 +22,27 @@
 
 import Containers
 
-/// The index of a record in its table. It's half the size of a reference and needs no reference counting. The type
-/// parameter stores nothing: it only makes the compiler reject, say, a stream's row where a watcher's is expected.
-struct Row<Record>: Equatable, BitwiseCopyable {
+/// A watcher's index in its table. It's half the size of a reference and needs no reference counting. Each table has
+/// its own row type, so the compiler rejects, say, a stream's row where a watcher's is expected.
+struct WatcherRow: Equatable {
     let number: UInt32
-
     /// Marks the end of a list. An optional would need a fifth byte.
-    static var none: Row { Row(number: .max) }
+    static var none: WatcherRow { WatcherRow(number: .max) }
+}
 
+struct StreamRow: Equatable {
+    let number: UInt32
+    static var none: StreamRow { StreamRow(number: .max) }
     var index: Int { Int(number) }
 }
 
-extension Row {
-    init(_ index: Int) { number = UInt32(index) }
+struct RangeRow: Equatable {
+    let number: UInt32
+    static var none: RangeRow { RangeRow(number: .max) }
 }
 
-typealias WatcherRow = Row<Watcher>
-typealias StreamRow = Row<WatchStream>
-typealias RangeRow = Row<WatchRange>
-
-extension Slab {
-    subscript(row: Row<Element>) -> Element {
+extension Slab<WatchRange> {
+    subscript(row: RangeRow) -> WatchRange {
         @inline(__always) get { self[row.number] }
         @inline(__always) _modify { yield &self[row.number] }
     }
@@ -59,14 +59,15 @@ struct WatcherTable: ~Copyable {
     private var rows = Slab<Watcher>()
     /// The head of the list of free rows, which are linked through `after`.
     private var firstFree = WatcherRow.none
-    private var byID = RowHashTable<Watcher>()
+    private var byID = RowHashTable()
     /// Clients don't know the seed, so they can't choose watch IDs whose hashes collide.
     let seed: UInt64
 
     init(seed: UInt64) { self.seed = seed }
 
     /// Includes the free rows.
-    var allRows: some RandomAccessCollection<WatcherRow> { (0..<rows.count).lazy.map { Row($0) } }
+    var rowCount: Int { rows.count }
+    var allRows: [WatcherRow] { (0..<rowCount).map { WatcherRow(number: UInt32($0)) } }
     var memoryBytes: Int { rows.byteCount + byID.memoryBytes }
 
     subscript(row: WatcherRow) -> Watcher {
@@ -75,33 +76,33 @@ struct WatcherTable: ~Copyable {
     }
 
     func find(_ id: Int64, on stream: StreamRow) -> WatcherRow? {
-        byID.find(Self.hash(id, stream, seed)) { rows[$0].id == id && rows[$0].stream == stream }
+        byID.find(Self.hash(id, stream, seed)) { rows[$0].id == id && rows[$0].stream == stream }.map(WatcherRow.init)
     }
 
     /// Stores a watcher as the newest one on its stream, and returns its row.
     mutating func insert(_ watcher: Watcher, into stream: inout WatchStream) -> WatcherRow {
         // Reuse a free row, or grow the table if there isn't one.
         var row = firstFree
-        if row == .none { row = Row(rows.append(watcher)) } else { firstFree = rows[row].after }
-        rows[row] = watcher
-        byID.insert(row) { Self.hash(rows[$0].id, rows[$0].stream, seed) }
+        if row == .none { row = WatcherRow(number: UInt32(rows.append(watcher))) } else { firstFree = self[row].after }
+        self[row] = watcher
+        byID.insert(row.number) { Self.hash(rows[$0].id, rows[$0].stream, seed) }
 
         // Link the watcher in at the front of its stream's list.
-        rows[row].older = stream.newest
-        if stream.newest != .none { rows[stream.newest].newer = row }
+        self[row].older = stream.newest
+        if stream.newest != .none { self[stream.newest].newer = row }
         stream.newest = row
         return row
     }
 
     /// Removes a watcher from its stream and frees its row. It must already have been unlinked from any `WatchList`.
     mutating func remove(_ row: WatcherRow, from stream: inout WatchStream) {
-        let watcher = rows[row]
-        if watcher.newer == .none { stream.newest = watcher.older } else { rows[watcher.newer].older = watcher.older }
-        if watcher.older != .none { rows[watcher.older].newer = watcher.newer }
+        let watcher = self[row]
+        if watcher.newer == .none { stream.newest = watcher.older } else { self[watcher.newer].older = watcher.older }
+        if watcher.older != .none { self[watcher.older].newer = watcher.newer }
 
         // The hash table needs the watcher's ID and stream to find the row, so update it before clearing the record.
-        byID.remove(row) { Self.hash(rows[$0].id, rows[$0].stream, seed) }
-        rows[row] = Watcher(after: firstFree)
+        byID.remove(row.number) { Self.hash(rows[$0].id, rows[$0].stream, seed) }
+        self[row] = Watcher(after: firstFree)
         firstFree = row
     }
 
@@ -115,18 +116,18 @@ struct WatcherTable: ~Copyable {
 
     /// Adds a watcher at the end of a list.
     mutating func append(_ row: WatcherRow, to list: inout WatchList) {
-        rows[row].before = list.last
-        rows[row].after = WatcherRow.none
-        if list.last == .none { list.first = row } else { rows[list.last].after = row }
+        self[row].before = list.last
+        self[row].after = WatcherRow.none
+        if list.last == .none { list.first = row } else { self[list.last].after = row }
         list.last = row
     }
 
     /// Removes a watcher from a list, which it must be in.
     mutating func unlink(_ row: WatcherRow, from list: inout WatchList) {
-        let before = rows[row].before
-        let after = rows[row].after
-        if before == .none { list.first = after } else { rows[before].after = after }
-        if after == .none { list.last = before } else { rows[after].before = before }
+        let before = self[row].before
+        let after = self[row].after
+        if before == .none { list.first = after } else { self[before].after = after }
+        if after == .none { list.last = before } else { self[after].before = before }
     }
 }
 
@@ -149,7 +150,7 @@ struct StreamTable {
 
     mutating func insert(_ stream: WatchStream) {
         precondition(byID[stream.id] == nil, "stream \(stream.id.rawValue) is open already")
-        let row = freeRows.popLast() ?? Row(rows.count)
+        let row = freeRows.popLast() ?? StreamRow(number: UInt32(rows.count))
         if row.index == rows.count { rows.append(stream) } else { rows[row.index] = stream }
         byID[stream.id] = row
     }

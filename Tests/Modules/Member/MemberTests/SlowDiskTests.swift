@@ -56,7 +56,7 @@ struct SlowDiskTests {
         #expect(shell.counts["job"] == 1)
     }
 
-    @Test("a lagging watcher reads the previous values of one deletion in many turns")
+    @Test("an unsynced watcher reads the previous values of one deletion in many turns")
     func oldDeletion() {
         shell.send(.deleteRange, DeleteRangeRequest(key: "k", rangeEnd: "l"))
         shell.runUntilIdle()

@@ -139,7 +139,7 @@ struct WatchCrowdTests {
         #expect(rig.take().flatMap(\.events).count == 10_000 - 4096)
     }
 
-    @Test("lagging watchers take turns, whether they have to read much or little")
+    @Test("unsynced watchers take turns, whether they have to read much or little")
     func turns() throws {
         var limits = WatchHub.Limits()
         limits.readersInSlice = 2

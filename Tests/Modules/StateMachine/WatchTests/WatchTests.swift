@@ -228,7 +228,7 @@ struct WatchTests {
         rig.hub.checkInvariants()
     }
 
-    @Test("a compaction cancels only lagging watchers that still need the deleted revisions")
+    @Test("a compaction cancels only unsynced watchers that still need the deleted revisions")
     func compactionOfTheSlow() throws {
         var limits = WatchHub.Limits()
         limits.streamBytes = 100

@@ -15,6 +15,7 @@ struct CorruptionTests {
     private func numbered(pageSize: Int, commits: Int) throws -> MemoryFile {
         let disk = MemoryFile(pageSize: pageSize, reserve: 4 << 20)
         var file = try disk.open()
+        file.simulatedFile = nil  // Falling back to the older meta page reads free pages, so don't poison them.
         let bucket = try file.createBucket(name.view)
         for _ in 0..<commits {
             let value = ByteSlice(utf8: "\(file.transaction)")
@@ -158,6 +159,7 @@ struct CorruptionTests {
     private func workedFile(_ random: inout RandomGenerator) throws -> MemoryFile {
         let disk = MemoryFile(pageSize: random.pick([1024, 4096]), reserve: 4 << 20)
         var file = try disk.open()
+        file.simulatedFile = nil  // Falling back to the older meta page reads free pages, so don't poison them.
         let bucket = try file.createBucket(name.view)
         for _ in 0..<3 {
             for _ in 0..<120 {

@@ -1,6 +1,6 @@
 // ReachingPoints.swift: leads a member to a point, where a trap stops or delays it.
 //
-// The ordinary clients rarely cause a long compaction or a lagging watcher, so another client does that on purpose.
+// The ordinary clients rarely cause a long compaction or an unsynced watcher, so another client does that on purpose.
 //
 // READ NEXT  Leftovers.swift
 
