@@ -66,6 +66,8 @@ package final class SimulatedMember {
         package static let worksWithoutPause = Flaws(rawValue: 512)
         /// The queue of a lock is read like a serializable read.
         package static let asksForLockLocally = Flaws(rawValue: 256)
+        /// The hard state that makes a leader's snapshot valid is written after the entries that follow the snapshot.
+        package static let commitsSnapshotLast = Flaws(rawValue: 1024)
 
         /// All of them. Where only one rule can be violated, it is named.
         package static let all: [(flaw: Flaws, name: String, rule: RuleViolation.Rule?)] = [
@@ -79,6 +81,7 @@ package final class SimulatedMember {
             (.revokesAfterPause, "a deposed leader revokes leases", .leasesEndInTime),
             (.asksForLockLocally, "a lock is granted twice", .locksHaveOneOwner),
             (.worksWithoutPause, "the work of a turn has no limit", .turnsAreShort),
+            (.commitsSnapshotLast, "a snapshot's hard state is written last", .recoveryKeepsWhatWasSynced),
         ]
     }
 
@@ -93,6 +96,10 @@ package final class SimulatedMember {
     package internal(set) var syncTime = 1...3
     /// The value of `syncTime` for a disk that hangs: no sync begins until it has another value.
     package static let hangs = Int.max...Int.max
+    /// Whether the WAL's writer or the database's is stalled. Unlike a hanging fsync, a stalled WAL writer doesn't even
+    /// append, so the records of several turns end up in one write (SnapshotStalls.swift).
+    var isLogStalled = false
+    var isDatabaseStalled = false
     /// Incremented at each start and at each crash. Events that were planned for an earlier process are ignored.
     var generation = 0
     /// How many times it was started. A skipped number would look like a missing trace file.
@@ -284,12 +291,14 @@ package final class SimulatedMember {
 
     func collect(_ write: Raft.Write) {
         synced.add(write)
+        var write = write
+        if flaws.contains(.commitsSnapshotLast), let snapshot = write.snapshot.take() { writes.batch.add(snapshot) }
         writes.add(write)
     }
 
     /// Writes what the turn has collected. A crash can still lose it.
     func writeLog() throws(StorageStop) {
-        guard writes.isDue else { return }
+        guard writes.isDue, !isLogStalled else { return }
         _ = try storing { () throws(StorageError) in try log?.write(&writes) }
     }
 

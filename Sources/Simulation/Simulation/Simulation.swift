@@ -126,6 +126,8 @@ package final class Cluster {
     var clusterTrace: ClusterTrace?
     /// Called for each event outside of the members.
     var onExternalEvent: ((ExternalEvent) -> Void)?
+    /// Called just before a member's Raft receives a leader's snapshot.
+    var onSnapshot: ((SimulatedMember) -> Void)?
     /// Decides whether to lose a message before it reaches the network. Used for a scenario's `lose`.
     var loses: ((Message) -> Bool)?
     /// Decides whether to lose a message at the moment when it would arrive.
@@ -370,7 +372,7 @@ package final class Cluster {
 
     private func planNext(_ member: SimulatedMember) {
         let diskHangs = member.syncTime == SimulatedMember.hangs
-        if member.needsSync, !member.isSyncing, !diskHangs {
+        if member.needsSync, !member.isSyncing, !diskHangs, !member.isLogStalled {
             member.isSyncing = true
             plan(after: random.roll(member.syncTime), of: member) { [unowned self] member in
                 member.isSyncing = false
@@ -380,7 +382,7 @@ package final class Cluster {
 
         // Members with odd IDs keep their backend on a separate disk, which still works when the WAL's disk hangs.
         let databaseHangs = diskHangs && member.id.rawValue % 2 == 0
-        if !member.pageWork.isEmpty, !member.isWritingPages, !databaseHangs {
+        if !member.pageWork.isEmpty, !member.isWritingPages, !databaseHangs, !member.isDatabaseStalled {
             member.isWritingPages = true
             let delay = random.roll(diskHangs ? settings.syncTime : member.syncTime)
             plan(after: delay, of: member) { [unowned self] member in
@@ -484,6 +486,7 @@ package final class Cluster {
             do throws(StorageStop) { try member.receive(database, of: index) } catch {
                 return crash(member, anySurvival(), torn: true)
             }
+            onSnapshot?(member)
         }
         clusterTrace?.arriving = delivery.name
         turn(member) { $0.received(delivery.message, into: &$1) }

@@ -12,7 +12,8 @@
 // A ticket is the sequence number that Raft gives a WAL write. Writes become durable in order, so reporting one ticket
 // covers all the earlier ones too.
 //
-// A snapshot has two parts, a small file and a WAL record. The file doesn't count until the record is there.
+// A snapshot has two parts, a small file and a WAL record. The file doesn't count until the record is there, and the
+// record doesn't count until a hard state has committed its index.
 //
 // The step numbers below refer to the table in MemberStorage.swift.
 //
@@ -46,13 +47,27 @@ package struct LogWrites: ~Copyable, Sendable {
     package mutating func add(_ write: Raft.Write) {
         // A leader's snapshot goes first, since the entries continue from it. Each hard state supersedes the previous
         // one, so we only keep the latest.
-        if let snapshot = write.snapshot { batch.add(snapshot) }
+        if let snapshot = write.snapshot { add(snapshot, acceptedIn: write.hardState) }
         batch.add(write.entries)
         if let newer = write.hardState { state = newer }
 
         // Raft doesn't ask for an fsync if only the commit index changed, because a restarted member can relearn that
         // from the leader. Such a change waits for the next record or the next `tick`.
         if write.mustSync { wait(for: write.ticket) }
+    }
+
+    /// Queues a leader's snapshot, directly followed by the hard state that makes it valid.
+    private mutating func add(_ snapshot: Snapshot, acceptedIn state: HardState?) {
+        batch.add(snapshot)
+
+        // Startup ignores a snapshot beyond the WAL's commit index, so this hard state can't wait for the end of the
+        // batch. Say the follower's log ends at entry 8, and it receives a snapshot at 50 and then entry 51. If a torn
+        // write kept those two but lost the hard state, the WAL would jump from 8 to 51 and the member couldn't start.
+        //
+        // We commit the snapshot and nothing more, because a torn write may also lose the entries that follow.
+        guard var state else { return }
+        state.commit = snapshot.metadata.index
+        batch.add(state)
     }
 
     /// Arranges for `ticket` to be reported once everything added so far is durable.
@@ -96,8 +111,8 @@ package struct LogWrites: ~Copyable, Sendable {
         // The hard state goes last because its commit index may refer to entries in this batch. If it came first, a
         // torn write could leave a WAL that says entry 9 is committed but ends at entry 7.
         //
-        // It also mustn't be held back when the batch has a snapshot. Startup ignores any snapshot beyond the WAL's
-        // last commit index, and by then the segments before that snapshot may have been deleted.
+        // It also mustn't be held back when the batch has the member's own snapshot. Startup would ignore a snapshot
+        // beyond the last commit index, and by then the segments before that snapshot may have been deleted.
         if let state { batch.add(state) }
         state = nil
     }

@@ -90,7 +90,9 @@ package enum LogReader {
         let segments = try segments(in: directory, on: disk, reachingBackTo: nil)
         _ = try walk(segments, in: directory, on: disk) { (file, record) throws(LogError) in
             switch record.type {
-            case .snapshot: snapshots.append(LogPosition(try decode(SnapshotRecord.self, record, file)))
+            case .snapshot:
+                let snapshot = LogPosition(try decode(SnapshotRecord.self, record, file))
+                if !wasAbandoned(snapshot, recordedIn: file, of: segments) { snapshots.append(snapshot) }
             case .state: commit = try decode(HardState.self, record, file).commit
             default: break
             }
@@ -100,6 +102,16 @@ package enum LogReader {
         // record reached the disk, but the hard state that goes with it didn't. Leave it out, or the member would start
         // with more entries applied than it knows to be committed.
         return snapshots.filter { $0.index <= commit }
+    }
+
+    /// Whether the Raft log still hadn't reached a snapshot when a later segment began.
+    ///
+    /// A follower that crashes while accepting a snapshot restarts with its old log, and may then catch up entry by
+    /// entry. Its commit index eventually passes the leftover record, but `read` would look for it in the wrong segment.
+    private static func wasAbandoned(
+        _ snapshot: LogPosition, recordedIn segment: SegmentName, of segments: [SegmentName]
+    ) -> Bool {
+        segments.contains { $0.sequence > segment.sequence && $0.firstIndex <= snapshot.index }
     }
 
     /// Calls `visit` for every valid record, oldest first, and returns where the records end. Throws if the recovery

@@ -9,7 +9,8 @@
 //
 //     processes    kills and power failures, between two turns or during any write, sync or rename; pauses; a majority
 //                  down at once; members that are down so long that the leader no longer has the entries they need
-//     disks        syncs that take long, or do not end for seconds; in runs of their own, corruption of the log
+//     disks        syncs that take long, or do not end for seconds; in every fourth run, stalls while a snapshot is
+//                  installed (SnapshotStalls.swift); in runs of their own, corruption of the log
 //     network      partitions, links cut in one direction, messages lost, late, reordered and repeated
 //     clocks       up to 25% too fast or 20% too slow
 //     operators    members added, promoted and removed; leadership transfers; unnecessary elections; alarms, during
@@ -99,6 +100,7 @@ package final class Chaos {
             if random.roll(3) > 0 { settings.member.snapshotCount = 100_000 }
         }
         cluster = Cluster(settings, seed: random.next())
+        if seed % 4 == 3 { cluster.stallSnapshots() }
         if changesVersions { versionOperator = VersionOperator(of: cluster, seed: random.next()) }
         self.requests = requests
         self.corruptsLogs = corruptsLogs
@@ -370,6 +372,7 @@ package final class Chaos {
 
     private func endFaults() {
         isOver = true
+        cluster.onSnapshot = nil
         versionOperator?.stop()
         cluster.network.heal()
         cluster.network.conditions = .reliable

@@ -76,9 +76,9 @@ struct RandomFaultTests {
 
     @Test(
         "a deliberate bug in the shell is found, with the rule that it violates", .needsOptimizer,
-        // ReopenedDatabaseTests finds the other one, for which random runs need a thousand seeds.
+        // Random runs need about a thousand seeds for these two. ReopenedDatabaseTests and SnapshotStallTests find them.
         arguments: SimulatedMember.Flaws.all.indices.filter {
-            SimulatedMember.Flaws.all[$0].flaw != .reopensDatabaseUnsynced
+            SimulatedMember.Flaws.all[$0].flaw.isDisjoint(with: [.reopensDatabaseUnsynced, .commitsSnapshotLast])
         })
     func shellFlaws(index: Int) async {
         let (flaw, name, rule) = SimulatedMember.Flaws.all[index]

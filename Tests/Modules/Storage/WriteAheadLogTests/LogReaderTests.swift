@@ -115,6 +115,23 @@ struct LogReaderTests {
         #expect(found == [LogPosition(), LogFixture.position(4, 1), LogFixture.position(6, 1)])
     }
 
+    @Test("a snapshot that a crash interrupted doesn't keep a member from restarting after it has caught up")
+    func abandonedSnapshot() throws {
+        let disk = try LogFixture.disk()
+        var log = try LogFixture.create(on: disk, segmentBytes: 4096)
+        try log.append(LogFixture.batch(snapshot: LogFixture.snapshot(3, term: 1)))
+
+        // Each entry fills a segment.
+        let data = ByteSlice([UInt8](repeating: 1, count: 5000))
+        for index: UInt64 in 1...4 {
+            let state = LogFixture.state(term: 1, commit: index)
+            try log.append(LogFixture.batch([LogFixture.entry(index, data: data)], state: state))
+            try log.sync()
+        }
+        let start = try #require(LogReader.survey(LogFixture.directory, on: disk).last)
+        #expect(try LogReader.read(LogFixture.directory, on: disk, from: start).last.index == 4)
+    }
+
     @Test("valid records that are not a usable log are rejected with the reason")
     func disorder() throws {
         func rejection(

@@ -1,0 +1,33 @@
+// SnapshotStalls.swift: disk faults aimed at a follower that's installing a snapshot.
+//
+// Installing a snapshot replaces both the Raft log and the database, and the server writes each on its own thread.
+// Either thread can fall behind while the leader is already sending the next entries. The installation only takes a few
+// milliseconds, so faults at random times almost never hit it. These start when a snapshot arrives:
+//
+//     WAL         |--- stalled ---------| snapshot and entries in one write, perhaps a crash
+//     database    |--- stalled ----------------------| old commits and the switch to the new file, perhaps a crash
+//
+// SHOWN BY  SnapshotStallTests, RandomFaultTests
+
+internal import RandomGenerator
+
+extension Cluster {
+    /// From now on, stalls the WAL and the database of every member that receives a snapshot, each for a random time.
+    package func stallSnapshots() {
+        onSnapshot = { [unowned self] member in
+            stall(\.isLogStalled, of: member)
+            stall(\.isDatabaseStalled, of: member)
+        }
+    }
+
+    private func stall(_ isStalled: ReferenceWritableKeyPath<SimulatedMember, Bool>, of member: SimulatedMember) {
+        member[keyPath: isStalled] = true
+        plan(after: random.roll(4 * settings.tickTime)) { [unowned self] in
+            member[keyPath: isStalled] = false
+
+            // The writer now works through its backlog. Sometimes we crash the member in the middle of that.
+            if member.isUp, random.once(in: 3) { crashWhileWriting(member.id, after: random.roll(1...8)) }
+            turn(member) { _, _ in }
+        }
+    }
+}
