@@ -42,34 +42,41 @@ package struct DatabaseFile<Store: Disk> {
     package static func open(
         _ path: String, on disk: Store, pageSize: Int = 4096, reserving reservation: Int
     ) throws(DiskError) -> Result<DatabaseFile, DatabaseInUse> {
-        // A new database is written under a temporary name and then renamed, so a crash leaves either a complete file
-        // or none. We treat an empty file as missing: etcd creates its file before writing to it, so a crash or a full
-        // disk can leave one behind.
-        let size = try disk.status(of: path)?.size ?? 0
-        if size == 0 {
-            let empty = BoltFile.newFile(pageSize: pageSize)
-            try disk.replace(path, with: empty.view)
-        }
+        // We treat an empty file as missing, because a crash or a full disk can leave one behind during a first start.
+        if try disk.status(of: path)?.size ?? 0 == 0 { try create(path, on: disk, pageSize: pageSize) }
 
-        // Lock the file with `flock`, as bbolt does, so that a second server or `etcdutl` can't write to it.
+        // Lock the file with `flock`, as bbolt does, so that a second server or `etcdutl` can't write to it. If it's
+        // still empty, another process is creating it.
         let file = try disk.open(path, .writing)
-        guard try file.tryLock(.exclusive) else { return .failure(DatabaseInUse(path: path)) }
+        let size = try file.size()
+        guard size > 0, try file.tryLock(.exclusive) else { return .failure(DatabaseInUse(path: path)) }
 
-        // An existing file needs an fsync before we even read it. Suppose the previous process was killed between
+        // The file needs an fsync before we even read it. Suppose the previous process was killed between
         // writing the meta page for commit 8 and fsyncing it. We'd see commit 8 in the page cache and start reusing
         // pages that only commit 7 needs. If the power then failed, the disk could be left with commit 7's meta page
         // but not its pages, and the database would be lost.
         //
         // The directory needs one too, because the rename that put the file there may not be durable yet.
-        if size > 0 {
-            try file.sync()
-            try disk.syncDirectory(parentPath(of: path))
-        }
+        try file.sync()
+        try disk.syncDirectory(parentPath(of: path))
 
         // Map the file with room to grow. It may already exceed `reservation`, which is based on the quota: the quota
         // may have been lowered, or the file may have come from a leader with a larger one.
         let mapping = try file.map(reserving: size < reservation ? reservation : 2 * size)
         return .success(DatabaseFile(file: file, mapping: mapping))
+    }
+
+    /// Creates an empty database, unless another process gets there first.
+    private static func create(_ path: String, on disk: Store, pageSize: Int) throws(DiskError) {
+        // If two servers started at once, one could replace the file that the other had just locked, and both would
+        // think they owned the directory. So we lock an empty file first, and check that it hasn't been replaced yet.
+        let lock = try disk.open(path, .creatingIfMissing)
+        defer { withExtendedLifetime(lock) {} }
+        guard try lock.tryLock(.exclusive), try disk.status(of: path)?.size == 0 else { return }
+
+        // The database is written under a temporary name and then renamed, so a crash never leaves half of it.
+        let empty = BoltFile.newFile(pageSize: pageSize)
+        try disk.replace(path, with: empty.view)
     }
 
     /// Opens a backend on this file. The backend reads from `mapping`, so keep this value alive for as long as you use

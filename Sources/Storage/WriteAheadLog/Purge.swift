@@ -39,11 +39,11 @@ package enum Purge {
             guard try file.tryLock(.openFileDescription) else { break }
             try disk.remove(path)
             removed.append(name)
-        }
 
-        // Like etcd, we don't fsync the directory, so a crash may bring deleted files back for the next purge to delete
-        // again. That's harmless as long as the file system persists deletions in order, which we assume although POSIX
-        // doesn't guarantee it (NameChanges.swift). Otherwise a crash could leave a gap.
+            // POSIX doesn't promise that deletions reach the disk in order. Without this fsync, a crash could bring
+            // this segment back but not the next one, which would also leave a gap.
+            try disk.syncDirectory(directory)
+        }
         return removed
     }
 

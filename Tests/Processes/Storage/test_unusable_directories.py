@@ -1,10 +1,11 @@
 """test_unusable_directories.py: a member that cannot use one of its directories says which one, and what to do."""
+import fcntl
 import os
 from pathlib import Path
 
 import pytest
 
-from harness.members import Cluster
+from harness.members import Cluster, wait_for
 from harness.servers import Server
 from harness.storage.snapshots import folder, refusal
 
@@ -15,6 +16,19 @@ def test_a_member_starts_with_an_empty_database_file():
     os.makedirs(f"{server.directory}/member/snap", mode=0o700)
     Path(server.directory, "member/snap/db").touch()
     server.start().stop()
+
+
+def test_a_member_waits_for_a_database_that_another_process_is_still_creating():
+    """If it replaced the file, each process would hold the lock on a different one."""
+    server = Server("ours")
+    os.makedirs(f"{server.directory}/member/snap", mode=0o700)
+    path = Path(server.directory, "member/snap/db")
+    with path.open("w") as other:
+        fcntl.flock(other, fcntl.LOCK_EX)
+        server.spawn()
+        wait_for(lambda: "the database is locked" in server.tail() or path.stat().st_size, "the server to open the database")
+        assert path.stat().st_size == 0
+    server.wait_until_ready()
 
 
 def test_a_member_whose_log_is_not_mounted_says_where_it_should_be():

@@ -40,6 +40,16 @@ struct PurgeTests {
         #expect(try LogReader.read(LogFixture.directory, on: disk, from: LogFixture.position(4, 1)).entries.count == 5)
     }
 
+    @Test("each deletion is durable before the next, so a crash can't leave a gap between segments")
+    func order() throws {
+        let disk = try LogFixture.disk()
+        for name in ["1.wal", "2.wal", "3.wal"] { _ = try disk.open("/member/\(name)", .creatingNew) }
+        var steps: [DiskOperation] = []
+        disk.atCrashPoint = { steps.append($0.kind) }
+        try Purge.files(endingIn: ".wal", keeping: 1, in: "/member", on: disk)
+        #expect(steps == [.remove, .syncDirectory, .remove, .syncDirectory])
+    }
+
     @Test("snapshot files and received databases are counted separately, and other files are kept")
     func snapshots() throws {
         let disk = try LogFixture.disk()
