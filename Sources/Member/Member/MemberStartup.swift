@@ -23,6 +23,7 @@
 import Auth
 package import Backend
 import BoltFile
+internal import Bytes
 package import Identifiers
 import MVCC
 package import Membership
@@ -50,12 +51,9 @@ extension Member {
 
         // Take the membership from the snapshot, since that's where replay starts. The database tells us which learners
         // were accepted before the restart, so replay won't reject them if `--max-learners` has been lowered since.
-        var members: Membership
-        do { members = try Membership(of: owner, snapshot) } catch {
-            if case .v2Store = error { throw StopReason(error.description) }
-            throw StopReason(error.description, fault: .logCorrupt)
-        }
+        var members = try membership(of: owner, snapshot, backend)
         try reading(members.limitLearners(to: maxLearners, after: backend))
+        if snapshot != nil { try reading(members.inheritVersion(from: backend, upTo: version)) }
 
         // Refuse to run at a lower version than the cluster's, whose data may already depend on newer features.
         let stored = try reading(Membership.storedVersion(in: backend))
@@ -69,10 +67,24 @@ extension Member {
         throw StopReason("invalid downgrade; server version is lower than determined cluster version: \(objection)")
     }
 
+    /// Reads the membership from the snapshot or, if that has no data, from the database (StoredMembership.swift).
+    private static func membership(of owner: Metadata, _ snapshot: Snapshot?, _ backend: borrowing Backend)
+        throws(StopReason) -> Membership
+    {
+        let isMissing = snapshot?.data.isEmpty == true
+        do throws(MembershipError) {
+            if isMissing { return try Membership(clusterID: owner.clusterID, ownID: owner.nodeID, storedIn: backend) }
+            return try Membership(of: owner, snapshot)
+        } catch {
+            if case .v2Store = error { throw StopReason(error.description) }
+            throw StopReason(error.description, fault: isMissing ? .logMissing : .logCorrupt)
+        }
+    }
+
     /// Restores a member from its files. Call `start` next.
     ///
     /// `persistentState` is the state recovered from the WAL, with `applied` and `confState` taken from the log's
-    /// snapshot. `membership` comes from that snapshot's file, and is empty if there's no snapshot. `requestSeed` is
+    /// snapshot. `membership` comes from `checkedMembership`, and is empty if there's no snapshot. `requestSeed` is
     /// the Unix time in milliseconds, which keeps request numbers unique across restarts. `progress` is called after
     /// every 100,000 revisions that the store loads.
     package init(
@@ -97,6 +109,9 @@ extension Member {
         // that we save now (WriteAheadLog/LogReader.swift).
         var persistentState = persistentState
         persistentState.committed = backend.applied.index
+
+        // Raft's voters must match the member list, even in the rare case where that's newer than the snapshot.
+        if membership.loadedAt > .zero { persistentState.confState = membership.confState }
 
         // Rebuild the state machine's in-memory structures from the database.
         var state = try StateMachine(
@@ -147,7 +162,7 @@ extension Member {
 }
 
 /// Evaluates a database read, and reports any error as corruption.
-private func reading<Value>(_ read: @autoclosure () throws(BoltError) -> Value) throws(StopReason) -> Value {
+func reading<Value>(_ read: @autoclosure () throws(BoltError) -> Value) throws(StopReason) -> Value {
     do { return try read() } catch {
         throw StopReason("the database cannot be read: \(error)", fault: .databaseCorrupt)
     }

@@ -36,6 +36,12 @@ package protocol SnapshotSink: AnyObject {
     func finish(done: @escaping (_ failure: String?) -> Void)
     /// The image will never be complete: delete it. Also called after `write` or `finish` has failed.
     func abandon()
+    /// Data for a snapshot that arrived without any, which the sink has derived from the image. Read it after `finish`.
+    var derivedData: ByteSlice? { get }
+}
+
+extension SnapshotSink {
+    package var derivedData: ByteSlice? { nil }
 }
 
 final class SnapshotReceiver: HTTPReceiver {
@@ -132,6 +138,7 @@ final class SnapshotReceiver: HTTPReceiver {
     private func finished(_ failure: String?, _ exchange: HTTPExchange) {
         isStoring = false
         if let failure { return fail(exchange, 500, "failed to save KV snapshot (\(failure))") }
+        if let data = sink?.derivedData { message?.snapshot?.data = data }
         sink = nil
         guard let owner, let message else { return }
         // The sender may have been removed during the transfer (Peers-D3).

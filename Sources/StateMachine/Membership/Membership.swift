@@ -33,9 +33,9 @@ package import RaftMessages
 ///
 /// For compatibility with etcd, these are stored twice. etcd's original v2 store was a tree of paths, and snapshot
 /// files still contain that tree. The backend's buckets came later. At startup, etcd 3.4 and 3.5 read the tree, while
-/// 3.6 reads the buckets. We write both and read the tree.
+/// 3.6 reads the buckets. We write both, and read the tree if there is one.
 ///
-/// We can't trust the buckets, because etcd 3.5.1 writes each member there once and never updates it. A promoted
+/// We can't always trust the buckets, because etcd 3.5.1 writes each member there once and never updates it. A promoted
 /// learner still shows up as a learner, and names are missing. So at startup we load the tree from the snapshot, replay
 /// the Raft log on top of it, and then call `repair` to fix the buckets.
 package struct Membership: Sendable {
@@ -48,8 +48,13 @@ package struct Membership: Sendable {
     package internal(set) var peers: [ClusterPeer] = []
     /// The IDs of removed members, sorted (Membership-U1). They're kept forever to prevent reuse (Membership-U2).
     package internal(set) var removed: [MemberID] = []
-    /// The etcd version whose features every member supports, or nil until a leader has set it.
+    /// The etcd version whose features every member supports, or nil while it's unknown.
     package internal(set) var version: ClusterVersion?
+    /// Whether `version` came with a restored database, and no leader of this cluster has set one yet.
+    package internal(set) var isVersionInherited = false
+    /// If the members were loaded from the database rather than a snapshot, that database's applied index. The list
+    /// already reflects every membership change up to there, so those must not be replayed (StoredMembership.swift).
+    package internal(set) var loadedAt = LogIndex.zero
 
     /// Decides whether another learner may be added.
     package internal(set) var learnerLimit = LearnerLimit()
@@ -67,6 +72,9 @@ package struct Membership: Sendable {
 
     /// The local member, or nil if the entry that adds it hasn't been applied yet or it has been removed.
     package var own: ClusterPeer? { self[ownID] }
+
+    /// The version that a leader of this cluster has set, as opposed to an inherited one.
+    package var agreedVersion: ClusterVersion? { isVersionInherited ? nil : version }
 
     package var voters: [MemberID] { peers.filter { !$0.isLearner }.map(\.id) }
 

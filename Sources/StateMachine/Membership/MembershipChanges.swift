@@ -69,7 +69,7 @@ extension Membership {
     /// Returns a copy of this membership with the configuration changes in `entries` applied.
     package func after(_ entries: [Entry]) -> Membership {
         var members = self
-        for entry in entries where entry.type == .confChange {
+        for entry in entries where entry.type == .confChange && entry.index > loadedAt {
             // Skip invalid changes, which won't have any effect when they're applied for real either.
             if let change = try? ConfChange(decoding: entry.data) { _ = members.apply(change, at: entry.index) }
         }
@@ -231,6 +231,7 @@ extension Membership {
         // Accept the version even if it's lower than the current one. It's up to the proposer to lower it only during a
         // downgrade (Membership-U4).
         self.version = version
+        isVersionInherited = false
         unsaved.version = true
     }
 }

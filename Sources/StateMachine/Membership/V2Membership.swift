@@ -19,6 +19,7 @@
 // We never write anything under /1 or /2, and we reject snapshots that have data there. This server keeps v2 API keys
 // in the v3 store instead (V2API.swift).
 //
+// READ NEXT  StoredMembership.swift.
 // SHOWN BY  V2MembershipTests (we read etcd's snapshots, and etcd starts from ours)
 
 package import Bytes

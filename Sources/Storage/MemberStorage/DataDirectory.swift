@@ -145,9 +145,14 @@ extension DataDirectory {
     /// Throws if a received file isn't a complete database. Installing such a file would stop the member, and stop it
     /// again on every restart.
     package func checkDatabase(_ incoming: String) throws(StorageError) {
+        _ = try inspectDatabase(incoming).backend()
+    }
+
+    /// Opens a received database for reading, without locking it.
+    package func inspectDatabase(_ incoming: String) throws(StorageError) -> DatabaseFile<Store> {
         let file = try onDisk(disk.open(incoming, .reading))
         let mapping = try onDisk(file.map(reserving: max(reservation, 2 * file.size())))
-        _ = try DatabaseFile<Store>(file: file, mapping: mapping).backend()
+        return DatabaseFile(file: file, mapping: mapping)
     }
 
     /// Step 1 of installing a leader's snapshot at index N: makes the fully received database durable. Only then may

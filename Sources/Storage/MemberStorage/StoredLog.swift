@@ -4,7 +4,8 @@
 // the member replays the missing entries. But files also get lost, corrupted or mixed up during a restore, and a member
 // that started from those could forget its vote or serve the wrong data. We tell the cases apart in three steps:
 //
-//     1  List the snapshots recorded in the WAL, and choose the newest one whose file is intact.
+//     1  List the snapshots recorded in the WAL, and choose the newest one whose file is intact. If the WAL no longer
+//        goes back that far, use a newer one that has no file at all.
 //     2  Read the WAL from there. If it has a hole (missing bytes), Recovery.swift decides whether that's a torn write.
 //     3  Compare the result with the database's applied index, the last entry whose effects it contains.
 //
@@ -26,7 +27,8 @@ package import WriteAheadLog
 package struct StoredLog {
     /// The member and cluster IDs.
     package let owner: Metadata
-    /// The snapshot that the Raft log starts from, or nil if it goes back to the first entry.
+    /// The snapshot that the Raft log starts from, or nil if it goes back to the first entry. Its `data` is empty if it
+    /// has no file.
     package let snapshot: Snapshot?
     /// The state that Raft restarts from.
     package let persistentState: Raft.PersistentState
@@ -44,7 +46,7 @@ package struct StoredLog {
 struct LogStart {
     /// The snapshots recorded in the WAL, up to its last commit index.
     let recorded: [LogPosition]
-    /// The newest of those with an intact file, or nil to read from the beginning.
+    /// The one we chose, or nil to read from the beginning.
     let snapshot: Snapshot?
     let corrupt: [SnapshotFileError]
 
@@ -83,7 +85,28 @@ extension DataDirectory {
         let recorded = try inLog(LogReader.survey(logDirectory, on: disk))
         let snapshot = try inLog(
             SnapshotFiles.newest(among: recorded, in: snapshotDirectory, on: disk) { corrupt.append($0) })
-        return LogStart(recorded: recorded, snapshot: snapshot, corrupt: corrupt)
+        let start = LogStart(recorded: recorded, snapshot: snapshot, corrupt: corrupt)
+        return try startWithoutFile(insteadOf: start, for: applied) ?? start
+    }
+
+    /// Falls back on the newest snapshot record if its file is missing and the WAL can't be replayed from `start`. The
+    /// member list then has to come from the database, if that's reliable (Membership/StoredMembership.swift).
+    private func startWithoutFile(insteadOf start: LogStart, for applied: AppliedState) throws(StorageError)
+        -> LogStart?
+    {
+        guard start.corrupt.isEmpty, let newest = start.recorded.max(by: { $0.index < $1.index }),
+            newest.index > start.position.index
+        else { return nil }
+
+        // We're about to skip the entries up to the snapshot, so a database must already contain them.
+        let hasDatabase = try onDisk(hasContent(receivedDatabase(newest.index))) || applied.index >= newest.index
+        guard hasDatabase, (try? LogReader.read(logDirectory, on: disk, from: start.position)) == nil else {
+            return nil
+        }
+        var snapshot = Snapshot()
+        snapshot.metadata.index = newest.index
+        snapshot.metadata.term = newest.term
+        return LogStart(recorded: start.recorded, snapshot: snapshot, corrupt: [])
     }
 
     /// Step 3: throws if the WAL doesn't belong with the database, and otherwise returns its contents.

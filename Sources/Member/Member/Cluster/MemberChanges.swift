@@ -155,9 +155,12 @@ struct MemberChanges {
             preconditionFailure("the state machine applied entry \(entry.index), but it is not a membership change")
         }
 
-        // Raft's configuration has to match the member list. If the state machine rejected the change, clear its member
-        // ID, which makes it a no-op for Raft too.
-        if case .rejected = outcome { change.nodeID = .none }
+        // Raft's configuration has to match the member list. If the state machine rejected or skipped the change, clear
+        // its member ID, which makes it a no-op for Raft too.
+        switch outcome {
+        case .applied: break
+        case .rejected, .repeated: change.nodeID = .none
+        }
         consensus.step(.appliedChange(Raft.Change.single(change).asV2, at: entry.index), into: &output)
     }
 

@@ -39,6 +39,8 @@ package struct Versions: Sendable {
     private var isMember: Bool
     /// The current cluster version. Nil until it has been decided and log replay has caught up with the database.
     package private(set) var cluster: ClusterVersion?
+    /// Whether a leader of this cluster has set `cluster`. If not, it's nil or was inherited from a restored database.
+    private var isAgreed = false
     /// The etcd version that can start from this data directory (Member-V2). It follows `cluster` as soon as
     /// `neededSnapshot` is on disk.
     package private(set) var storage: ClusterVersion?
@@ -71,7 +73,7 @@ package struct Versions: Sendable {
         // A cluster's initial members are added by the bootstrap entries, which have term 1.
         isMember = members.after(Array(log.prefix { $0.term.rawValue == 1 })).own != nil
         downgrade = try Membership.storedDowngrade(in: backend)
-        replayed = members.version
+        replayed = members.agreedVersion
         guard highestSeen == nil else { return }
 
         // After a crash, the first announcements may have reached the WAL but not the database. Look for them there, or
@@ -140,7 +142,7 @@ package struct Versions: Sendable {
     /// Picks up the cluster version from `members`, and works out which snapshot it requires. `isCurrent` says whether
     /// the in-memory membership has caught up with the database.
     private mutating func follow(_ members: Membership, isCurrent: Bool) {
-        replayed = members.version
+        replayed = members.agreedVersion
 
         // A member that's replaying its log or still joining passes through versions the cluster had in the past. It
         // must not act on those.
@@ -148,12 +150,13 @@ package struct Versions: Sendable {
         isMember = true
         guard let version = members.version?.decided else { return }
 
-        // The first time we get here, discard the version we read at startup, because a database restored from a backup
+        // Until a leader has set the version, forget what we've seen before, because a database restored from a backup
         // holds another cluster's version. After that, `highestSeen` only rises: as in etcd, a running member never
         // goes back to a lower version. A downgrade therefore lowers only the cluster version, and canceling it undoes
         // that as long as no member has been restarted (Downgrades.swift).
-        highestSeen = cluster == nil ? version : max(version, highestSeen ?? version)
+        highestSeen = isAgreed ? max(version, highestSeen ?? version) : version
         cluster = version
+        isAgreed = !members.isVersionInherited
 
         // The log has to be readable by etcd at the cluster version, and at the next one so that an upgrade can start.
         // That takes a snapshot covering every entry either would panic on. It must cover the last downgrade too, since

@@ -45,6 +45,8 @@ struct Publishing {
     private(set) var isReady = false
     /// The last warning that too few voters have been started, kept so that we don't log it repeatedly.
     private var warning: String?
+    /// When to warn that the leader hasn't set a cluster version, or nil if we aren't waiting for one.
+    private var versionWarningTime: Int64?
 
     mutating func checkAgain() { isStale = true }
 
@@ -88,6 +90,7 @@ struct Publishing {
         let limit = shared.now - shared.options.requestMilliseconds
         forgetEntries { $0.since <= limit }
         if let time = nextVersionRequest, time <= shared.now { isStale = true }
+        warnIfVersionIsMissing(shared, into: &output)
         guard isStale else { return }
 
         // Warn the operator if too few voters have been started to form a quorum. This has to come before we wait for a
@@ -111,6 +114,21 @@ struct Publishing {
             isReady = true
             output.effects.append(.ready)
         }
+    }
+
+    /// Explains why this member isn't serving clients, if it has long been caught up but has no cluster version.
+    private mutating func warnIfVersionIsMissing(_ shared: borrowing SharedState, into output: inout Output) {
+        guard shared.state.membership.version == nil, shared.raft.leader != .none, shared.raft.isTermCommitted else {
+            return versionWarningTime = nil
+        }
+        guard let time = versionWarningTime else {
+            return versionWarningTime = shared.now + 2 * shared.options.requestMilliseconds
+        }
+        guard shared.now >= time else { return }
+        versionWarningTime = .max
+        output.warn(
+            "not serving clients, because the leader has not set a cluster version. If this cluster was restored from "
+                + "a backup, check that --cluster-version is not below the version of the other members")
     }
 
     /// Proposes this member's name and client URLs, or returns true if the cluster already has them. `hasLog` says
@@ -153,7 +171,7 @@ struct Publishing {
         // Keep polling until the cluster has a version other than the 3.0 placeholder. After that, outside a downgrade,
         // it only changes when every member announces a higher one. So there's no point in asking unless the leader
         // itself does.
-        guard let version = shared.state.membership.version?.decided else { return Self.versionMilliseconds }
+        guard let version = shared.state.membership.agreedVersion?.decided else { return Self.versionMilliseconds }
         guard let target = shared.versions.downgrade else {
             return shared.versions.announced.version > version ? Self.versionMilliseconds : nil
         }
@@ -193,9 +211,17 @@ struct Publishing {
         // Go by the current member list. A member that didn't answer, or was added during the poll, counts as unknown.
         // That blocks an upgrade, because it might be running an older version.
         let servers = members.peers.map { $0.id == id ? own : replies[$0.id].flatMap { ClusterVersion($0) } }
+
+        // A restored cluster is already serving clients at its inherited version. There's no need to fall back to 3.0
+        // while a member is missing, unless one that did answer runs an older version and is waiting for a decision.
+        if members.isVersionInherited, let inherited = members.version, servers.contains(nil),
+            servers.allSatisfy({ $0 ?? inherited >= inherited })
+        {
+            return
+        }
         guard
             let step = ClusterVersion.decide(
-                from: members.version, downgrade: shared.versions.downgrade, servers: servers)
+                from: members.agreedVersion, downgrade: shared.versions.downgrade, servers: servers)
         else { return }
         let number = shared.numbers.next()
         versionEntry = PendingEntry(number: number, since: shared.now)

@@ -18,6 +18,7 @@
 
 import Auth
 package import Backend
+internal import BoltFile
 import Bytes
 import Identifiers
 import MVCC
@@ -49,10 +50,11 @@ package struct StateRestorer: Sendable {
     /// Rebuilds the state machine from a snapshot and the database that came with it. Throws if either is unusable.
     package func restore(_ backend: consuming Backend, _ snapshot: Snapshot) throws(StopReason) -> RestoredState {
         // The member list comes from the Raft snapshot. Keys, leases, users and alarms come from the database.
-        let members: Membership
+        var members: Membership
         do { members = try Membership(clusterID: cluster, ownID: id, snapshot: snapshot.data.view) } catch {
             throw StopReason("\(error)")
         }
+        try reading(members.inheritVersion(from: backend, upTo: options.version))
         var state = try StateMachine(
             restoring: backend, membership: members, leases: options.leases, maxLearners: options.maxLearners,
             seed: options.raft.seed, trace: .off)

@@ -141,7 +141,7 @@ extension ServingHalf {
             MemberChanges.report(entry, outcome, to: &consensus, into: &output)
             noteMembership(into: &output)
         default:
-            shared.versions.note(command.kind, at: entry.index, leadingTo: shared.state.membership.version)
+            shared.versions.note(command.kind, at: entry.index, leadingTo: shared.state.membership.agreedVersion)
             noteMembership(into: &output)
         }
     }

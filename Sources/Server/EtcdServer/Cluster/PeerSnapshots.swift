@@ -17,6 +17,7 @@
 //
 // READ NEXT  AskingMembers.swift
 
+internal import Backend
 internal import BoltFile
 internal import Bytes
 internal import Disk
@@ -57,10 +58,12 @@ final class PeerSnapshots {
         }
 
         // The message carries the cluster's membership. Check that it parses now, while the follower can still refuse
-        // the snapshot and before anything is on disk.
+        // the snapshot and before anything is on disk. If it's empty, `finish` looks in the database instead.
         let members = message.snapshot?.data ?? ByteSlice()
         do throws(MembershipError) {
-            _ = try Membership(clusterID: server.member.cluster, ownID: server.member.id, snapshot: members.view)
+            if !members.isEmpty {
+                _ = try Membership(clusterID: server.member.cluster, ownID: server.member.id, snapshot: members.view)
+            }
         } catch {
             server.log.warn("rejected a database snapshot") { $0.text("error", "\(error)") }
             return nil
@@ -118,6 +121,7 @@ private final class IncomingDatabase: SnapshotSink {
     private let path: String
     private var file: OpenFile?
     private var size = 0
+    private(set) var derivedData: ByteSlice?
     private let began = EventLoop.preciseNow
 
     init(_ message: Message, at path: String, for server: EtcdServer) {
@@ -148,7 +152,38 @@ private final class IncomingDatabase: SnapshotSink {
 
     func finish(done: @escaping (_ failure: String?) -> Void) {
         file = nil
+        guard let snapshot = message.snapshot, snapshot.data.isEmpty else { return keep(done: done) }
 
+        // The leader left out the member list. Fill it in from the database, so that from here on this is an ordinary
+        // snapshot and gets an ordinary snapshot file.
+        let owner = Metadata(nodeID: server.member.id, clusterID: server.member.cluster)
+        server.loop.offload { [directory = server.disks.directory, path] in
+            Result { try Self.members(at: snapshot.metadata, of: owner, in: directory.inspectDatabase(path)) }
+        } then: { [self] result in
+            switch result {
+            case .success(let members):
+                derivedData = members.snapshotData
+                keep(done: done)
+            case .failure(let error):
+                server.log.warn("rejected a database snapshot") { $0.text("error", "\(error)") }
+                done("\(error)")
+            }
+        }
+    }
+
+    /// Reads the members from a received database. Throws unless they're the members as of the snapshot.
+    private static func members(
+        at snapshot: SnapshotMetadata, of owner: Metadata, in database: DatabaseFile<FileSystem>
+    ) throws -> Membership {
+        defer { withExtendedLifetime(database) {} }
+        let members = try Membership(clusterID: owner.clusterID, ownID: owner.nodeID, storedIn: database.backend())
+        guard members.loadedAt <= snapshot.index, members.voters == snapshot.confState.voters.sorted(),
+            members.learners == snapshot.confState.learners.sorted()
+        else { throw StorageError("the leader's database does not match its snapshot at entry \(snapshot.index)") }
+        return members
+    }
+
+    private func keep(done: @escaping (_ failure: String?) -> Void) {
         // Calling `done` passes the snapshot message to Raft, so the database must be durable first. Once the follower
         // records the snapshot in its WAL, its Raft log starts there. If a crash then lost this file, the follower
         // would have neither the earlier entries nor the state they produced.

@@ -139,16 +139,16 @@ extension Store {
 
             // Cap both terms so the sum stays well below 2^63, leaving plenty of revisions for later writes.
             let raised = Revision(rawValue: min(newest?.main.rawValue ?? 0, 1 << 62) + min(amount, 1 << 61))
-            let key = StoredKey(KeyRevision(main: raised, sub: newest?.sub ?? 0)).bytes
-            let mark = StoredKey(KeyRevision(main: raised, sub: 0)).bytes
+            let key = StoredKey(KeyRevision(main: raised, sub: 0)).bytes
 
             // At startup, the current revision comes from the last stored change, so write a placeholder with no key or
             // value at the new revision. No request can read it, but to match etcd we keep and hash it like a key.
+            // Its sub revision must be 0, as with etcd's tool, or members restored by different tools would disagree.
             try key.withView { (key) throws(BoltError) in try backend.put(key, ByteView(), in: .key) }
 
             // Schedule a compaction at the same revision. A client that asks for an older one is then told that it has
             // been compacted, which is its cue to start over.
-            try mark.withView { (mark) throws(BoltError) in
+            try key.withView { (mark) throws(BoltError) in
                 try backend.put(Compaction.scheduledMark, mark, in: .meta)
             }
             return raised

@@ -1,0 +1,75 @@
+// StoredMembership.swift: falling back on the database for what a snapshot doesn't say.
+//
+// A member normally takes the member list and the cluster version from its snapshot, and replays the Raft log on top.
+// Go etcd reads both from the database instead, so it works with files that would leave us guessing:
+//
+//     what's missing         why                                                  what we use
+//     the cluster version    a restore starts a new Raft log, and a Go leader     the database's version, until a
+//                            doesn't announce a version that it already has       leader sets one
+//     the whole snapshot     the .snap files were deleted or never written,       the database's members, if its
+//                            or the leader sent a snapshot without data           storage version is 3.6 or later
+//
+// SHOWN BY  test_backup_and_restore.py, test_missing_snapshots.py
+
+package import Backend
+package import BoltFile
+internal import Bytes
+package import Identifiers
+
+extension Membership {
+    /// Takes the cluster version from the database if the snapshot had none. Does nothing if `setting`, the value of
+    /// `--cluster-version`, is lower, because a restored cluster is free to start at that version instead.
+    package mutating func inheritVersion(from backend: borrowing Backend, upTo setting: ClusterVersion?)
+        throws(BoltError)
+    {
+        guard version == nil, let stored = try Self.storedVersion(in: backend)?.decided,
+            stored.objection(toSetting: setting) == nil
+        else { return }
+        version = stored
+        isVersionInherited = true
+    }
+
+    /// Loads the membership as of the database's applied index. Throws if the database can't be trusted to have it.
+    package init(clusterID: ClusterID, ownID: MemberID, storedIn backend: borrowing Backend) throws(MembershipError) {
+        self.init(clusterID: clusterID, ownID: ownID)
+
+        // Before 3.6, etcd could leave stale members in the buckets, and a wrong list would mean a wrong quorum.
+        let format = try Self.reading(Self.storageVersion(in: backend)) ?? .v3_5
+        guard format >= .v3_6 else { throw Self.unusable("is only reliable from storage version 3.6 on") }
+        guard ClusterVersion.supported.contains(format) else {
+            throw Self.unusable("has storage version \(format.short), which this server does not support")
+        }
+        try readBuckets(of: backend)
+
+        // A database that was copied from another cluster would make us adopt that cluster's members.
+        guard own != nil || wasRemoved(ownID) else { throw Self.unusable("does not include member \(ownID)") }
+        let ids = peers.map(\.id) + removed
+        guard Set(ids).count == ids.count, !voters.isEmpty else { throw Self.unusable("is corrupt") }
+        version = try Self.reading(Self.storedVersion(in: backend))
+        loadedAt = backend.applied.index
+    }
+
+    private mutating func readBuckets(of backend: borrowing Backend) throws(MembershipError) {
+        for key in try Self.reading(Self.keys(of: .members, in: backend)) {
+            let json = try Self.reading(backend.get(key.view, in: .members))
+            peers.append(try ClusterPeer(json: json ?? ByteView()))
+        }
+        for key in try Self.reading(Self.keys(of: .membersRemoved, in: backend)) {
+            guard let id = UInt64(key.lossyText, radix: 16) else { throw Self.unusable("is corrupt") }
+            removed.append(MemberID(rawValue: id))
+        }
+        peers.sort { $0.id < $1.id }
+        removed.sort()
+    }
+
+    private static func reading<Value>(_ read: @autoclosure () throws(BoltError) -> Value) throws(MembershipError)
+        -> Value
+    {
+        do { return try read() } catch { throw unusable("is unreadable (\(error))") }
+    }
+
+    private static func unusable(_ problem: String) -> MembershipError {
+        .unreadable(
+            what: "the member list", why: "the snapshot is missing or empty, and the list in the database \(problem)")
+    }
+}
