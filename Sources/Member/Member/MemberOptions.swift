@@ -18,12 +18,15 @@ package import Bytes
 import Leases
 package import Membership
 package import Raft
+package import StateMachine
 package import Watch
 package import Work
 
 extension Member {
     package struct Options: Sendable {
         package var raft = Raft.Options()
+        /// The server draws these at random. They must not follow from `raft.seed`, which shows in election timing.
+        package var hashSeeds = HashSeeds.fixed
         /// The length of one Raft tick.
         package var tickMilliseconds: Int64 = 100
         /// The largest entry that a client's request may create: 1.5 MiB.

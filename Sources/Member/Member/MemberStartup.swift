@@ -116,8 +116,7 @@ extension Member {
         // Rebuild the state machine's in-memory structures from the database.
         var state = try StateMachine(
             restoring: backend, membership: membership, leases: options.leases, maxLearners: options.maxLearners,
-            seed: options.raft.seed, trace: trace,
-            progress: progress)
+            seeds: options.hashSeeds, trace: trace, progress: progress)
         state.auth.hashPassword = options.hashPassword
         state.auth.tokens.lifetimeMilliseconds = options.tokenMilliseconds
 
@@ -128,7 +127,7 @@ extension Member {
         // Watchers don't survive a restart, so nobody is owed events up to the current revision.
         var watches = options.watches
         watches.fragmentBytes = threshold(options.requestLimitBytes + 512 << 10, atLeast: 100)
-        var hub = WatchHub(notified: state.store.revision, limits: watches, seed: options.raft.seed)
+        var hub = WatchHub(notified: state.store.revision, limits: watches, seed: options.hashSeeds.watchers)
         hub.trace = trace
 
         // Finally, restore Raft and assemble the two halves: the consensus half runs Raft, and the serving half owns

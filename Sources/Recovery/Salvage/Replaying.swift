@@ -76,7 +76,7 @@ private struct Replay: ~Copyable {
 
     init(_ image: StoreImage, _ rows: [Row], _ backend: consuming Backend, by salvage: Salvage) throws {
         machine = try StateMachine(
-            restoring: backend, membership: Membership(clusterID: .none, ownID: .none), seed: 0, trace: .off)
+            restoring: backend, membership: Membership(clusterID: .none, ownID: .none), seeds: .fixed, trace: .off)
         (self.image, self.salvage) = (image, salvage)
         machine.auth.hashPassword = salvage.tools.hashPassword
         if !image.doubts.isEmpty { existing = Set(rows.lazy.filter { $0.isPut }.map(\.key)) }

@@ -376,7 +376,8 @@ extension Settings {
         options.raft.maxInflightBytes = threshold(128 << 20, atLeast: 1 << 20)
         // Without a limit, writes would fill the memory while all disks hang.
         options.raft.maxUncommittedBytes = threshold(128 << 20, atLeast: 2_000)
-        options.raft.seed = UInt64(bitPattern: SystemClock.wallNanoseconds)
+        options.raft.seed = Randomness.number()
+        options.hashSeeds = HashSeeds(drawing: Randomness.number)
         options.tickMilliseconds = Int64(heartbeatMilliseconds)
         options.requestLimitBytes = Int(maxRequestBytes)
         // The member fills these parts of the budget without asking, and shares each among the connections itself.

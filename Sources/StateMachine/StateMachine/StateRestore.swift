@@ -53,6 +53,24 @@ package struct StopReason: Error, CustomStringConvertible {
     }
 }
 
+/// The seeds for the hash tables whose keys are chosen by clients, who could make them collide if they knew the seed.
+/// Each table has its own, so whatever a client might infer about one says nothing about the others.
+package struct HashSeeds: Sendable {
+    package let keys: UInt64
+    package let leases: UInt64
+    package let watchers: UInt64
+
+    /// Calls `draw` once for each seed.
+    package init(drawing draw: () -> UInt64) {
+        keys = draw()
+        leases = draw()
+        watchers = draw()
+    }
+
+    /// For tests and offline tools, which have no clients.
+    package static let fixed = HashSeeds { 1 }
+}
+
 /// Runs a database operation, turning any error into one that stops the member.
 func onDatabase<Result>(_ body: () throws(BoltError) -> Result) throws(StopReason) -> Result {
     do throws(BoltError) { return try body() } catch {
@@ -65,13 +83,13 @@ extension StateMachine {
     /// database until the log has been replayed. `progress` is called every 100,000 revisions.
     package init(
         restoring backend: consuming Backend, membership: Membership, leases options: Leases.Options = .init(),
-        maxLearners: Int = 1, seed: UInt64, trace: Tracer, progress: (Int) -> Void = { _ in }
+        maxLearners: Int = 1, seeds: HashSeeds, trace: Tracer, progress: (Int) -> Void = { _ in }
     ) throws(StopReason) {
         // Rebuild the key index, then load the alarms and users. Batches commit atomically, so they all reflect the
         // same applied index.
         let store: Store
         do throws(StoreError) {
-            store = try Store(restoring: backend, seed: seed, trace: trace, progress: progress)
+            store = try Store(restoring: backend, seed: seeds.keys, trace: trace, progress: progress)
         } catch {
             throw .corruptDatabase("the keys in the database cannot be read: \(error).")
         }
@@ -88,7 +106,7 @@ extension StateMachine {
         // first time is rejected again (LearnerLimit.swift).
         var membership = membership
         try onDatabase { () throws(BoltError) in try membership.limitLearners(to: maxLearners, after: backend) }
-        let leases = try Self.leases(of: store, in: backend, options, trace)
+        let leases = try Self.leases(of: store, in: backend, options, seed: seeds.leases, trace)
         self.leases = leases
         self.store = store
         self.alarms = alarms
@@ -107,10 +125,10 @@ extension StateMachine {
 
     /// Loads the leases and reattaches their keys.
     private static func leases(
-        of store: borrowing Store, in backend: borrowing Backend, _ options: Leases.Options, _ trace: Tracer
+        of store: borrowing Store, in backend: borrowing Backend, _ options: Leases.Options, seed: UInt64, _ trace: Tracer
     ) throws(StopReason) -> Leases {
         let stored = try onDatabase { () throws(BoltError) in
-            try Leases(restoring: backend, options, seed: store.seed, trace: trace)
+            try Leases(restoring: backend, options, seed: seed, trace: trace)
         }
         guard var leases = stored else {
             throw .corruptDatabase("the bucket \"lease\" of the database contains something else than leases.")

@@ -99,6 +99,8 @@ struct WatchStream {
     var latestStart = Revision.zero
     /// The first watch ID to try when the server assigns one.
     var nextID: Int64 = 0
+    /// The highest watch ID that has ever been used on this stream.
+    var highestID: Int64 = 0
     /// The bytes of responses that the client hasn't taken yet. When there are too many, the stream is blocked and gets
     /// no more events until it has drained.
     var undrainedBytes = 0

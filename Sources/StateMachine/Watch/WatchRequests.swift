@@ -69,10 +69,13 @@ extension WatchHub {
             return reject(rejection.rawValue, on: stream, store, header)
         }
 
-        // Acknowledge first, so the client learns the watch ID before any event carries it. The client can pick the ID
-        // itself, or send 0 to have us assign one.
-        var response = WatchResponse(header: header.response(at: store.revision), created: true)
-        response.watchID = request.watchID == 0 ? assignID(on: stream) : request.watchID
+        // The client can pick the watch ID itself, or send 0 to have us assign one.
+        guard let id = request.watchID == 0 ? assignID(on: stream) : request.watchID else {
+            return reject(Rejection.duplicateID.rawValue, on: stream, store, header)
+        }
+
+        // Acknowledge first, so the client learns the ID before any event carries it.
+        let response = WatchResponse(header: header.response(at: store.revision), watchID: id, created: true)
         reply(response, to: stream)
 
         var watcher = Watcher()
@@ -139,20 +142,21 @@ extension WatchHub {
         return options
     }
 
-    /// Assigns a watch ID that isn't in use on this stream, normally by counting up from 0.
-    private mutating func assignID(on stream: StreamRow) -> Int64 {
-        var attempts = 0
-        var id = streams[stream].nextID
-
-        // Skip IDs that the client picked itself. It could have taken a long run of them and made this loop slow, so
-        // after every 256 attempts we jump ahead by a distance it can't predict.
-        while watchers.find(id, on: stream) != nil {
-            attempts += 1
-            let distance = attempts % 256 == 0 ? Int64(WatcherTable.hash(id, stream, watchers.seed)) : 1
-            id = (id + distance) % (1 << 62)
+    /// Assigns a watch ID that isn't in use on this stream, normally by counting up from 0. Returns nil if the client's
+    /// own IDs make that too hard.
+    private mutating func assignID(on stream: StreamRow) -> Int64? {
+        // Skip IDs that the client picked itself.
+        for _ in 0..<256 {
+            let id = streams[stream].nextID
+            streams[stream].nextID += 1
+            if watchers.find(id, on: stream) == nil { return id }
         }
-        streams[stream].nextID = id + 1
-        return id
+
+        // It could have taken a million in a row, and trying them all would stall other requests. Jump past its highest
+        // one instead, as long as that leaves room to keep counting.
+        guard streams[stream].highestID < .max - (1 << 48) else { return nil }
+        streams[stream].nextID = streams[stream].highestID + 1
+        return assignID(on: stream)
     }
 
     // MARK: Cancel

@@ -89,6 +89,7 @@ extension WatchHub {
         counts.watchers += 1
         countMemory(of: row, sign: 1)
         streams[stream].activeCount += 1
+        streams[stream].highestID = max(streams[stream].highestID, watcher.id)
         if watcher.options.contains(.startsInFuture) {
             streams[stream].latestStart = max(streams[stream].latestStart, watcher.next)
         }

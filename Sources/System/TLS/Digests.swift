@@ -78,4 +78,9 @@ package enum Randomness {
         precondition(done == 1, "the operating system provides no random bytes, so no secret can be created")
         return ByteSlice(bytes)
     }
+
+    package static func number() -> UInt64 {
+        let bytes = bytes(8)
+        return withExtendedLifetime(bytes) { bytes.view.bigEndian(at: 0) }
+    }
 }

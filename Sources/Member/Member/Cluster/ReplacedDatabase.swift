@@ -57,7 +57,7 @@ package struct StateRestorer: Sendable {
         try reading(members.inheritVersion(from: backend, upTo: options.version))
         var state = try StateMachine(
             restoring: backend, membership: members, leases: options.leases, maxLearners: options.maxLearners,
-            seed: options.raft.seed, trace: .off)
+            seeds: options.hashSeeds, trace: .off)
         state.auth.hashPassword = options.hashPassword
 
         // The database has a member list too, but older etcd releases can leave it out of date. The snapshot's wins.

@@ -115,7 +115,7 @@ struct LeaseExpiry {
         // term (Raft paper, section 8). Once it has applied that entry, it has seen every earlier grant, revocation and
         // checkpoint, and can start the clock.
         if clock.term == .zero, consensus.status.isLeader, consensus.isOfCurrentTerm(state.applied) {
-            clock = LeaseClock(term: consensus.status.term, at: now, seed: options.raft.seed)
+            clock = LeaseClock(term: consensus.status.term, at: now, seed: options.hashSeeds.leases)
             leasesToAdd = state.leases.idsInParts
             if options.checkpointsLeases { nextCheckpoint = now + Self.checkpointMilliseconds }
         }

@@ -30,6 +30,8 @@ struct KeyHashTable: ~Copyable {
     private static let slotsPerTable = 1 << tableBits
     /// The most slots a table may fill. Leaving some empty keeps probes short and guarantees that they end.
     private static let tableLimit = slotsPerTable * 3 / 4
+    /// The low 10 bits of a hash pick the slot, which leaves 22 to pick the table.
+    private static let maxDirectoryBits = 22
 
     /// Every table's slots, stored back to back, `slotsPerTable` at a time.
     private var slots = Slab<UInt64>()
@@ -38,9 +40,12 @@ struct KeyHashTable: ~Copyable {
     private var directoryBits = 0
     /// For each table, how many leading bits its hashes share (its local depth) and how many slots are in use.
     private var tables: [(bits: Int, taken: Int)]
+    /// The keys whose table is full and can't be split any further. It stays empty unless someone who knows the seed
+    /// picks colliding keys, which is possible with the offline tools' fixed seed. Swift hashes these with its own secret.
+    private var overflow: [ByteSlice: UInt32] = [:]
     let seed: UInt64
 
-    /// Keep `seed` secret, or a client could attack the table by choosing keys whose hashes collide.
+    /// A server keeps `seed` secret, or a client could slow down lookups by choosing keys whose hashes collide.
     init(seed: UInt64) {
         self.seed = seed
         slots.append(repeating: 0, count: Self.slotsPerTable)
@@ -71,7 +76,7 @@ struct KeyHashTable: ~Copyable {
         // around, until we find the key or an empty slot tells us it isn't here.
         while true {
             let word = slots[first + position]
-            if word == 0 { return nil }
+            if word == 0 { return overflow.isEmpty ? nil : overflow[ByteSlice(copying: key)] }
 
             // Different keys can have the same hash, so we have to compare the key itself. Fetching it is likely to
             // miss the cache, so only do that when all 32 bits match.
@@ -83,11 +88,12 @@ struct KeyHashTable: ~Copyable {
         }
     }
 
-    /// Adds a row, given its key's hash. The key must not be in the table already.
-    mutating func insert(_ row: UInt32, _ hash: UInt32) {
+    /// Adds a row, given its key and that key's hash. The key must not be in the table already.
+    mutating func insert(_ row: UInt32, _ key: ByteView, _ hash: UInt32) {
         // Make room first. One split is almost always enough, but all the keys could land in the same half as this one.
         var table = table(of: hash)
         while tables[table].taken >= Self.tableLimit {
+            guard tables[table].bits < Self.maxDirectoryBits else { return overflow[ByteSlice(copying: key)] = row }
             split(table)
             table = self.table(of: hash)
         }
@@ -106,10 +112,6 @@ struct KeyHashTable: ~Copyable {
     /// Splits a table in two on the next hash bit. Table C in the header's diagram, 011, would become 0110 and 0111.
     private mutating func split(_ table: Int) {
         let bits = tables[table].bits
-
-        // The low 10 bits pick the slot, which leaves 22 to pick the table. With a secret seed, it's practically
-        // impossible for 768 keys to agree in all of them.
-        precondition(bits < 22, "too many keys have almost the same hash")
 
         // Each half needs a directory entry of its own. If the table has only one, as C does, double the directory by
         // repeating every entry. No keys move, and with only a few entries per table, this is cheap.
@@ -153,8 +155,9 @@ struct KeyHashTable: ~Copyable {
         }
     }
 
-    /// Removes a row, given its key's hash. The row must be in the table.
-    mutating func remove(_ row: UInt32, _ hash: UInt32) {
+    /// Removes a row, given its key and that key's hash. The row must be in the table.
+    mutating func remove(_ row: UInt32, _ key: ByteView, _ hash: UInt32) {
+        if !overflow.isEmpty, overflow.removeValue(forKey: ByteSlice(copying: key)) != nil { return }
         let table = table(of: hash)
         let first = table << Self.tableBits
         let mask = Self.slotsPerTable - 1

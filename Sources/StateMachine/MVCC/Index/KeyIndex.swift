@@ -138,7 +138,7 @@ struct KeyIndex: ~Copyable {
     /// Creates a row and adds it to the hash table. The caller is responsible for getting it into `order`.
     private mutating func add(_ key: ByteView, _ hash: UInt32) -> UInt32 {
         let row = table.add(key)
-        hashTable.insert(row, hash)
+        hashTable.insert(row, key, hash)
         return row
     }
 
@@ -179,7 +179,7 @@ struct KeyIndex: ~Copyable {
         if isEmpty {
             let hash = hashTable.hash(table.key(row))
             order.remove(row, table)
-            hashTable.remove(row, hash)
+            hashTable.remove(row, table.key(row), hash)
             table.remove(row)
         }
         return chain

@@ -61,7 +61,7 @@ struct WatcherTable: ~Copyable {
     private var firstFree = WatcherRow.none
     private var byID = RowHashTable()
     /// Clients don't know the seed, so they can't choose watch IDs whose hashes collide.
-    let seed: UInt64
+    private let seed: UInt64
 
     init(seed: UInt64) { self.seed = seed }
 
@@ -108,7 +108,7 @@ struct WatcherTable: ~Copyable {
 
     /// Hashes a watch ID together with its stream. IDs tend to be small consecutive numbers that repeat on every
     /// stream, so we mix the bits with two multiplications to spread them over the table.
-    static func hash(_ id: Int64, _ stream: StreamRow, _ seed: UInt64) -> UInt32 {
+    private static func hash(_ id: Int64, _ stream: StreamRow, _ seed: UInt64) -> UInt32 {
         var mixed = (UInt64(bitPattern: id) ^ seed) &* 0x9E37_79B9_7F4A_7C15
         mixed = (mixed ^ (mixed >> 29) ^ UInt64(stream.number)) &* 0xBF58_476D_1CE4_E5B9
         return UInt32(truncatingIfNeeded: mixed >> 32)

@@ -97,6 +97,7 @@ final class TestShell {
         var options = options
         options.name = "m\(id)"
         options.raft.seed = id
+        options.hashSeeds = HashSeeds { id }
         shell = try MemoryShell(
             disks, id: MemberID(rawValue: id), options: options, limits: limits, requestSeed: seed, trace: trace)
         member.start(into: &output)

@@ -334,8 +334,15 @@ struct WatchCrowdTests {
     @Test("the search for a free ID does not try all that the client has chosen")
     func chosenIDs() throws {
         let rig = try crowd(1_000) { watching("a", id: Int64($0)) }
-        rig.work.expensive = 10
-        #expect(try rig.watch(watching("a")).watchID >= 1_000 && rig.spent < 20)
+        #expect(try rig.watch(watching("a")).watchID == 1_000, "an ID that depended on the hash seed would reveal it")
+    }
+
+    @Test("a client that also takes the highest ID gets an error instead of a long search")
+    func highestID() throws {
+        let rig = try crowd(300) { watching("a", id: Int64($0)) }
+        try rig.watch(watching("a", id: .max))
+        #expect(try rig.watch(watching("a")).canceled)
+        #expect(try rig.watch(watching("a")).watchID == 300)
     }
 
     @Test("a slice of history is shorter if its keys are in thousands of watched ranges")
