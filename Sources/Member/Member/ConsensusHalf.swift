@@ -104,6 +104,8 @@ struct ConsensusHalf {
 
     /// Tags our own ReadIndex requests. It can't collide with the serving half's contexts, which are 8 bytes long.
     private static let confirmationContext: ByteSlice = "leader?"
+    /// Roughly how much memory a log entry takes in addition to its encoded size.
+    private static let entryOverheadBytes = 100
 
     init(_ raft: Raft, applied: LogIndex, _ options: Member.Options) {
         self.raft = raft
@@ -272,20 +274,20 @@ struct ConsensusHalf {
     func match(of peer: MemberID) -> LogIndex { raft.tracker.match(of: peer) }
     var isTransferringLeadership: Bool { raft.transferee != .none }
 
-    /// Returns the index to compact the Raft log through in order to shrink it to `bytes`. It never picks an entry
-    /// that's past `limit`, unapplied or (on the leader) missing from a follower, so the log may stay larger.
-    func lastEntry(beyond bytes: Int, upTo limit: LogIndex) -> LogIndex {
-        // Keep the entries that are still needed. If the leader discarded one that a follower lacks, it would have to
-        // send that follower a whole snapshot.
-        var limit = min(limit, raft.log.applied)
-        if status.isLeader { limit = raft.tracker.progress.reduce(limit) { min($0, $1.match) } }
+    /// On a leader: the last entry that every follower is known to have. On other members: the last entry.
+    var lastEntryOnAllFollowers: LogIndex {
+        status.isLeader ? raft.tracker.progress.reduce(status.last) { min($0, $1.match) } : status.last
+    }
 
+    /// Returns the index to compact the Raft log through in order to shrink `logMemoryBytes` to `bytes`. It never picks
+    /// an entry that's past `limit` or unapplied, so the log may stay larger.
+    func lastEntry(beyond bytes: Int, upTo limit: LogIndex) -> LogIndex {
         // Walk forward from the oldest entry until we've covered enough bytes.
         var index = raft.log.base.index
-        var excess = raft.log.sizeBytes - bytes
-        while excess > 0, index < limit {
+        var excess = logMemoryBytes - bytes
+        while excess > 0, index < min(limit, raft.log.applied) {
             index = index.next
-            excess -= raft.log.size(at: index)
+            excess -= raft.log.size(at: index) + Self.entryOverheadBytes
         }
         return index
     }
@@ -298,8 +300,8 @@ struct ConsensusHalf {
         }
     }
 
-    /// Roughly how much memory the Raft log uses, counting 100 bytes of overhead per entry.
-    var logMemoryBytes: Int { raft.log.sizeBytes + 100 * raft.log.entries.count }
+    /// Roughly how much memory the Raft log uses.
+    var logMemoryBytes: Int { raft.log.sizeBytes + Self.entryOverheadBytes * raft.log.entries.count }
 
     /// The Raft metadata for a snapshot at an applied index.
     func metadata(at index: LogIndex) -> SnapshotMetadata {

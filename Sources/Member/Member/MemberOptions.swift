@@ -42,7 +42,8 @@ extension Member {
         /// Once the in-memory Raft log exceeds this size, applied entries are dropped early. A leader makes an
         /// exception for entries that a follower still needs.
         package var keptBytes = threshold(16 << 20, atLeast: 0)
-        /// How large a leader lets its Raft log grow in memory for a follower that's catching up.
+        /// How large a leader lets its Raft log grow in memory for a follower that's down or catching up. This takes
+        /// precedence over `keptEntries`.
         package var catchUpBytes = 256 << 20
         /// The most lease renewals that a follower forwards at once. Each needs a connection (LeaseQueue.swift).
         package var renewalConnections = 512

@@ -387,6 +387,7 @@ extension Settings {
         options.txnOperations = Int(maxTxnOperations)
         options.snapshotCount = Int(snapshotCount)
         options.keptEntries = Int(keptEntries)
+        options.catchUpBytes = Int(catchUpBytes)
         options.checksReconfiguration = strictReconfigCheck
         if quotaBytes != 0 { options.quotaBytes = quotaBytes < 0 ? .max : quotaBytes }
         options.quotaCountsPagesInUse = quotaCountsPagesInUse || compactsNearQuota

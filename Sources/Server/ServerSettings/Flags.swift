@@ -212,6 +212,10 @@ enum FlagTable {
             "The number of log entries to keep after a snapshot for followers that lag behind. Beyond 16 MiB, only a "
                 + "leader keeps them, and only those that a follower lacks."),
         Flag(
+            "snapshot-catchup-bytes", .unsigned(\.catchUpBytes), "268435456",
+            "The memory limit for the log entries that a leader keeps for followers that are down or lag behind. (Not "
+                + "in etcd.)"),
+        Flag(
             "watch-progress-notify-interval", .duration(\.watchProgressInterval), "10m0s",
             "The interval between progress notifications to idle watchers."),
         Flag(

@@ -30,6 +30,7 @@ package struct Settings: Sendable {
     package var snapshotCount: UInt64 = 10_000
     /// How many log entries before a snapshot stay in memory, for followers that lag behind.
     package var keptEntries: UInt64 = 5_000
+    package var catchUpBytes: UInt64 = 256 << 20
     /// The interval between heartbeats, which is also one tick of Raft's clock.
     package var heartbeatMilliseconds: UInt64 = 100
     /// How long a follower waits for its leader before it starts an election.

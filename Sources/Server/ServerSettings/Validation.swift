@@ -107,6 +107,7 @@ extension Settings {
     private func validateSizes(warnings: inout [String]) throws(SettingsError) {
         for (name, value) in [
             ("snapshot-count", snapshotCount), ("snapshot-catchup-entries", keptEntries),
+            ("snapshot-catchup-bytes", catchUpBytes),
             ("max-txn-ops", maxTxnOperations), ("max-request-bytes", maxRequestBytes), ("max-wals", maxLogs),
             ("max-snapshots", maxSnapshots), ("trace-file-bytes", traceFileBytes),
             ("trace-total-bytes", traceTotalBytes),

@@ -108,10 +108,10 @@ struct MemberSnapshots {
         // This first step is a memory optimization you can skip. With Kubernetes, the entries between two snapshots
         // make up most of a member's memory. Once they're in the database file they don't have to wait for a snapshot,
         // because a restart reads the WAL and a follower's snapshot is made from that file. So after each page batch we
-        // trim the log toward `keptBytes`, although a leader stops at the first entry that a follower is missing.
+        // trim the log by size.
         if examined != shared.state.backend.durableApplied.index {
             examined = shared.state.backend.durableApplied.index
-            compactable = max(compactable, consensus.lastEntry(beyond: shared.options.keptBytes, upTo: examined))
+            compactable = max(compactable, lastOverSizeLimit(shared.options, consensus))
         }
 
         // On the leader, hold back the entries that followers still need to catch up.
@@ -122,6 +122,18 @@ struct MemberSnapshots {
         // call. Ten entries cost about one work unit.
         let sliceEnd = shared.raft.compacted + 10 * shared.options.work.slice
         consensus.step(.compact(through: min(lastToCompact(shared), sliceEnd)), into: &output)
+    }
+
+    /// The last entry that has to go for the in-memory log to fit its size limits.
+    private func lastOverSizeLimit(_ options: Member.Options, _ consensus: borrowing ConsensusHalf) -> LogIndex {
+        // We aim for `keptBytes`, but a leader stops at the first entry that a follower is missing. Discarding that one
+        // would mean sending the follower a whole snapshot.
+        let unneeded = min(examined, consensus.lastEntryOnAllFollowers)
+        let soft = consensus.lastEntry(beyond: options.keptBytes, upTo: unneeded)
+
+        // That follower may be dead, though, so beyond `catchUpBytes` its entries go too.
+        let hard = consensus.lastEntry(beyond: options.catchUpBytes, upTo: examined)
+        return max(soft, hard)
     }
 
     // MARK: Snapshots for followers
@@ -141,7 +153,7 @@ struct MemberSnapshots {
                 output.warn(
                     "member \(member) fell more than \(shared.options.catchUpBytes >> 20) MiB behind while catching up "
                         + "and will need a new snapshot. Reduce the write load, give it a faster link, or raise "
-                        + "--snapshot-catchup-entries")
+                        + "--snapshot-catchup-bytes")
             } else {
                 limit = min(index, limit ?? index)
             }

@@ -132,6 +132,22 @@ struct SlowNetworkTests {
         #expect(leader.member.raft.log.entries.count < 15, "the entries are released afterwards")
     }
 
+    @Test("the entries that a leader keeps for a dead follower are bounded in size", arguments: [false, true])
+    func deadFollower(exceedsBound: Bool) throws {
+        var options = TestShell.options
+        options.keptBytes = 1_000
+        options.catchUpBytes = 20_000
+        let (group, leader, follower) = try ReadTests.three(options)
+        group.isolated = [follower.member.id.rawValue]
+        for _ in 0..<(exceedsBound ? 50 : 15) { leader.put("k", String(repeating: "v", count: 1_000)) }
+        group.wait(milliseconds: 500)
+        #expect(leader.member.raft.log.sizeBytes <= options.catchUpBytes)
+
+        group.isolated = []
+        #expect(group.catchUp(follower, from: leader) == (exceedsBound ? 1 : 0))
+        #expect(follower.member.applied == leader.member.applied)
+    }
+
     @Test("a leader also keeps a follower's backlog of entries, unless the follower dies", arguments: [false, true])
     func backlog(dies: Bool) throws {
         var options = TestShell.options
