@@ -21,8 +21,17 @@ public struct Queue<Element> {
 
     @inlinable public var isEmpty: Bool { head == elements.count }
     @inlinable public var count: Int { elements.count - head }
+    @inlinable public var first: Element? { isEmpty ? nil : elements[head] }
 
     @inlinable public mutating func append(_ element: Element) { elements.append(element) }
+
+    /// Puts elements back at the front, in the order given. This reuses the space of removed elements if it can.
+    @inlinable
+    public mutating func prepend(_ returned: [Element]) {
+        let start = max(0, head - returned.count)
+        elements.replaceSubrange(start..<head, with: returned.map(Optional.some))
+        head = start
+    }
 
     @inlinable
     public mutating func popFirst() -> Element? {

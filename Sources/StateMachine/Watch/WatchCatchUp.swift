@@ -112,8 +112,7 @@ extension WatchHub {
         guard scan.largeRevision == nil else { return .unfinished }
 
         // The slice is done, so requeue the streams that are still behind. The first one goes last, so that another
-        // stream decides where the next slice starts. This is only roughly fair: a stream with thousands of watchers
-        // that can't join may be passed over until another has caught up.
+        // stream decides where the next slice starts.
         for stream in scan.streams.dropFirst() { requeue(stream) }
         if let first = scan.streams.first { requeue(first) }
         scan.readers = []
@@ -144,6 +143,7 @@ extension WatchHub {
         // There may be thousands of unsynced watchers that can't join this slice. Cap the number of streams and
         // watchers we look at, so the search doesn't hold up other requests.
         var visitsLeft = limits.readersInSlice * 4
+        var passedOver: [StreamRow] = []
         while scan.readers.count < limits.readersInSlice, visitsLeft > 0, let stream = scan.queue.popFirst() {
             guard streams[stream].isOpen else {
                 requeue(stream)
@@ -160,13 +160,20 @@ extension WatchHub {
             // Offer the slice to this stream's unsynced watchers. One that joins leaves the list, so save its link
             // first.
             var row = streams[stream].unsynced.first
+            let unsyncedBefore = streams[stream].unsyncedCount
             while row != .none, scan.readers.count < limits.readersInSlice, visitsLeft > 0 {
                 visitsLeft -= 1
                 let following = watchers[row].after
                 considerReader(row, store, header, span: span)
                 row = following
             }
+            let wasServed = unsyncedBefore == 0 || streams[stream].unsyncedCount < unsyncedBefore
+            if !wasServed { passedOver.append(scan.streams.removeLast()) }
         }
+
+        // A stream that got nothing out of this slice keeps its position in the queue. If it went to the back, it might
+        // never come first and get to decide where a slice starts.
+        scan.queue.prepend(passedOver)
     }
 
     /// Decides whether an unsynced watcher joins this slice, waits for another, is already caught up or must be

@@ -10,7 +10,8 @@
 //
 // That claim has to be true (Watch-W4). If we still owed the watcher an event at 900 and the connection dropped, the
 // client would resume at 978 and never see it. So we only notify synced watchers, and we report `notified` rather than
-// the store's revision, which may be ahead of what we've sent.
+// the store's revision, which may be ahead of what we've sent. Nor may the revision go backward, so a notification
+// waits until `notified` has reached the revision at which the watcher was created.
 //
 // There are two ways to get a notification. A client can request one at any time for its whole stream (watch ID -1). Or
 // it can create a watcher with `progress_notify`, which gets one every ten minutes unless it had events in that
@@ -26,7 +27,7 @@ package import MVCC
 import Trace
 package import Work
 
-/// Schedules the periodic notifications for all streams.
+/// Schedules the periodic and the delayed notifications for all streams.
 struct ProgressTimer {
     /// The latest time passed to `open` or `advance`, in milliseconds.
     var now: Int64 = 0
@@ -34,6 +35,8 @@ struct ProgressTimer {
     fileprivate var nextDue: Int64?
     /// Nil unless a round of notifications is being sent.
     var cursor: ProgressCursor?
+    /// The streams with delayed progress requests, each with the revision that `notified` has to reach first.
+    fileprivate var delayed = Queue<(stream: WatchStreamID, until: Revision)>()
 }
 
 /// The position within a round of notifications, which can take several calls to `advance`.
@@ -45,8 +48,10 @@ struct ProgressCursor {
 }
 
 extension WatchHub {
-    /// Whether a round of notifications is unfinished, so `advance` should be called again right away.
-    package var isSendingProgress: Bool { progress.cursor != nil }
+    /// Whether notifications are ready to be sent, so `advance` should be called again right away.
+    package var isSendingProgress: Bool { progress.cursor != nil || hasDueRequest }
+
+    private var hasDueRequest: Bool { progress.delayed.first.map { $0.until <= notified } ?? false }
 
     /// When `advance` next needs to be called, or nil if nothing is scheduled.
     package var nextWakeMilliseconds: Int64? { progress.nextDue }
@@ -64,9 +69,37 @@ extension WatchHub {
 
     // MARK: On request
 
+    /// Handles a progress request, either now or once the events that are already in the store have gone out.
+    mutating func requestProgress(
+        on stream: StreamRow, _ store: borrowing Store, _ header: HeaderFields, _ budget: inout Budget
+    ) {
+        guard notified < store.revision else { return sendProgress(on: stream, header, &budget) }
+
+        // Say the store is at 40 and `notified` at 38. We may just have told this client that its watcher was created
+        // at 40, so 38 would take it back in time. But we can't vouch for 40 until `notify` has sent those events.
+        if streams[stream].delayedProgressCount == 0 { progress.delayed.append((streams[stream].id, store.revision)) }
+        streams[stream].delayedProgressCount += 1
+    }
+
+    /// Answers the delayed requests whose events have gone out, as far as the budget allows.
+    private mutating func answerDelayedRequests(_ header: HeaderFields, _ budget: inout Budget) {
+        while hasDueRequest, !budget.isSpent, let (id, _) = progress.delayed.popFirst() {
+            defer { budget.spend() }
+            guard let stream = streams.find(id) else { continue }
+
+            // The client may have created another watcher in the meantime, in which case it has to wait for that too.
+            let minimum = streams[stream].minimumProgress
+            if minimum <= notified {
+                streams[stream].delayedProgressCount -= 1
+                sendProgress(on: stream, header, &budget)
+            }
+            if streams[stream].delayedProgressCount > 0 { progress.delayed.append((id, minimum)) }
+        }
+    }
+
     /// Answers a progress request for a whole stream. Sends nothing if any of its watchers isn't up to date, or if the
     /// budget runs out before we can tell.
-    mutating func sendProgress(on stream: StreamRow, _ header: HeaderFields, _ budget: inout Budget) {
+    private mutating func sendProgress(on stream: StreamRow, _ header: HeaderFields, _ budget: inout Budget) {
         // The client applies this response to every watcher on the stream, so a single unsynced one rules it out.
         guard streams[stream].activeCount > 0, streams[stream].syncedCount == streams[stream].activeCount else {
             return
@@ -120,12 +153,12 @@ extension WatchHub {
         progress.nextDue = min(progress.nextDue ?? next, next)
     }
 
-    /// Advances the clock and sends as many due notifications as the budget allows. Usually none are due, and this only
-    /// compares two numbers.
+    /// Advances the clock and sends as many due notifications as the budget allows. Usually none are due.
     package mutating func advance(toMilliseconds now: Int64, _ header: HeaderFields, _ budget: inout Budget)
         -> Completion
     {
         progress.now = max(progress.now, now)
+        answerDelayedRequests(header, &budget)
 
         // When the earliest timer expires, start a round over all the streams. The round recomputes `nextDue` as it
         // goes.
@@ -176,6 +209,9 @@ extension WatchHub {
         // clear the flag for the next interval, and test the copy we took before clearing it.
         watchers[row].options.remove(.hasResponse)
         guard !watcher.options.contains(.hasResponse), isUpToDate(watcher), hasCapacity(watcher.stream) else { return }
+
+        // A brand-new watcher skips it too if it was created at a revision that `notified` hasn't reached yet.
+        guard watcher.next <= notified.next else { return }
         reply(
             WatchResponse(header: header.response(at: notified), watchID: watcher.id), to: watcher.stream)
         trace.emit(

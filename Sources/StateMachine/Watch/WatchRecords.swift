@@ -97,6 +97,10 @@ struct WatchStream {
     var syncedCount = 0
     /// An upper bound on the watchers' future start revisions. Canceling a watcher can leave it too high.
     var latestStart = Revision.zero
+    /// The lowest revision that a response to a progress request may report, and how many requests are waiting for
+    /// `notified` to get there (WatchProgress.swift).
+    var minimumProgress = Revision.zero
+    var delayedProgressCount = 0
     /// The first watch ID to try when the server assigns one.
     var nextID: Int64 = 0
     /// The highest watch ID that has ever been used on this stream.

@@ -42,7 +42,7 @@ extension WatchHub {
             for row in excessWatchers() { cancel(row, because: .noMemory, store, header) }
         case .cancelRequest(let request):
             if let row = watchers.find(request.watchID, on: stream) { cancel(row, because: nil, store, header) }
-        case .progressRequest: sendProgress(on: stream, header, &budget)
+        case .progressRequest: requestProgress(on: stream, store, header, &budget)
         case nil: break
         }
     }
@@ -77,6 +77,7 @@ extension WatchHub {
         // Acknowledge first, so the client learns the ID before any event carries it.
         let response = WatchResponse(header: header.response(at: store.revision), watchID: id, created: true)
         reply(response, to: stream)
+        streams[stream].minimumProgress = store.revision
 
         var watcher = Watcher()
         watcher.id = response.watchID

@@ -345,6 +345,21 @@ struct WatchCrowdTests {
         #expect(try rig.watch(watching("a")).watchID == 300)
     }
 
+    @Test("a stream with many watchers doesn't have to wait until the other streams have caught up")
+    func passedOver() throws {
+        var limits = WatchHub.Limits()
+        limits.readersInSlice = 2
+        let rig = try WatchRig(limits)
+        rig.work.history = 10
+        for _ in 0..<200 { try rig.put("a") }
+        for (stream, start, count) in [(1, 2, 1), (2, 190, 10), (3, 80, 1)] as [(WatchStreamID, Revision, Int)] {
+            rig.open(stream)
+            for _ in 0..<count { try rig.watch(WatchCreateRequest(key: "a", startRevision: start), on: stream) }
+        }
+        for _ in 0..<3 { try rig.catchUpOnce() }
+        for stream: WatchStreamID in [1, 2, 3] { #expect(!rig.take(stream).flatMap(\.events).isEmpty) }
+    }
+
     @Test("a slice of history is shorter if its keys are in thousands of watched ranges")
     func overlappingRanges() throws {
         let rig = try WatchRig()

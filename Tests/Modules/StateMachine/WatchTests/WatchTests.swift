@@ -347,6 +347,41 @@ struct WatchProgressTests {
         }
     }
 
+    @Test("on request: the response waits for unsent events, so it's never older than a watcher's creation")
+    func delayed() throws {
+        let rig = try WatchRig()
+        rig.open(1)
+        try rig.watch(watching("a"))
+        try rig.write([.put("a", "2")], isQuiet: true)
+        #expect(try rig.watch(watching("b")).header?.revision == 2)
+        rig.received[1] = []
+        try rig.requestProgress()
+        try rig.requestProgress()
+        try rig.advance(0)
+        #expect(rig.take().isEmpty)
+
+        // Another watcher is created just before the responses would have gone out.
+        try rig.notify()
+        try rig.write([.put("a", "3")], isQuiet: true)
+        try rig.watch(watching("c"))
+        try rig.advance(0)
+        try rig.notify()
+        try rig.advance(0)
+        let responses = rig.take()
+        #expect(responses.map(\.watchID) == [0, 2, 0, -1, -1])
+        #expect(responses.map(\.header?.revision) == [2, 3, 3, 3, 3])
+    }
+
+    @Test("a periodic notification is never older than the watcher's creation")
+    func periodicAfterCreation() throws {
+        let rig = try WatchRig()
+        rig.open(1)
+        try rig.write([.put("a", "2")], isQuiet: true)
+        try rig.watch(WatchCreateRequest(key: "a", progressNotify: true))
+        try rig.advance(1_000_000)
+        #expect(rig.take().map(\.header?.revision) == [2])
+    }
+
     @Test("on request: a cancelled watcher no longer holds it back")
     func cancelledFuture() throws {
         let rig = try WatchRig()
