@@ -118,9 +118,9 @@ package struct Member: ~Copyable {
 
     /// Sets the time, in milliseconds since an arbitrary origin, and times out overdue requests.
     ///
-    /// The clock must be monotonic, and the shell must read it after the input it's about to deliver has arrived. Given
-    /// a stale time, a leader wouldn't notice that it had been paused, and could renew a lease that its successor has
-    /// already revoked.
+    /// The clock must be monotonic and count the time that the machine is suspended, and the shell must read it after
+    /// the input it's about to deliver has arrived. Given a stale time, a leader wouldn't notice that it had been
+    /// paused, and could renew a lease that its successor has already revoked.
     package mutating func advance(toMilliseconds time: Int64, into output: inout Output) {
         precondition(time >= now, "the clock went backwards, from \(now) to \(time) ms")
         consensus.now = time

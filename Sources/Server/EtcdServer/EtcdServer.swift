@@ -29,6 +29,7 @@
 internal import EtcdAPI
 package import EventLoop
 internal import Faults
+internal import Files
 internal import GRPC
 package import HTTP
 internal import Identifiers
@@ -59,8 +60,8 @@ package final class EtcdServer {
     /// When `prepareForInput` scheduled the current call to `finishTurn`, in monotonic nanoseconds. Used to report slow
     /// turns.
     var turnBegan: UInt64 = 0
-    /// The loop's time at the latest `prepareForInput`, or nil if no call to `finishTurn` is scheduled.
-    var enteredAt: UInt64?
+    /// The value of `now` at the latest `prepareForInput`, or nil if no call to `finishTurn` is scheduled.
+    var enteredAt: Int64?
     /// Replies sent in this turn, for the trace.
     var replied = (count: 0, bytes: 0)
 
@@ -130,8 +131,9 @@ package final class EtcdServer {
     /// The memory budget that all clients share.
     package var clientMemory: ClientMemory { listeners.memory }
 
-    /// The loop's monotonic time, in milliseconds.
-    package var now: Int64 { Int64(loop.now / 1_000_000) }
+    /// The member's clock, in milliseconds. We can't use the loop's, which stops while the machine is suspended: a
+    /// leader would wake up believing that a quorum had just confirmed it, and renew leases that are long gone.
+    package var now: Int64 { SystemClock.millisecondsSinceBoot }
 
     /// Whether fault injection has paused the member.
     var isPaused: Bool { faultPage?.isPaused ?? false }

@@ -23,8 +23,8 @@ final class Timers {
     private lazy var tickTimer = Timer(on: server.loop) { [unowned self] in tick() }
     private lazy var purgeTimer = Timer(on: server.loop) { [unowned self] in server.removeOldFiles() }
     private lazy var wakeTimer = Timer(on: server.loop) { [unowned self] in wake() }
-    /// When `wakeTimer` will fire, in `EtcdServer.now` milliseconds, or nil if it isn't running.
-    private var wakesAt: Int64?
+    /// When `wakeTimer` will fire, on the loop's clock, or nil if it isn't running.
+    private var wakesAt: UInt64?
 
     init(of server: EtcdServer) { self.server = server }
 
@@ -69,9 +69,11 @@ final class Timers {
     /// Makes sure a turn starts no later than `time`. If the timer is already set to fire earlier, we leave it alone,
     /// which costs at most one idle turn.
     func scheduleTurn(at time: Int64) {
-        if let wakesAt, wakesAt <= time { return }
-        wakesAt = time
-        wakeTimer.start(after: UInt64(max(0, time - server.now)) * 1_000_000)
+        // `time` is on the member's clock, which jumps ahead of the loop's when the machine is suspended.
+        let delay = UInt64(max(0, time - server.now)) * 1_000_000
+        if let wakesAt, wakesAt <= server.loop.now + delay { return }
+        wakesAt = server.loop.now + delay
+        wakeTimer.start(after: delay)
     }
 
     private func wake() {

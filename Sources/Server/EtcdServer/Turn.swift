@@ -52,10 +52,11 @@ extension EtcdServer: TurnParticipant {
     package func prepareForInput() {
         // The clock can advance during a turn, so telling the member the time once per turn isn't enough. It must never
         // handle an input using a time from before that input arrived (EventLoop-L6).
-        guard enteredAt != loop.now else { return }
+        let now = now
+        guard enteredAt != now else { return }
 
         // Only the first input schedules `finishTurn`. Later ones join the same batch.
-        if exchange(&enteredAt, with: loop.now) == nil {
+        if exchange(&enteredAt, with: now) == nil {
             turnBegan = EventLoop.preciseNow
             loop.atEndOfTurn(self)
         }

@@ -1,4 +1,4 @@
-// SystemClock.swift: the two clocks of the machine.
+// SystemClock.swift: the machine's clocks.
 //
 // The wall clock shows the time of day, but it jumps when it is adjusted. The monotonic clock never goes back, but it
 // only measures intervals. The order of log entries and revisions never depends on a clock.
@@ -16,6 +16,12 @@ package enum SystemClock {
         // Neither value is negative, and the sum overflows after 584 years. Overflow checks would add measurably to the
         // cost.
         return UInt64(truncatingIfNeeded: time.tv_sec) &* 1_000_000_000 &+ UInt64(truncatingIfNeeded: time.tv_nsec)
+    }
+
+    /// Milliseconds since the machine booted. Unlike the monotonic clock, this keeps counting while it's suspended.
+    package static var millisecondsSinceBoot: Int64 {
+        let time = read(CLOCK_BOOTTIME)
+        return Int64(time.tv_sec) * 1000 + Int64(time.tv_nsec) / 1_000_000
     }
 
     /// How long this thread has used a processor, in nanoseconds.

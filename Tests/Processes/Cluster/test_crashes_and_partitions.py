@@ -132,6 +132,13 @@ def test_a_member_without_a_leader_stops_without_waiting_for_a_write():
     assert seconds <= 1 + SLACK
 
 
+def preload(source, member):
+    """Compiles C functions that will replace the C library's in this member."""
+    library = os.path.join(work_directory(), "preloaded.so")
+    subprocess.run(["clang", "-D_GNU_SOURCE", "-shared", "-fPIC", "-x", "c", "-", "-o", library], input=source, text=True, check=True)
+    member.under = ["env", f"LD_PRELOAD={os.environ.get('LD_PRELOAD', '')} {library}"]
+
+
 #: A library that sets the clock of a process back by an hour.
 LATE = r"""
 #include <sys/syscall.h>
@@ -147,21 +154,53 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
 
 @pytest.mark.etcd
 @pytest.mark.compilers
-def test_a_member_whose_clock_is_an_hour_late_works_and_logs_the_difference(monkeypatch):
-    library = os.path.join(work_directory(), "late.so")
-    subprocess.run(["clang", "-D_GNU_SOURCE", "-shared", "-fPIC", "-x", "c", "-", "-o", library], input=LATE, text=True, check=True)
+def test_a_member_whose_clock_is_an_hour_late_works_and_logs_the_difference():
     # The members write their times in different formats.
     cluster = Cluster(["ours", "ours", "real"])
-    late, *others = cluster.members
-    with monkeypatch.context() as patch:
-        patch.setenv("LD_PRELOAD", f"{os.environ.get('LD_PRELOAD', '')} {library}")
-        late.spawn()
-    for member in others:
-        member.spawn()
-    for member in cluster.members:
-        member.wait_until_ready()
-    cluster.ask("Put", pb.PutRequest(key=b"a"))
+    late = cluster.members[0]
+    preload(LATE, late)
+    cluster.start().ask("Put", pb.PutRequest(key=b"a"))
     wait_for(lambda: late.tail(200).count("prober found high clock drift") == 2, "warnings about the clocks", PATIENCE / 2)
+
+
+#: A library that makes SIGSTOP look like a suspended machine: the monotonic clock skips any gap of more than half a second.
+SUSPENDED = r"""
+#include <pthread.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+int clock_gettime(clockid_t clock, struct timespec *time) {
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static long long last, asleep;
+    if (clock != CLOCK_MONOTONIC && clock != CLOCK_MONOTONIC_COARSE) return syscall(SYS_clock_gettime, clock, time);
+    pthread_mutex_lock(&lock);
+    syscall(SYS_clock_gettime, CLOCK_MONOTONIC, time);
+    long long now = time->tv_sec * 1000000000LL + time->tv_nsec;
+    if (last && now - last > 500000000) asleep += now - last;
+    last = now;
+    *time = (struct timespec){(now - asleep) / 1000000000, (now - asleep) % 1000000000};
+    return pthread_mutex_unlock(&lock);
+}
+"""
+
+
+@pytest.mark.compilers
+def test_a_suspended_leader_that_wakes_up_without_a_network_does_not_renew_a_revoked_lease():
+    cluster = Cluster(["ours"] * 3, network=Network())
+    sleeper = cluster.members[0]
+    preload(SUSPENDED, sleeper)
+    lease = cluster.start().ask("LeaseGrant", pb.LeaseGrantRequest(TTL=600)).ID
+    cluster.move_leader(sleeper)
+    renewal = pb.LeaseKeepAliveRequest(ID=lease)
+    assert retry(lambda: sleeper.ask("LeaseKeepAlive", renewal), "a renewal").TTL == 600
+
+    sleeper.pause()
+    cluster.network.isolate(sleeper)
+    cluster.ask("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), already="etcdserver: requested lease not found")
+    time.sleep(1)  # A leader may trust its last confirmation for one election timeout.
+    sleeper.resume()
+    with pytest.raises(grpc.RpcError):
+        sleeper.ask("LeaseKeepAlive", renewal, timeout=1)
 
 
 class Expected(NamedTuple):
