@@ -218,9 +218,7 @@ extension Member {
 
     /// Answers a `compareHash` effect with the other members' hashes at the same revision as `own`, omitting any that
     /// didn't respond.
-    package mutating func hashesReported(
-        _ others: [MemberID: KeyspaceHash], comparedWith own: KeyspaceHash, into output: inout Output
-    ) {
-        pass(into: &output) { CorruptionChecker.compare(others, with: own, &$0.proposals, &$0.shared, into: &$1) }
+    package mutating func hashesReported(_ others: [MemberID: HashReport], comparedWith own: KeyspaceHash) {
+        pass { $0.corruptionChecker.receive(others, for: own) }
     }
 }

@@ -116,6 +116,14 @@ extension Member {
     package mutating func keyspaceHash(at revision: Revision = .zero) throws(StoreError) -> KeyspaceHash {
         try serving.keyspaceHash(at: revision)
     }
+
+    /// What this member would answer if the leader asked for its hash, for tests and simulations. Nil for an error.
+    package mutating func hashReport(at revision: Revision) -> HashReport? {
+        guard let found = try? keyspaceHash(at: revision) else {
+            return revision < summary.compacted ? HashReport(hasCompacted: revision) : nil
+        }
+        return HashReport(hash: found.hash, compacted: found.compacted, revision: summary.revision)
+    }
 }
 
 extension ServingHalf {

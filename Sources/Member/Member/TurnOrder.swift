@@ -61,7 +61,9 @@ extension ServingHalf {
             case .earlyRequests: continueEarlyRequests(into: &output)
             case .publish: publishing.publish(&proposals, &shared, consensus, into: &output)
             case .leaderCalls: leaderCalls.serve(&proposals, &shared, &consensus, into: &output)
-            case .checkCorruption: corruptionChecker.check(&shared, into: &output)
+            case .checkCorruption:
+                corruptionChecker.check(&shared, into: &output)
+                corruptionChecker.compareReports(&proposals, &shared, &consensus, into: &output)
             case .compactAutomatically: autoCompaction.proposeIfDue(&proposals, &shared)
             case .clearAlarm: quota.clearAlarmIfSpaceIsFree(&proposals, &shared)
             case .propose: proposals.proposePending(&shared, &consensus, into: &output)

@@ -461,15 +461,15 @@ package final class Cluster {
     /// doesn't reply.
     private func compare(_ own: KeyspaceHash, by member: SimulatedMember) {
         plan(after: random.roll(1...50), of: member) { [unowned self] member in
-            var hashes: [MemberID: KeyspaceHash] = [:]
+            var hashes: [MemberID: HashReport] = [:]
             for id in member.member?.summary.membership.peers.map(\.id) ?? [] where id != member.id {
                 guard !network.cutLinks.contains(Link(from: member.id, to: id)) else { continue }
                 turn(self.member(id)) { (it, _) in
-                    if !it.isBusyWithJob { hashes[id] = try? it.keyspaceHash(at: own.revision) }
+                    if !it.isBusyWithJob { hashes[id] = it.hashReport(at: own.revision) }
                 }
             }
             counts[.comparisons] += hashes.count
-            turn(member) { $0.hashesReported(hashes, comparedWith: own, into: &$1) }
+            turn(member) { (it, _) in it.hashesReported(hashes, comparedWith: own) }
         }
     }
 

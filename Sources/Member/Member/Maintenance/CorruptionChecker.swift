@@ -18,6 +18,9 @@
 //                        only catches a difference after the next compaction. Enabled by the CompactHashCheck feature
 //                        gate and scheduled by --compact-hash-check-time.
 //
+// Hashes can't reveal a follower that has extra revisions or compactions, so both checks also look for one that's ahead
+// of the leader. That's only proof of corruption once the leader has applied everything the follower could have.
+//
 // A server can also compare its data with its peers' at startup, before it serves any clients
 // (EtcdServer/Cluster/CorruptionChecks.swift).
 //
@@ -27,13 +30,73 @@
 
 import Alarms
 import EtcdAPI
-import Identifiers
-import MVCC
+package import Identifiers
+internal import MVCC
 import Membership
 import StateMachine
 import Work
 
+/// A member's answer to the leader's request for a hash.
+package struct HashReport: Hashable, Sendable {
+    /// Nil if the member has already compacted the requested revision.
+    package let hash: UInt32?
+    /// The member has compacted its history at least this far.
+    package let compacted: Revision
+    /// The member's store has reached at least this revision.
+    package let revision: Revision
+
+    package init(hash: UInt32?, compacted: Revision, revision: Revision) {
+        self.hash = hash
+        self.compacted = compacted
+        self.revision = revision
+    }
+
+    /// What we learn from a member that can't hash `revision` because it has been compacted.
+    package init(hasCompacted revision: Revision) { self.init(hash: nil, compacted: revision, revision: revision) }
+
+    fileprivate func isAhead(of store: borrowing Store) -> Bool {
+        revision > store.revision || compacted > max(store.compacted, .zero)
+    }
+}
+
+/// The reports for one of the leader's hashes, waiting until it's safe to compare them.
+private struct Comparison {
+    let own: KeyspaceHash
+    let others: [MemberID: HashReport]
+    /// The leadership confirmation round to wait for, and then the log index to apply.
+    var confirmation: Int?
+    var readIndex: LogIndex?
+
+    /// Whether any member that's still ahead of the leader must have diverged. Call it again until it returns true.
+    mutating func isConclusive(
+        _ shared: borrowing SharedState, _ consensus: inout ConsensusHalf, into output: inout Output
+    ) -> Bool {
+        guard others.values.contains(where: { $0.isAhead(of: shared.state.store) }) else { return true }
+
+        // A healthy follower can be ahead too: it may apply entries faster than the leader, or be following a newer
+        // one. A linearizable read that starts after the reports have arrived rules out both (Raft thesis, section
+        // 6.4). First, a quorum has to confirm that this member is still the leader.
+        let round = confirmation ?? consensus.nextConfirmation
+        confirmation = round
+        guard consensus.status.lastConfirmation >= round else {
+            consensus.confirmLeadership(into: &output)
+            return false
+        }
+
+        // Its commit index then covers everything that the followers had applied, so wait until it has applied as much.
+        let index = readIndex ?? consensus.status.committed
+        readIndex = index
+        return shared.applied >= index
+    }
+}
+
 struct CorruptionChecker {
+    /// What members have in common if they agree on the data.
+    private struct Vote: Hashable {
+        let hash: UInt32?
+        let isAheadOfLeader: Bool
+    }
+
     struct Schedule {
         /// Milliseconds between checks, or 0 if the check is off.
         let interval: Int64
@@ -56,6 +119,7 @@ struct CorruptionChecker {
     private var compactionCheck: Schedule
     /// The full check's hash, while it's being computed.
     private var hash: HashCursor?
+    private var comparisons: [Comparison] = []
 
     init(_ options: Member.Options) {
         fullCheck = Schedule(every: options.corruptCheckMilliseconds)
@@ -67,7 +131,7 @@ struct CorruptionChecker {
         return shared.isLeader ? min(fullCheck.next, compactionCheck.next) : nil
     }
 
-    /// Starts any checks that are due and continues the hash in progress. The peers' hashes arrive later, in `compare`.
+    /// Starts any checks that are due and continues the hash in progress. The peers' hashes arrive later, in `receive`.
     mutating func check(_ shared: inout SharedState, into output: inout Output) {
         let isFullCheckDue = fullCheck.isDue(at: shared.now)
         let isCompactionCheckDue = compactionCheck.isDue(at: shared.now)
@@ -105,45 +169,66 @@ struct CorruptionChecker {
         if let hash { output.effects.append(.compareHash(hash)) }
     }
 
-    /// Compares the peers' hashes with the leader's own, and proposes a CORRUPT alarm for each member that has
+    /// Queues the peers' reports for `compareReports`.
+    mutating func receive(_ others: [MemberID: HashReport], for own: KeyspaceHash) {
+        comparisons.append(Comparison(own: own, others: others))
+    }
+
+    /// Finishes the comparisons that are conclusive. A member that's no longer the leader drops them all.
+    mutating func compareReports(
+        _ proposals: inout Proposals, _ shared: inout SharedState, _ consensus: inout ConsensusHalf,
+        into output: inout Output
+    ) {
+        for var comparison in exchange(&comparisons, with: []) where shared.isLeader {
+            if comparison.isConclusive(shared, &consensus, into: &output) {
+                Self.compare(comparison.others, with: comparison.own, &proposals, &shared, into: &output)
+            } else {
+                comparisons.append(comparison)
+            }
+        }
+    }
+
+    /// Compares the peers' reports with the leader's own data, and proposes a CORRUPT alarm for each member that has
     /// diverged.
-    static func compare(
-        _ others: [MemberID: KeyspaceHash], with own: KeyspaceHash, _ proposals: inout Proposals,
+    private static func compare(
+        _ others: [MemberID: HashReport], with own: KeyspaceHash, _ proposals: inout Proposals,
         _ shared: inout SharedState, into output: inout Output
     ) {
-        guard shared.isLeader else { return }
-
         // A hash also depends on how far the history has been compacted (MVCC/KeyspaceHash.swift). A healthy member
         // with a different compacted revision has a different hash, so leave it out. A false alarm would stop all
-        // writes.
-        var hashes = others.filter { $0.value.compacted == own.compacted }.mapValues(\.hash)
-        hashes[shared.id] = own.hash
+        // writes. But a member that's still ahead of the leader disagrees with it whatever its hash is.
+        var votes = [shared.id: Vote(hash: own.hash, isAheadOfLeader: false)]
+        for (member, report) in others {
+            let isComparable = report.hash != nil && report.compacted == own.compacted
+            let isAhead = report.isAhead(of: shared.state.store)
+            if isComparable || isAhead { votes[member] = Vote(hash: report.hash, isAheadOfLeader: isAhead) }
+        }
 
         // Let the majority decide which hash is right. The leader gets one vote like everyone else, since it could be
         // the corrupt member itself.
         let count = shared.state.membership.peers.count
-        let suspects = suspects(in: hashes, of: count)
+        let suspects = suspects(in: votes, of: count)
         for member in suspects where !shared.state.alarms.contains(.corrupt, of: member) {
             proposals.queueOwnCommand(AlarmCalls.command(.activate, .corrupt, of: member), &shared)
         }
 
         // If a compaction check found nothing but had to leave a member out, that member may just be behind. Try the
         // previous compaction, going back until everyone is covered or the leader runs out of hashes.
-        if suspects.isEmpty, hashes.count < count, shared.state.store.compactionHashes.contains(own) {
+        if suspects.isEmpty, votes.count < count, shared.state.store.compactionHashes.contains(own) {
             compareCompaction(before: own.revision, shared, into: &output)
         }
     }
 
-    /// Returns the members whose hash differs from the majority's, in a cluster of `count` members. If the hashes
+    /// Returns the members whose vote differs from the majority's, in a cluster of `count` members. If the votes
     /// differ but none has a majority, returns `.none` as the only suspect, which raises an alarm with member ID 0.
-    private static func suspects(in hashes: [MemberID: UInt32], of count: Int) -> [MemberID] {
-        let groups = Dictionary(grouping: hashes.keys) { hashes[$0] }
+    private static func suspects(in votes: [MemberID: Vote], of count: Int) -> [MemberID] {
+        let groups = Dictionary(grouping: votes.keys) { votes[$0] }
         if groups.count == 1 { return [] }
 
         // It takes a majority of the whole cluster to blame a member, not just of those that answered. With three
         // members, the hashes A, A, B point to the third. A, B and no answer show that something is wrong, but not
         // where.
         guard let majority = groups.values.first(where: { $0.count > count / 2 }) else { return [.none] }
-        return hashes.keys.filter { !majority.contains($0) }.sorted()
+        return votes.keys.filter { !majority.contains($0) }.sorted()
     }
 }

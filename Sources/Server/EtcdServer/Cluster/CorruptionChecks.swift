@@ -42,7 +42,7 @@ extension Peers {
             timeout: settings.requestMilliseconds * 1_000_000)
         let hashes = others.compactMap { peer in
             peer.peerURLs.lazy.compactMap { replies[$0.exact] }.first { $0.fields.isFromCluster(of: member) }
-                .flatMap { KeyspaceHash($0.body, at: own.revision) }
+                .flatMap { HashReport(status: 200, body: $0.body, at: own.revision) }
         }
         let comparable = hashes.filter { $0.compacted == own.compacted }
         let different = comparable.count { $0.hash != own.hash }
@@ -74,12 +74,20 @@ extension KeyspaceHash {
 
     /// The body of the request for a hash at the same revision.
     var request: ByteSlice { ByteSlice(utf8: "{\"revision\":\(revision)}") }
+}
 
-    /// Reads `{"header":{"revision":95},"hash":1084519789,"compact_revision":-1}`. Numbers that are 0 are missing.
-    init?(_ body: ByteSlice, at revision: Revision) {
-        guard let json = try? JSONValue(parsing: body.view), json.members != nil else { return nil }
+extension HashReport {
+    /// Parses a peer's response to a request for the hash at `revision`, which is either an error message or JSON like
+    /// `{"header":{"revision":95},"hash":1084519789,"compact_revision":-1}`. Numbers that are 0 are left out.
+    init?(status: Int, body: ByteSlice, at revision: Revision) {
+        if status == 400, body.lossyText.hasPrefix("mvcc: required revision has been compacted") {
+            self.init(hasCompacted: revision)
+            return
+        }
+        guard status == 200, let json = try? JSONValue(parsing: body.view), json.members != nil else { return nil }
+        let hash: UInt32 = json["hash"]?.integer() ?? 0
         self.init(
-            revision: revision, compacted: Revision(rawValue: json["compact_revision"]?.integer() ?? 0),
-            hash: json["hash"]?.integer() ?? 0)
+            hash: hash, compacted: Revision(rawValue: json["compact_revision"]?.integer() ?? 0),
+            revision: Revision(rawValue: json["header"]?["revision"]?.integer() ?? 0))
     }
 }

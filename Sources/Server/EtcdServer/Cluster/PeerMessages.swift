@@ -175,8 +175,8 @@ final class PeerMessages: PeersDelegate {
 
     /// Asks the other members for their server versions, which the leader uses to decide the cluster version.
     func requestVersions() {
-        askOthers("/version", timeout: 5_000) {
-            Self.serverVersion(in: $0)
+        askOthers("/version", timeout: 5_000) { status, body in
+            status == 200 ? Self.serverVersion(in: body) : nil
         } then: { [unowned self] versions in
             server.member.versionsReported(versions, into: &server.output)
         }
@@ -184,10 +184,10 @@ final class PeerMessages: PeersDelegate {
 
     /// Asks the other members for their keyspace hashes at the same revision as ours, to detect corruption.
     func compare(_ own: KeyspaceHash) {
-        askOthers(KeyspaceHash.page, body: own.request, timeout: server.settings.requestMilliseconds) { body in
-            KeyspaceHash(body, at: own.revision)
+        askOthers(KeyspaceHash.page, body: own.request, timeout: server.settings.requestMilliseconds) {
+            HashReport(status: $0, body: $1, at: own.revision)
         } then: { [unowned self] hashes in
-            server.member.hashesReported(hashes, comparedWith: own, into: &server.output)
+            server.member.hashesReported(hashes, comparedWith: own)
         }
     }
 
@@ -197,18 +197,19 @@ final class PeerMessages: PeersDelegate {
     ///
     /// If there are no other members, `done` is never called.
     private func askOthers<Found>(
-        _ target: String, body: ByteSlice? = nil, timeout: UInt64, _ read: @escaping (ByteSlice) -> Found?,
+        _ target: String, body: ByteSlice? = nil, timeout: UInt64, _ read: @escaping (_ status: Int, ByteSlice) -> Found?,
         then done: @escaping ([MemberID: Found]) -> Void
     ) {
         let others = server.member.membership.peers.map(\.id).filter { $0 != server.member.id }
         var found: [MemberID: Found] = [:]
         var outstanding = others.count
+        let cluster = ("x-etcd-cluster-id", "\(server.member.cluster)")
         for id in others {
-            peers.fetch("GET", target, from: id, body: body, timeout: timeout * 1_000_000) { [unowned self] reply in
+            peers.fetch("GET", target, from: id, fields: [cluster], body: body, timeout: timeout * 1_000_000) { [unowned self] reply in
                 // Check the cluster ID too. While one cluster is replacing another, a member of the other cluster may
-                // be answering at this peer URL.
-                if case .reply(200, let fields, let body) = reply, fields.isFromCluster(of: server.member) {
-                    found[id] = read(body)
+                // be answering at this peer URL. Errors don't carry the ID, so we also send ours for the peer to check.
+                if case .reply(let status, let fields, let body) = reply, fields.isFromCluster(of: server.member) {
+                    found[id] = read(status, body)
                 }
                 outstanding -= 1
                 guard outstanding == 0 else { return }

@@ -8,7 +8,9 @@ import MVCC
 import Member
 import MemoryShell
 import Protobuf
+import Raft
 import Testing
+import Work
 
 @Suite("Comparing the data of all members")
 struct CorruptionCheckerTests {
@@ -75,5 +77,85 @@ struct CorruptionCheckerTests {
         group.wait(milliseconds: 1500)
         #expect(leader.responses().last?.hasSuffix("put at 3") == true)
         #expect(group.shells.values.allSatisfy { $0.member.alarms.isEmpty })
+    }
+
+    // MARK: Members that are ahead of the leader
+
+    @Test(
+        "followers with extra revisions or compactions are found, and the majority decides who is wrong",
+        arguments: [(2, nil), (0, 2), (2, 2), (2, 5)] as [(Int, Revision?)], [1, 2])
+    func ahead(extra: (puts: Int, compaction: Revision?), followerCount: Int) throws {
+        var options = TestShell.options
+        options.corruptCheckMilliseconds = 500
+        let (group, leader, _) = try ReadTests.three(options)
+        leader.put("b", "1")
+        leader.put("b", "2")
+        group.wait(milliseconds: 500)
+
+        let changed = group.shells.keys.sorted().filter { group[$0] !== leader }.prefix(followerCount)
+        for id in changed {
+            try writeOffline(to: group[id].disks, puts: extra.puts, compaction: extra.compaction)
+            group.shells[id] = try group[id].crashed(options: options)
+        }
+        group.wait(milliseconds: 1500)
+        let outvoted = followerCount == 1 ? MemberID(rawValue: changed[0]) : leader.member.id
+        #expect(leader.member.alarms == [AlarmMember(memberID: outvoted, alarm: .corrupt)])
+    }
+
+    private func writeOffline(to disks: MemoryDisks, puts: Int, compaction: Revision?) throws {
+        let put = PutRequest(key: "offline").encoded()
+        try disks.change { backend in
+            var store = try Store(restoring: backend, seed: 1)
+            for _ in 0..<puts {
+                _ = try store.put(PutRequest.View(decoding: put.view), in: &backend, hasLease: { _ in false })
+            }
+            guard let compaction else { return }
+            var response = ByteBuffer()
+            let header = HeaderFields(cluster: 1, member: 1, term: 1)
+            try store.compact(at: compaction, in: &backend, header: header, into: &response)
+        }
+    }
+
+    /// Gives the leader its followers' reports for a hash that it computed earlier.
+    private func report(_ own: KeyspaceHash, to leader: TestShell, in group: Group) {
+        var reports: [MemberID: HashReport] = [:]
+        for shell in group.shells.values where shell !== leader {
+            reports[shell.member.id] = shell.member.hashReport(at: own.revision)
+        }
+        leader.member.hashesReported(reports, comparedWith: own)
+    }
+
+    @Test("followers that apply entries faster than their leader raise no alarm")
+    func slowLeader() throws {
+        var options = TestShell.options
+        options.work.expensive = 3
+        let (group, leader, follower) = try ReadTests.three(options)
+        let own = try leader.member.keyspaceHash()
+        leader.holdsJobs = true
+        for _ in 0..<5 { follower.put("b", "1") }
+        group.runUntilIdle()
+        try #require(follower.member.revision > leader.member.revision)
+        report(own, to: leader, in: group)
+        for _ in 0..<5 {
+            leader.shell.finishJob()
+            group.runUntilIdle()
+        }
+        leader.holdsJobs = false
+        group.wait(milliseconds: 500)
+        #expect(follower.member.alarms.isEmpty)
+    }
+
+    @Test("a leader that has been replaced without knowing it proposes no alarm")
+    func staleLeader() throws {
+        var options = TestShell.options
+        options.raft.checkQuorum = false
+        let (group, old, _) = try ReadTests.three(options)
+        group.isolated = [old.member.id.rawValue]
+        try group.elect().put("b", "1")
+        group.runUntilIdle()
+        let last = old.member.lastEntry
+        report(try old.member.keyspaceHash(), to: old, in: group)
+        group.wait(milliseconds: 500)
+        #expect(old.isLeader && old.member.lastEntry == last)
     }
 }

@@ -522,11 +522,11 @@ final class Group {
 
     /// Passes the hashes of the other members to the leader, as the server does over HTTP.
     private func compare(_ own: KeyspaceHash, of shell: TestShell) {
-        var hashes: [MemberID: KeyspaceHash] = [:]
+        var hashes: [MemberID: HashReport] = [:]
         for (id, other) in shells where other !== shell && !isolated.contains(id) {
-            hashes[MemberID(rawValue: id)] = try? other.member.keyspaceHash(at: own.revision)
+            hashes[MemberID(rawValue: id)] = other.member.hashReport(at: own.revision)
         }
-        shell.member.hashesReported(hashes, comparedWith: own, into: &shell.output)
+        shell.member.hashesReported(hashes, comparedWith: own)
     }
 
     private func deliver(_ message: Message, from: UInt64) -> Bool {
