@@ -43,7 +43,7 @@ extension ServingHalf {
     /// Commits the open page batch if it's due or an operation is waiting for it.
     mutating func writePages(_ consensus: ConsensusHalf, into output: inout Output) {
         let (isIssued, wasAwaited) = pages.issueIfDue(&shared, consensus, into: &output)
-        if isIssued { quota.noteFileSize(shared) }
+        if isIssued { quota.checkBatch(&proposals, &shared) }
 
         // If there was nothing to write, the file may already be up to date. No `pagesDurable` call will come in that
         // case, so the waiting operations have to be resumed here.

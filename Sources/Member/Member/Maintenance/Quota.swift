@@ -35,8 +35,8 @@ import RaftMessages
 import StateMachine
 
 struct Quota {
-    /// Whether the database had reached its quota at the last page batch. `check` resets it.
-    private var isExceeded = false
+    /// Whether the open page batch has a write that's subject to the quota.
+    private var hasNewData = false
     /// The earliest time this member can next propose clearing a NOSPACE alarm.
     private var nextClearing: Int64 = 0
 
@@ -117,24 +117,23 @@ struct Quota {
         proposals.queueOwnCommand(AlarmCalls.command(.deactivate, .nospace, of: alarm.memberID), &shared)
     }
 
-    /// Compares the database's size with the quota. Called once per page batch, so that applying a write only has to
-    /// test a flag.
-    mutating func noteFileSize(_ shared: borrowing SharedState) { isExceeded = !Self.hasSpace(for: 0, shared) }
+    /// Call this after a put, transaction or lease grant has been applied.
+    mutating func note(_ command: Command, _ outcome: StateMachine.Outcome) throws(StopReason) {
+        // A rejected write takes no space, and counting it would let a client without write permission raise the alarm.
+        guard !hasNewData, case .applied = outcome else { return }
+        hasNewData = try command.needsSpace()
+    }
 
-    /// Call this after a put or transaction succeeds. Proposes a NOSPACE alarm if it contained a put and this member's
-    /// database was over its quota at the last page batch.
-    mutating func check(after command: Command, _ proposals: inout Proposals, _ shared: inout SharedState)
-        throws(StopReason)
-    {
+    /// Call this after committing a page batch, which is when the file grows. Proposes a NOSPACE alarm if the batch
+    /// added data and the database is now over its quota.
+    mutating func checkBatch(_ proposals: inout Proposals, _ shared: inout SharedState) {
+        // Deletes and compactions never raise the alarm, or it would come back while an operator is freeing up space.
+        guard exchange(&hasNewData, with: false) else { return }
+
         // A write that fit on the member that proposed it may not fit here, since file sizes and quotas can differ.
-        // This member still has to apply it, or its data would diverge from the others'. All it can do is raise the
-        // alarm, which stops later puts on every member at the same log index. (etcd also applies such a write, but
-        // returns an error for it.)
-        guard isExceeded else { return }
-
-        // The next batch sets the flag again if we're still over quota, so we propose at most one alarm per batch.
-        isExceeded = false
-        guard try command.needsSpace(), !shared.state.alarms.contains(.nospace) else { return }
+        // This member still had to apply it, or its data would diverge from the others'. All it can do is raise the
+        // alarm, which stops later puts on every member at the same log index.
+        guard !Self.hasSpace(for: 0, shared), !shared.state.alarms.contains(.nospace) else { return }
         proposals.queueOwnCommand(AlarmCalls.command(.activate, .nospace, of: shared.id), &shared)
     }
 }

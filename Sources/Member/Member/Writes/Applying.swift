@@ -127,14 +127,13 @@ extension ServingHalf {
         snapshots.noteApplied(bytes: entry.data.count)
         output.note(command.kind, outcome)
         switch command.kind {
-        case .put, .txn:
-            // Check the space quota, but only if the write succeeded. A rejected write takes no space, and counting it
-            // would let a client without write permission raise the NOSPACE alarm.
-            if case .applied = outcome { try quota.check(after: command, &proposals, &shared) }
+        case .put, .txn: try quota.note(command, outcome)
         case .deleteRange, .compaction, .leaseCheckpoint: break
         case .alarm: AlarmCalls.reportChange(in: shared.state.alarms, into: &output)
         case let kind where kind.isAuth: break
-        case .leaseGrant, .leaseRevoke: try noteLease(in: command, outcome)
+        case .leaseGrant, .leaseRevoke:
+            try quota.note(command, outcome)
+            try noteLease(in: command, outcome)
         case .memberChange:
             // As in etcd, a membership change takes effect when it's applied. The state machine may have rejected it,
             // so Raft needs to hear the outcome before it changes who counts toward a quorum.

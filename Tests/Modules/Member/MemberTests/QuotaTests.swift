@@ -96,4 +96,25 @@ struct QuotaTests {
         #expect(group[1].responses().first == "#3 put at 2")
         #expect(group.shells.values.allSatisfy { $0.member.alarms == [AlarmMember(memberID: 2, alarm: .nospace)] })
     }
+
+    @Test("the very put that exceeds another member's quota raises the alarm, but a later delete doesn't")
+    func lastPut() throws {
+        var options = TestShell.options
+        options.quotaBytes = 100_000
+        let group = try Group(3)
+        group.shells[2] = try TestShell(MemoryDisks(initialMembers: 3), id: 2, options: options)
+        _ = try group.elect()
+        group.wait(milliseconds: 500)
+        group[1].put("a", String(repeating: "x", count: options.quotaBytes))
+        group.wait(milliseconds: 500)
+        #expect(group[1].responses().contains("#1 put at 2"))
+        #expect(group[1].member.alarms == [AlarmMember(memberID: 2, alarm: .nospace)])
+
+        let delete = RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: "a")))
+        group[1].send(.alarm, AlarmRequest(action: .deactivate, memberID: 2, alarm: .nospace))
+        group[1].send(.txn, TxnRequest(success: [delete]))
+        group.wait(milliseconds: 500)
+        #expect(group[1].responses().last == "#3 txn yes, 1 at 3")
+        #expect(group[1].member.alarms.isEmpty)
+    }
 }
