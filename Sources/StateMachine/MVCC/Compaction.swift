@@ -110,6 +110,9 @@ extension Store {
     /// Whether the compaction is blocked by a long read at a revision before its target (MVCC-G1).
     package var isCompactionWaiting: Bool { keptRevisions.contains { $0.key < compaction.target.rawValue } }
 
+    /// The target of the compaction in progress, if a read is blocking it. `compacted` is higher if another is queued.
+    package var blockedCompaction: Revision? { isCompacting && isCompactionWaiting ? compaction.target : nil }
+
     /// Stops compactions from deleting anything that a read at `revision` needs, until a matching call to `release`.
     package mutating func keep(_ revision: Int64) { keptRevisions[revision, default: 0] += 1 }
 

@@ -78,8 +78,8 @@ struct SlicedReads {
     private var queue = FairQueue<UInt64, RequestID>()
     /// The total memory that reads are holding between slices.
     private(set) var heldBytes = 0
-    /// When reads started blocking a compaction, or nil if they aren't blocking one.
-    private var compactionBlockedSince: Int64?
+    /// The compaction that reads are blocking, if any, and when it started waiting.
+    private var blockedCompaction: (target: Revision, since: Int64)?
     /// When to next look for timeouts. There can be thousands of reads, so we only scan them once per tick.
     private var nextCheck = Int64.min
 
@@ -226,8 +226,8 @@ struct SlicedReads {
     /// Aborts reads that have exceeded one of the timeouts in the file header.
     private mutating func endSlowReads(_ shared: inout SharedState, into output: inout Output) {
         // Track how long reads have been blocking a compaction. The timer resets as soon as it's unblocked.
-        let isCompactionBlocked = shared.state.store.isCompacting && shared.state.store.isCompactionWaiting
-        compactionBlockedSince = isCompactionBlocked ? compactionBlockedSince ?? shared.now : nil
+        let target = shared.state.store.blockedCompaction
+        if target != blockedCompaction?.target { blockedCompaction = target.map { ($0, shared.now) } }
         guard !all.isEmpty, shared.now >= nextCheck else { return }
         nextCheck = shared.now + shared.options.tickMilliseconds
 
@@ -249,9 +249,8 @@ struct SlicedReads {
         if paused > 10 * timeout { return .timeout }
 
         // The stricter timeouts only apply if this read is blocking a compaction, by needing a revision older than the
-        // compaction's target.
-        guard let since = compactionBlockedSince, let history = read.operation.history,
-            history.oldest < shared.state.store.compacted
+        // compaction's target. A later compaction that's still queued doesn't count.
+        guard let (target, since) = blockedCompaction, let history = read.operation.history, history.oldest < target
         else { return nil }
 
         // A paused RangeStream gets one request timeout, counted from when it paused or when the compaction started

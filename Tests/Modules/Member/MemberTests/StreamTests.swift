@@ -73,8 +73,9 @@ struct StreamTests {
         #expect(!isCompacting && shell.errors[request] == .compacted)
     }
 
-    @Test("a compaction that waits for one stream does not end another one, which reads at a later revision")
-    func laterStream() throws {
+    @Test("a compaction that waits for one stream does not end another one, which reads at a later revision",
+        arguments: [false, true])
+    func laterStream(isAnotherCompactionQueued: Bool) throws {
         let (shell, earlier) = try streaming()
         shell.runUntilIdle()
         shell.put("k1", "new")
@@ -83,7 +84,14 @@ struct StreamTests {
         shell.runUntilIdle()
         shell.send(.compact, CompactionRequest(revision: shell.member.revision))
         shell.runUntilIdle()
-        shell.wait(milliseconds: 8000)
+        shell.wait(milliseconds: 6000)
+        if isAnotherCompactionQueued {
+            shell.member.continueStream(later)
+            shell.put("k1", "newer")
+            shell.send(.compact, CompactionRequest(revision: shell.member.revision.next))
+            shell.runUntilIdle()
+        }
+        shell.wait(milliseconds: 2000)
         shell.runUntilIdle()
         #expect(shell.errors[earlier] == .compacted && shell.errors[later] == nil)
     }
