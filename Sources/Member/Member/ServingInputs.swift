@@ -90,7 +90,7 @@ extension Member {
         let deadline = now + options.requestMilliseconds
         do throws(WireError) {
             beginLeaseCall(
-                try LeaseCall(method, message, of: client, from: credentials, until: deadline), into: &output)
+                try LeaseCall(method, message, of: client, from: credentials, during: now..<deadline), into: &output)
         } catch { output.effects.append(.malformed(client.id, error)) }
     }
 

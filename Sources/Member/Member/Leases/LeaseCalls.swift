@@ -71,7 +71,8 @@ struct LeaseCall {
     var credentials: Credentials?
     /// Where a keepalive's permission check resumes. The user may write all of the lease's keys before this one.
     var nextKey = ByteSlice()
-    /// When the call times out.
+    /// When the call arrived, and when it times out.
+    let waitingSince: Int64
     fileprivate var deadline: Int64
     /// Whether this is a keepalive that arrived in time, so its lease mustn't expire while it waits (Member-L3).
     var blocksExpiry = false
@@ -81,7 +82,7 @@ struct LeaseCall {
     fileprivate(set) var response: LeaderResponse?
 
     init(
-        _ method: Member.Method, _ message: ByteView, of client: Call, from credentials: Credentials, until time: Int64
+        _ method: Member.Method, _ message: ByteView, of client: Call, from credentials: Credentials, during time: Range<Int64>
     )
         throws(WireError)
     {
@@ -102,7 +103,8 @@ struct LeaseCall {
         self.client = client
         self.credentials = credentials
         isForwarded = credentials.isServer
-        deadline = time
+        waitingSince = time.lowerBound
+        deadline = time.upperBound
     }
 
     /// Whether the call's auth token claims to come from a login entry after `index`. Logins go through the Raft log,
@@ -261,11 +263,16 @@ extension Member {
 
     // MARK: Forwarding from a follower
 
+    private static let connectionDelay =
+        "it cannot open more connections to the leader. Make sure the open-file limit (`ulimit -Hn`) is at least "
+        + "10400 on every member, or use longer TTLs"
+
     /// Forwards queued calls to the leader for as long as there are free connections.
     mutating func forwardLeaseCalls(into output: inout Output) {
         lessor.queue.follow(leader)
         for _ in 0..<options.work.turn {
             guard let call = lessor.queue.takeForLeader(at: now) else { return }
+            if lessor.queue.lacksConnections { warnIfDelayed(call, because: Self.connectionDelay, into: &output) }
 
             // While the call waited for a connection, it may have timed out, or this member may have lost its leader or
             // been elected itself. Send it back through `serveLeaseCall`, which handles all three.

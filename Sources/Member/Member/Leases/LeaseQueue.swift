@@ -129,6 +129,8 @@ struct LeaseQueue {
     }
 
     var hasDueCalls: Bool { !due.isEmpty }
+    /// Whether keepalives are using every connection to the leader that this member may open.
+    var lacksConnections: Bool { forRenewals.inFlight.count >= max(forRenewals.limit, maxRenewalConnections) }
     var isEmpty: Bool {
         calls.count == 0 && due.isEmpty && blocked.isEmpty && forRenewals.waiting.isEmpty && forOthers.waiting.isEmpty
     }

@@ -74,6 +74,8 @@ struct Lessor {
     var expiry: LeaseExpiry
     /// Limits the total work spent on lease calls in the current turn (one event loop iteration).
     var budget: Budget
+    /// The earliest time for another warning about delayed keepalives.
+    fileprivate var nextWarning = Int64.min
 
     init(_ shared: borrowing SharedState) {
         queue = LeaseQueue(shared.options)
@@ -85,6 +87,9 @@ struct Lessor {
 }
 
 extension Member {
+    private static let jobDelay =
+        "their permissions cannot be checked during an expensive write. Split up large writes, or use longer TTLs"
+
     /// The current lease state or, during a background job, the copy taken before the job started.
     var appliedLeases: AppliedLeases { appliedLeasesBeforeJob ?? AppliedLeases(serving.shared) }
 
@@ -140,6 +145,17 @@ extension Member {
         return work
     }
 
+    /// Warns, at most once a minute, if a follower has held on to a keepalive for over a second. The leader doesn't
+    /// know that it's waiting, so the lease may expire.
+    mutating func warnIfDelayed(_ call: LeaseCall, because reason: @autoclosure () -> String, into output: inout Output)
+    {
+        guard call.kind == .keepAlive, !isLeader, now - call.waitingSince > 1000, now >= lessor.nextWarning else {
+            return
+        }
+        lessor.nextWarning = now + 60_000
+        output.warn("lease renewals are delayed on this follower, so leases may expire: \(reason())")
+    }
+
     /// Tells the lessor about newly applied grants and revocations, and about committed revocations yet to be applied.
     private mutating func noteLeaseEntries(_ state: AppliedLeases) {
         while let change = servingIfAvailable?.leaseChanges.popFirst() { lessor.expiry.note(change, at: now) }
@@ -151,6 +167,7 @@ extension Member {
         lessor.budget.spend()
         do throws(APIError) {
             if case .waits(let wait) = try serveLeaseCall(&call, state, into: &output) {
+                if case .job = wait { warnIfDelayed(call, because: Self.jobDelay, into: &output) }
                 lessor.queue.add(call, waitingFor: wait)
             }
         } catch { call.client.reject(error, trace, into: &output) }

@@ -100,10 +100,9 @@ struct SignedTokens: Sendable {
         else { return .invalid }
 
         // Check the expiration ("exp") and not-before ("nbf") times against this member's wall clock. Both are
-        // optional, but must be numbers if present. We round the clock down, so a token stays valid through the whole
-        // second in which it expires. (etcd 3.6 rejects it from the start of that second.)
+        // optional, but must be numbers if present. A token is no longer valid in the second that "exp" names.
         let now = Double(SystemClock.wallNanoseconds / 1_000_000_000)
-        if claims["exp"] != nil, Self.number(claims["exp"]).map({ now > $0 }) ?? true { return .invalid }
+        if claims["exp"] != nil, Self.number(claims["exp"]).map({ now >= $0 }) ?? true { return .invalid }
         if claims["nbf"] != nil, Self.number(claims["nbf"]).map({ now < $0 }) ?? true { return .invalid }
         return .signed(ByteSlice(utf8: user), revision: UInt64(exactly: revision.rounded(.down)) ?? 0)
     }

@@ -163,6 +163,16 @@ struct LeasesInJobsTests {
         #expect(leader.member.leaseIDs == [1])
     }
 
+    @Test("a follower warns once that it can't check a renewal's permissions during a long job")
+    func uncheckedAtFollower() throws {
+        let alice = try logIn()
+        try beginJob(at: follower)
+        #expect(try renew(at: follower, as: alice) == nil)
+        #expect(!follower.responses().contains { $0.contains("leases may expire") })
+        group.wait(milliseconds: 2_000)
+        #expect(follower.responses().count { $0.contains("leases may expire: their permissions") } == 1)
+    }
+
     @Test("a renewal with an invented token does not keep a lease alive")
     func inventedToken() throws {
         _ = try logIn()

@@ -103,6 +103,22 @@ struct SlowNetworkTests {
         #expect(follower.responses().count == 7 && leader.member.revision == 9)
     }
 
+    @Test("a follower warns if it has too few connections for its renewals", arguments: [43, 512])
+    func fewConnections(limit: Int) throws {
+        var options = TestShell.options
+        options.renewalConnections = limit
+        options.raft.electionTicks = 30
+        let (_, _, follower) = try ReadTests.three(options)
+        for _ in 0..<400 { follower.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1)) }
+        for _ in 0..<10 {
+            follower.wait(milliseconds: 200)
+            for (request, _, _) in exchange(&follower.leaseForwards, with: []) {
+                follower.member.receivedLeaseResponse(request, status: 404, body: ByteSlice(), into: &follower.output)
+            }
+        }
+        #expect(follower.responses().count { $0.contains("open-file limit") } == (limit == 43 ? 1 : 0))
+    }
+
     @Test("a leader keeps the entries after a snapshot for its follower, up to a bound", arguments: [false, true])
     func catchingUp(exceedsBound: Bool) throws {
         var options = TestShell.options
