@@ -9,7 +9,7 @@
 //     the whole snapshot     the .snap files were deleted or never written,       the database's members, if its
 //                            or the leader sent a snapshot without data           storage version is 3.6 or later
 //
-// SHOWN BY  test_backup_and_restore.py, test_missing_snapshots.py
+// SHOWN BY  test_restored_clusters.py, test_missing_snapshots.py
 
 package import Backend
 package import BoltFile

@@ -2,6 +2,9 @@
 
 etcdctl_output.txt compares what clients see. Here the servers use each other's files and tokens.
 """
+import base64
+import hmac
+import json
 import os
 import subprocess
 import time
@@ -298,3 +301,22 @@ def test_a_server_does_not_start_with_wrong_keys(keys, kind, method, private, pu
     """It exits although the private key would be enough to sign and verify. With an empty secret, every client could sign tokens."""
     server = Server(kind, flags=[f"--auth-token=jwt,sign-method={method},priv-key={keys}/{private},pub-key={keys}/{public}"])
     assert server.spawn().process.wait(PATIENCE) > 0
+
+
+@pytest.mark.etcd
+@pytest.mark.parametrize("kind", ["real", "ours"])
+def test_a_signed_token_is_invalid_in_the_second_in_which_it_expires(keys, kind):
+    server = create(kind, FAST_LOGINS, f"--auth-token=jwt,sign-method=HS256,priv-key={keys}/HS.key,ttl=1h")
+    header, claims, _ = log_in(server, "alice", "new").split(".")
+
+    def encode(data):
+        return base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+    def token(seconds):
+        changed = json.loads(base64.urlsafe_b64decode(claims + "==")) | {"exp": int(time.time()) + seconds}
+        text = f"{header}.{encode(json.dumps(changed).encode())}"
+        return f"{text}.{encode(hmac.digest(Path(keys, 'HS.key').read_bytes(), text.encode(), 'sha256'))}"
+
+    succeed(server, *READ, token(600))
+    with server.channel() as channel:
+        assert send(channel, *READ, token(0)) == INVALID

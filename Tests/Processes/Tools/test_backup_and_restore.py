@@ -3,6 +3,8 @@
     ours --+                +-- our etcdutl ----+          +-- ours      The keys, their hash and the revision
            +-- saved file --+                   +-- data --+             must be the same everywhere.
     real --+                +-- real etcdutl ---+          +-- real
+
+Cluster/test_restored_clusters.py mixes the tools and servers within one cluster.
 """
 import os
 import shutil
@@ -13,8 +15,6 @@ from pathlib import Path
 import grpc
 import pytest
 
-from harness.api import pb
-from harness.members import STEADY, Cluster
 from harness.servers import CHECKOUT, Server, work_directory
 from harness.storage.snapshots import TOOLS, Printed, ask, check_start, filled, folder, must, refusal, run, saved, state_of
 
@@ -55,18 +55,6 @@ def test_without_a_data_dir_a_restore_creates_name_dot_etcd_and_never_overwrites
     assert run("ours", "snapshot", "restore", backup.path)[0] != 0
     assert sorted(os.listdir(work_directory())) == ["a.etcd", "default.etcd"]
     check_start(Server("ours", f"{work_directory()}/default.etcd"), backup.state)
-
-
-def test_members_that_different_tools_have_restored_form_a_cluster(backup):
-    cluster = Cluster(["ours", "real", "ours"], STEADY)
-    for member, tool in zip(cluster.members, ["real", "ours", "ours"]):
-        os.rmdir(member.directory)
-        must(tool, "snapshot", "restore", backup.path, f"--data-dir={member.directory}", f"--name={member.name}",
-             f"--initial-advertise-peer-urls={member.peer_url}", member.initial[0])
-    cluster.start().ask("Put", pb.PutRequest(key=b"after"))
-    for member in cluster.members:
-        ask(member, "Range", key=b"after")  # It waits until this member has the write.
-    assert len({state_of(member) for member in cluster.members}) == 1
 
 
 def test_a_restore_with_a_higher_revision_hides_the_older_ones(backup_of_etcd):

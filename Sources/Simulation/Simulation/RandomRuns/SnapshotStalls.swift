@@ -26,7 +26,8 @@ extension Cluster {
             member[keyPath: isStalled] = false
 
             // The writer now works through its backlog. Sometimes we crash the member in the middle of that.
-            if member.isUp, random.once(in: 3) { crashWhileWriting(member.id, after: random.roll(1...8)) }
+            let mayCrash = member.isUp && onSnapshot != nil
+            if mayCrash, random.once(in: 3) { crashWhileWriting(member.id, after: random.roll(1...8)) }
             turn(member) { _, _ in }
         }
     }

@@ -413,6 +413,7 @@ final class Group {
     var isolated: Set<UInt64> = []
     /// The server version of each member.
     var versions: [UInt64: String] = [:]
+    var answersVersionRequests = true
     /// Messages of this type are held back until the test delivers them.
     var holding: MessageType?
     var held: [Message] = []
@@ -438,7 +439,7 @@ final class Group {
                 let messages = shell.outbox
                 shell.outbox = []
                 for message in messages { isBusy = deliver(message, from: id) || isBusy }
-                if shell.wantsVersions {
+                if shell.wantsVersions, answersVersionRequests {
                     isBusy = true
                     reportVersions(to: shell)
                 }

@@ -125,4 +125,14 @@ struct VersionTests {
             #expect(learners == [MemberID(rawValue: 2)], "with the limit \(limit)")
         }
     }
+
+    @Test("a member that never learns a cluster version says why it isn't serving clients")
+    func missingVersion() throws {
+        let group = try Group(3)
+        group.answersVersionRequests = false
+        let leader = try group.elect()
+        let follower = try #require(group.shells.values.first { $0 !== leader })
+        group.wait(milliseconds: 16_000)
+        #expect(follower.responses().count { $0.hasPrefix("warning: not serving clients") } == 1)
+    }
 }

@@ -23,19 +23,18 @@ import Testing
         let seed = first.store.seed
         let keys = (0..<800).map { collidingKey($0, seed: seed) }
         try #require(Set(keys.map { $0.view.fingerprint(seed: seed) }).count == 1)
-        for key in keys { try first.put(key, key) }
+        for key in keys { try first.put(PutRequest(key: key, value: key)) }
         try first.commit()
 
         let fixture = try first.restarted()
         for key in keys {
             #expect(try fixture.range(RangeRequest(key: key)).kvs.map(\.value) == [key])
-            try fixture.delete(key)
+            try fixture.delete(DeleteRangeRequest(key: key))
         }
         try fixture.put("other", "1")
-        try fixture.compact(fixture.store.revision)
-        while fixture.store.isCompacting { try fixture.compactionStep() }
+        try fixture.compact(fixture.store.revision.rawValue)
         #expect(fixture.store.keyCount == 1)
-        try fixture.put(keys[799], "again")
+        try fixture.put(PutRequest(key: keys[799]))
         #expect(try fixture.range(RangeRequest(key: keys[799])).kvs.map(\.version) == [1])
     }
 }

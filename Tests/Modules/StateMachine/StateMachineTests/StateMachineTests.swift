@@ -36,7 +36,7 @@ struct StateMachineTests {
         static func open(_ image: StableBytes, _ length: Int) throws -> StateMachine {
             let backend = try Backend(try BoltFile(simulated: image, fileLength: length))
             let members = Membership(clusterID: 1, ownID: 1)
-            return try StateMachine(restoring: backend, membership: members, seed: 1, trace: .off)
+            return try StateMachine(restoring: backend, membership: members, seeds: .fixed, trace: .off)
         }
 
         func commit() throws {

@@ -72,7 +72,7 @@ extension Client {
         let file = try DatabaseFile.open("/backup", on: disk, reserving: 0).get()
         defer { withExtendedLifetime(file) {} }
         let members = Membership(clusterID: ClusterID(rawValue: 1), ownID: .none)
-        let state = try StateMachine(restoring: file.backend(), membership: members, seed: 1, trace: .off)
+        let state = try StateMachine(restoring: file.backend(), membership: members, seeds: .fixed, trace: .off)
         history.check(state, of: "a backup")
     }
 }

@@ -1,0 +1,79 @@
+"""test_restored_clusters.py: a restored cluster works whichever tool restores each member, whichever server runs it, and whoever leads.
+
+With ETCD_RELEASES (see test_newer_etcd.py), Go etcd is 3.7 instead of Debian's 3.5.
+"""
+import json
+import os
+import urllib.request
+
+import pytest
+
+from harness.api import pb
+from harness.members import PATIENCE, Cluster, retry, wait_for
+from harness.servers import PROGRAMS, RELEASES, Server
+from harness.storage.snapshots import ask, must, save, state_of
+
+pytestmark = pytest.mark.etcd_tools
+GO, VERSION = ("3.7", "3.7") if RELEASES else ("real", "3.5")
+#: A member with this flag won't be the first to start an election.
+FOLLOWER = "--election-timeout=50000"
+
+
+def backup_of(kind):
+    """Saves a snapshot whose last revision changed several keys."""
+    server = Server(kind).start()
+    ask(server, "Txn", success=[pb.RequestOp(request_put=pb.PutRequest(key=key)) for key in (b"a", b"b", b"c")])
+    backup = save(server)
+    server.kill()
+    return backup
+
+
+def restored(backup, servers, tools, leader):
+    """A cluster that hasn't started yet, and in which the member at the index `leader` will be elected."""
+    cluster = Cluster(servers, ["--initial-election-tick-advance=false"])
+    for index, (member, tool) in enumerate(zip(cluster.members, tools)):
+        os.rmdir(member.directory)
+        must(PROGRAMS[tool] + "utl", "snapshot", "restore", backup.path, f"--data-dir={member.directory}", f"--name={member.name}",
+             f"--initial-advertise-peer-urls={member.peer_url}", member.initial[0], "--bump-revision=1000", "--mark-compacted")
+        member.flags = [] if index == leader else [FOLLOWER]
+    return cluster
+
+
+def versions_of(member):
+    with urllib.request.urlopen(f"http://{member.address}/version", timeout=PATIENCE) as reply:
+        versions = json.load(reply)
+    return versions["etcdserver"][:3], versions["etcdcluster"][:3]
+
+
+def check_agreement(cluster, version):
+    for member in cluster.running:
+        retry(lambda: member.ask("Put", pb.PutRequest(key=b"after")), f"a put through {member.name}")
+        wait_for(lambda: versions_of(member) == (version, version), f"{member.name} to report version {version}")
+    wait_for(lambda: len({state_of(member) for member in cluster.running}) == 1, "equal hashes")
+
+
+@pytest.mark.parametrize("leader", range(4), ids=["ours-by-our-tool", "ours-by-go-tool", "go-by-our-tool", "go-by-go-tool"])
+def test_every_combination_of_tool_server_and_leader_agrees(leader):
+    cluster = restored(backup_of(GO), ["ours", "ours", GO, GO], ["ours", GO, "ours", GO], leader).start()
+    assert cluster.leader() is cluster.members[leader]
+    check_agreement(cluster, VERSION)
+
+
+def test_our_server_replaces_a_member_of_a_restored_go_cluster_and_joins_it():
+    cluster = restored(backup_of(GO), [GO] * 3, [GO] * 3, leader=0)
+    cluster.flags.append("--strict-reconfig-check=false")
+    cluster.start().members[1].become("ours").wait_until_ready(PATIENCE)
+    joined = cluster.add("ours")
+    check_agreement(cluster, VERSION)
+
+    # A new cluster would fall back to version 3.0 while a member is down.
+    cluster.members[2].kill()
+    cluster.move_leader(joined)
+    check_agreement(cluster, VERSION)
+
+
+@pytest.mark.parametrize("leader", [0, 1], ids=["on-the-leader", "on-a-follower"])
+def test_one_lower_cluster_version_lowers_a_restored_cluster(leader):
+    cluster = restored(backup_of("ours"), ["ours"] * 3, ["ours"] * 3, leader)
+    cluster.members[0].version = "3.5"
+    check_agreement(cluster.start(), "3.5")
