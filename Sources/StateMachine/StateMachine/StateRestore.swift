@@ -125,7 +125,8 @@ extension StateMachine {
 
     /// Loads the leases and reattaches their keys.
     private static func leases(
-        of store: borrowing Store, in backend: borrowing Backend, _ options: Leases.Options, seed: UInt64, _ trace: Tracer
+        of store: borrowing Store, in backend: borrowing Backend, _ options: Leases.Options, seed: UInt64,
+        _ trace: Tracer
     ) throws(StopReason) -> Leases {
         let stored = try onDatabase { () throws(BoltError) in
             try Leases(restoring: backend, options, seed: seed, trace: trace)

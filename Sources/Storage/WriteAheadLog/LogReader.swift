@@ -107,7 +107,7 @@ package enum LogReader {
     /// Whether the Raft log still hadn't reached a snapshot when a later segment began.
     ///
     /// A follower that crashes while accepting a snapshot restarts with its old log, and may then catch up entry by
-    /// entry. Its commit index eventually passes the leftover record, but `read` would look for it in the wrong segment.
+    /// entry. Its commit index eventually passes the leftover record, but `read` would look in the wrong segment.
     private static func wasAbandoned(
         _ snapshot: LogPosition, recordedIn segment: SegmentName, of segments: [SegmentName]
     ) -> Bool {

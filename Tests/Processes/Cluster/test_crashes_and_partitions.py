@@ -195,7 +195,7 @@ def test_a_suspended_leader_that_wakes_up_without_a_network_does_not_renew_a_rev
     assert retry(lambda: sleeper.ask("LeaseKeepAlive", renewal), "a renewal").TTL == 600
 
     sleeper.pause()
-    cluster.network.isolate(sleeper)
+    cluster.network.isolate(sleeper, cluster.running)
     cluster.ask("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), already="etcdserver: requested lease not found")
     time.sleep(1)  # A leader may trust its last confirmation for one election timeout.
     sleeper.resume()

@@ -50,6 +50,24 @@ def test_damage_is_found_at_the_start_and_later_and_stops_all_writes_until_its_r
     assert retry(lambda: [alarms(leader)], "a list of alarms") == [[]]
 
 
+@pytest.mark.parametrize("kind", ["ours", pytest.param("newest", marks=pytest.mark.releases)])
+@pytest.mark.parametrize("compacted", [4, 100], ids=["hash-is-not-comparable", "revision-is-compacted"])
+def test_a_follower_that_has_compacted_more_than_its_leader_raises_the_alarm(kind, compacted):
+    cluster = Cluster(["ours", "ours", kind])
+    leader, other, ahead = cluster.members
+    leader.flags = ["--corrupt-check-time=200ms"]
+    other.flags = ahead.flags = ["--election-timeout=50000", "--initial-election-tick-advance=false"]
+    identity = cluster.start().identity(ahead)
+    for _ in range(5):
+        cluster.ask("Put", pb.PutRequest(key=b"key"))
+    ahead.ask("Compact", pb.CompactionRequest(revision=3, physical=True), timeout=PATIENCE)
+    ahead.stop()
+    assert not cluster.ask("Alarm").alarms
+    ahead.edit_database(b"CompactRev" + (3).to_bytes(8), b"CompactRev" + compacted.to_bytes(8))
+    ahead.spawn()
+    assert wait_for(lambda: alarms(leader), "an alarm") == [(identity, CORRUPT)]
+
+
 def alarms(member):
     return [(alarm.memberID, alarm.alarm) for alarm in member.ask("Alarm").alarms]
 

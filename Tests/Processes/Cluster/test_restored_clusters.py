@@ -1,6 +1,7 @@
 """test_restored_clusters.py: a restored cluster works whichever tool restores each member, whichever server runs it, and whoever leads.
 
-With ETCD_RELEASES (see test_newer_etcd.py), Go etcd is 3.7 instead of Debian's 3.5.
+With ETCD_RELEASES (see test_newer_etcd.py), Go etcd is 3.7 instead of Debian's 3.5. Only 3.6 and later keep the backup's version without
+announcing it, so in CI it's VersionTests that covers such a leader.
 """
 import json
 import os
@@ -69,6 +70,16 @@ def test_our_server_replaces_a_member_of_a_restored_go_cluster_and_joins_it():
     # A new cluster would fall back to version 3.0 while a member is down.
     cluster.members[2].kill()
     cluster.move_leader(joined)
+    check_agreement(cluster, VERSION)
+
+
+@pytest.mark.parametrize("leader", [0, 1], ids=["ours", "go"])
+def test_a_restored_cluster_serves_before_its_last_member_has_started(leader):
+    cluster = restored(backup_of(GO), ["ours", GO, GO], ["ours", GO, GO], leader)
+    last = cluster.members.pop()
+    for member in cluster.start().members:
+        retry(lambda: member.ask("Put", pb.PutRequest(key=b"early")), f"a put through {member.name}")
+    cluster.members.append(last.start())
     check_agreement(cluster, VERSION)
 
 

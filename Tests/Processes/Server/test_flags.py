@@ -52,7 +52,6 @@ ELSEWHERE = {
     **dict.fromkeys(["wal-file-bytes", "trace-thin-idle"],
                     ("Tests/Processes/Tools/test_playground.py", "def test_an_idle_cluster_takes_little_space")),
     "auto-compaction-mode": ("Tests/Modules/Member/MemberTests/AutoCompactionTests.swift", ".revisions("),
-    "snapshot-catchup-bytes": ("Tests/Processes/Server/test_flags_of_clusters.py", "--snapshot-catchup-bytes="),
     "snapshot-catchup-entries": ("Tests/Modules/Member/MemberTests/LimitTests.swift", "keptEntries"),
     **dict.fromkeys(["enable-fault-injection", "unsafe-remote-fault-injection"],
                     ("Tests/Processes/Cluster/test_fault_injection.py", "--enable-fault-injection")),

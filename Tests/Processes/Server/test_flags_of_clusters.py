@@ -1,4 +1,4 @@
-"""test_flags_of_clusters.py: the flags for elections, TLS between members and discovery have their effects.
+"""test_flags_of_clusters.py: the flags for elections, catching up, TLS between members and discovery have their effects.
 
 Each docstring names the flags that its test shows. test_flags.py reads them, to find flags without a test. Most of these tests
 wait for a timeout, so their servers run at the same time.
@@ -18,7 +18,7 @@ import pytest
 
 from harness.api import pb
 from harness.clients.flags import is_accepted, read_frames, request
-from harness.members import Cluster, wait_for
+from harness.members import STEADY, Cluster, wait_for
 from harness.servers import Server, certificates, free_ports
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
@@ -258,3 +258,17 @@ def test_a_member_pings_a_silent_service_and_then_leaves_it(silent_service):
     assert (6, 0) in [each[:2] for each in frames if each] and None in frames
     # By default, the first ping is due after 10 seconds, and its response after 6 more.
     assert 13 < seconds < 18.5
+
+
+# ---- Catching up ------------------------------------------------------------------------------------------
+
+@pytest.mark.parametrize("limit", [100_000, 10_000_000])
+def test_a_follower_that_missed_more_than_the_leader_may_keep_gets_a_snapshot(limit):
+    """--snapshot-catchup-bytes"""
+    cluster = Cluster(["ours"] * 3, [f"--snapshot-catchup-bytes={limit}", *STEADY]).start()
+    follower = cluster.followers()[0]
+    follower.kill()
+    for _ in range(10):
+        cluster.ask("Put", pb.PutRequest(key=b"key", value=bytes(100_000)))
+    cluster.ask("Hash")  # This waits until the entries are in the database file.
+    assert ("receiving database snapshot" in follower.start().tail(1000)) == (limit == 100_000)

@@ -117,7 +117,7 @@ def test_a_leaders_snapshot_without_data_needs_a_matching_database_from_3_6_on(v
     cluster = Cluster(["ours"] * 3, [f"--cluster-version={version}"], network=Network()).start()
     sender, other, follower = cluster.members
     voters = [cluster.identity(member) for member in cluster.members]
-    cluster.network.isolate(follower)
+    cluster.network.isolate(follower, [sender, other])
     retry(lambda: sender.ask("Put", pb.PutRequest(key=b"missed"), timeout=2), "a put")
     other.kill()
     status = ask(sender, "Status")

@@ -82,7 +82,8 @@ struct LeaseCall {
     fileprivate(set) var response: LeaderResponse?
 
     init(
-        _ method: Member.Method, _ message: ByteView, of client: Call, from credentials: Credentials, during time: Range<Int64>
+        _ method: Member.Method, _ message: ByteView, of client: Call, from credentials: Credentials,
+        during time: Range<Int64>
     )
         throws(WireError)
     {

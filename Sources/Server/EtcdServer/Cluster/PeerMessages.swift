@@ -197,7 +197,8 @@ final class PeerMessages: PeersDelegate {
     ///
     /// If there are no other members, `done` is never called.
     private func askOthers<Found>(
-        _ target: String, body: ByteSlice? = nil, timeout: UInt64, _ read: @escaping (_ status: Int, ByteSlice) -> Found?,
+        _ target: String, body: ByteSlice? = nil, timeout: UInt64,
+        _ read: @escaping (_ status: Int, ByteSlice) -> Found?,
         then done: @escaping ([MemberID: Found]) -> Void
     ) {
         let others = server.member.membership.peers.map(\.id).filter { $0 != server.member.id }
@@ -205,7 +206,8 @@ final class PeerMessages: PeersDelegate {
         var outstanding = others.count
         let cluster = ("x-etcd-cluster-id", "\(server.member.cluster)")
         for id in others {
-            peers.fetch("GET", target, from: id, fields: [cluster], body: body, timeout: timeout * 1_000_000) { [unowned self] reply in
+            peers.fetch("GET", target, from: id, fields: [cluster], body: body, timeout: timeout * 1_000_000) {
+                [unowned self] reply in
                 // Check the cluster ID too. While one cluster is replacing another, a member of the other cluster may
                 // be answering at this peer URL. Errors don't carry the ID, so we also send ours for the peer to check.
                 if case .reply(let status, let fields, let body) = reply, fields.isFromCluster(of: server.member) {

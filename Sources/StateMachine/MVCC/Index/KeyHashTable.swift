@@ -41,7 +41,7 @@ struct KeyHashTable: ~Copyable {
     /// For each table, how many leading bits its hashes share (its local depth) and how many slots are in use.
     private var tables: [(bits: Int, taken: Int)]
     /// The keys whose table is full and can't be split any further. It stays empty unless someone who knows the seed
-    /// picks colliding keys, which is possible with the offline tools' fixed seed. Swift hashes these with its own secret.
+    /// picks colliding keys, which is possible with the offline tools' fixed seed. A dictionary has its own.
     private var overflow: [ByteSlice: UInt32] = [:]
     let seed: UInt64
 

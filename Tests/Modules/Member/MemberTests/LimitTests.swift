@@ -406,6 +406,7 @@ struct PlumbingTests {
         let hashes = group.shells.values.map { $0.responses()[0].split(separator: " ").dropFirst().joined() }
         #expect(Set(hashes).count == 1)
         #expect(follower.member.membership.list == leader.member.membership.list)
-        #expect(follower.member.state.store.seed == follower.member.options.hashSeeds.keys, "the member keeps its own seed")
+        #expect(
+            follower.member.state.store.seed == follower.member.options.hashSeeds.keys, "the member keeps its own seed")
     }
 }

@@ -73,7 +73,8 @@ struct StreamTests {
         #expect(!isCompacting && shell.errors[request] == .compacted)
     }
 
-    @Test("a compaction that waits for one stream does not end another one, which reads at a later revision",
+    @Test(
+        "a compaction that waits for one stream does not end another one, which reads at a later revision",
         arguments: [false, true])
     func laterStream(isAnotherCompactionQueued: Bool) throws {
         let (shell, earlier) = try streaming()

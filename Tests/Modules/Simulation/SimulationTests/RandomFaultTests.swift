@@ -76,7 +76,7 @@ struct RandomFaultTests {
 
     @Test(
         "a deliberate bug in the shell is found, with the rule that it violates", .needsOptimizer,
-        // Random runs need about a thousand seeds for these two. ReopenedDatabaseTests and SnapshotStallTests find them.
+        // Random runs rarely hit these two. ReopenedDatabaseTests and SnapshotStallTests find them.
         arguments: SimulatedMember.Flaws.all.indices.filter {
             SimulatedMember.Flaws.all[$0].flaw.isDisjoint(with: [.reopensDatabaseUnsynced, .commitsSnapshotLast])
         })
