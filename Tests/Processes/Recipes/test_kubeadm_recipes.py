@@ -42,6 +42,14 @@ def test_kubeadm_etcdctl_and_restore(node):
     node.run("cp1", "sed -i '/--initial-cluster=/ s/$/,cp2=x/' /etc/kubernetes/stopped/etcd.yaml")
     node.refuses("kubeadm-restore", 2, saying="STOP: CLUSTER")
     node.run("cp1", "sed -i s/,cp2=x// /etc/kubernetes/stopped/etcd.yaml")
+
+    # The restored data would be ignored, or belong to another member.
+    node.run("cp1", "cp /etc/kubernetes/stopped/etcd.yaml ~")
+    for flag in "--data-dir", "--name":
+        node.run("cp1", f"sed '/{flag}=/ s/$/-other/' ~/etcd.yaml > /etc/kubernetes/stopped/etcd.yaml")
+        node.refuses("kubeadm-restore", 2, saying=flag)
+    node.run("cp1", "mv ~/etcd.yaml /etc/kubernetes/stopped/")
+    node.refuses("kubeadm-etcdctl", 2)
     node.follow("kubeadm-restore", blocks=slice(3, None))
 
     seen = max(create(name) for name in ("a", "b", "c"))
@@ -53,6 +61,12 @@ def test_kubeadm_etcdctl_and_restore(node):
 
 
 def test_kubeadm_certificates(node):
+    # With an external CA, kubeadm has no key to sign with.
+    node.run("cp1", "mv /etc/kubernetes/pki/ca.key ~")
+    for block in range(3):
+        node.refuses("kubeadm-certificates", block)
+    node.run("cp1", "mv ~/ca.key /etc/kubernetes/pki/")
+
     node.run("cp1", EXPIRE)
     node.follow("kubeadm-certificates")
     node.refuses("kubeadm-certificates", 0, "Roll back", saying="will expire")

@@ -70,10 +70,10 @@ def test_upgrade(machines):
 def test_a_member_moves_from_a_dynamic_user_to_our_unit_and_can_load_its_key_as_a_credential():
     cluster = SystemdCluster(VARIANTS["as_written"], BUILT).install()
     cluster.run("n1", """sed -i s/^User=etcd/DynamicUser=yes/ /etc/systemd/system/etcd.service
-        systemctl daemon-reload; systemctl restart etcd; test -L /var/lib/etcd; ! prepare_directories""")
+        systemctl daemon-reload; systemctl restart etcd; test -L /var/lib/etcd; ! check_setup""")
     cluster.run("n1", "systemctl stop etcd; chown -R nobody: /var/lib/private/etcd")  # the owner of the files that a dynamic user creates
     cluster.run("n1", """chown -R etcd: /var/lib/private/etcd; sed -i s/^DynamicUser=yes/User=etcd/ /etc/systemd/system/etcd.service
-        systemctl daemon-reload; systemctl start etcd; prepare_directories""")
+        systemctl daemon-reload; systemctl start etcd; check_setup""")
 
     cluster.run("n2", """chown root $PKI/member.key; sed -i "s#$PKI/member.key#/run/credentials/etcd.service/server.key#" $CONFIG
         echo -e "[Service]\\nLoadCredential=server.key:$PKI/member.key" | systemctl edit --stdin etcd; systemctl restart etcd""")

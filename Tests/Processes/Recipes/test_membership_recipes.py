@@ -13,7 +13,7 @@ def test_new_cluster_and_diagnostics(cluster):
     cluster.run("n1", "configure snapshot-count 10000; systemctl restart etcd")
     cluster.refuses("new-cluster", 0)
     cluster.refuses("new-cluster", 0, "Roll back")
-    cluster.refuses("README", 2, "Set up your shell", edits={"(set -eu": "(set -eu; STATE=/wrong/member"})
+    cluster.refuses("README", 2, "Set up your shell", edits={"(set -eu": "(set -eu; DATA=/wrong"})
     cluster.check_data()
 
     cluster.stop_client(forget=True)
