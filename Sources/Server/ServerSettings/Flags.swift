@@ -350,7 +350,9 @@ enum FlagTable {
         Flag(
             "host-whitelist", .list(\.allowedHosts), "*",
             "Comma-separated host names that HTTP clients without TLS may use for this server (*: all)."),
-        Flag("cors", .list(\.cors), "*", "Comma-separated origins that may send cross-origin requests (*: all)."),
+        Flag(
+            "cors", .list(\.cors), "*",
+            "Comma-separated origins whose pages may read responses and open WebSockets (*: all)."),
         Flag("peer-cert-file", .string(\.peerTLS.certificate), "", "The certificate for connections between members."),
         Flag("peer-key-file", .string(\.peerTLS.key), "", "The private key for --peer-cert-file."),
         Flag(

@@ -24,11 +24,16 @@ extension Cluster {
         member[keyPath: isStalled] = true
         plan(after: random.roll(4 * settings.tickTime)) { [unowned self] in
             member[keyPath: isStalled] = false
-
-            // The writer now works through its backlog. Sometimes we crash the member in the middle of that.
-            let mayCrash = member.isUp && onSnapshot != nil
-            if mayCrash, random.once(in: 3) { crashWhileWriting(member.id, after: random.roll(1...8)) }
-            turn(member) { _, _ in }
+            if member.isUp, onSnapshot != nil { resumeWriter(of: member) }
         }
+    }
+
+    /// Lets a writer start on its backlog, and may crash the member in the middle of that.
+    private func resumeWriter(of member: SimulatedMember) {
+        if random.once(in: 4) { crashWhileWriting(member.id, after: random.roll(1...8)) }
+        turn(member) { _, _ in }
+
+        // The WAL's backlog has now been written but not fsynced, so a power failure can tear it.
+        if member.needsSync, random.once(in: 2) { crash(member.id, random.pick([.inOrder, .anySectors])) }
     }
 }

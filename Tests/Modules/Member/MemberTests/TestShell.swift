@@ -99,7 +99,13 @@ final class TestShell {
         options.raft.seed = id
         options.hashSeeds = HashSeeds { id }
         shell = try MemoryShell(
-            disks, id: MemberID(rawValue: id), options: options, limits: limits, requestSeed: seed, trace: trace)
+            disks, id: MemberID(rawValue: id), options: options, limits: limits, requestSeed: seed, trace: trace
+        ) { members in
+            guard disks.snapshot.metadata.index > .zero else { return }
+            members = try Member.checkedMembership(
+                of: Metadata(nodeID: members.ownID, clusterID: members.clusterID), disks.snapshot,
+                disks.persistentState.entries, disks.openDatabase(), version: options.version)
+        }
         member.start(into: &output)
         execute()
     }

@@ -126,13 +126,50 @@ struct VersionTests {
         }
     }
 
-    @Test("a member that never learns a cluster version says why it isn't serving clients")
-    func missingVersion() throws {
+    // MARK: Restored clusters
+
+    /// Three members restored from a 3.7 backup, whose leader never announces a version, like Go etcd 3.7.
+    private func restoredGroup(lastMemberAt version: ClusterVersion? = nil) throws -> Group {
         let group = try Group(3)
         group.answersVersionRequests = false
-        let leader = try group.elect()
-        let follower = try #require(group.shells.values.first { $0 !== leader })
-        group.wait(milliseconds: 16_000)
-        #expect(follower.responses().count { $0.hasPrefix("warning: not serving clients") } == 1)
+        for id: UInt64 in 1...3 {
+            let disks = MemoryDisks(initialMembers: 3)
+            var members = Membership(clusterID: TestShell.cluster, ownID: MemberID(rawValue: id)).after(disks.entries)
+            disks.snapshot.data = members.snapshotData
+            disks.snapshot.metadata = SnapshotMetadata(confState: members.confState, index: 3, term: 1)
+            try disks.change { backend in
+                try members.replaceMembers(in: &backend)
+                try Membership.setVersionOfNewCluster(.v3_7, in: &backend)
+                backend.setApplied(3, term: 1)
+            }
+            var options = TestShell.options
+            options.version = id == 3 ? version : nil
+            group.shells[id] = try TestShell(disks, id: id, options: options)
+            group.versions[id] = group[id].member.versions.announced.text
+        }
+        return group
+    }
+
+    @Test("restored members serve at the backup's version, and keep it while one is down")
+    func inheritedVersion() throws {
+        let group = try restoredGroup()
+        group.isolated = [3]
+        _ = try group.elect()
+        group.wait(milliseconds: 500)
+        #expect(group[1].responses() == ["ready"] && group[2].responses() == ["ready"])
+        group.answersVersionRequests = true
+        group.wait(milliseconds: 500)
+        #expect(group[1].member.membership.version == .v3_7)
+    }
+
+    @Test("a restored member with a lower --cluster-version says why it's waiting, until the leader lowers the version")
+    func lowerVersion() throws {
+        let group = try restoredGroup(lastMemberAt: .v3_6)
+        group.wait(milliseconds: 18_000)
+        #expect(group[3].responses().map { $0.hasPrefix("warning: not serving clients") } == [true])
+        group.answersVersionRequests = true
+        group.wait(milliseconds: 500)
+        #expect(group[3].responses().contains("ready"))
+        #expect(group.shells.values.allSatisfy { $0.member.versions.announced.version == .v3_6 })
     }
 }
