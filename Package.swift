@@ -184,7 +184,7 @@ let system: [Target] = [
     .target(name: "Crypt", dependencies: ["Bytes", "CCrypt"], path: "Sources/System/Crypt"),
     .target(name: "Ciphers", dependencies: ["Bytes", "CCiphers"], path: "Sources/System/Ciphers"),
     .target(
-        name: "EventLoop", dependencies: ["Bytes", "CResolver", "CUV", "Containers", "Work"],
+        name: "EventLoop", dependencies: ["Bytes", "CResolver", "CUV", "Containers", "Files", "Work"],
         path: "Sources/System/EventLoop"),
     .target(
         name: "HTTP2Session", dependencies: ["Bytes", "CNGHTTP2"], path: "Sources/System/HTTP2Session"),

@@ -34,37 +34,46 @@ extension Certificate {
     }
 }
 
-/// The checks that are waiting for DNS.
-final class CertificateNameChecks {
-    /// Connections from the same host with the same names share a check. Otherwise, a peer that keeps reconnecting
-    /// during a DNS outage would queue lookups faster than they time out.
-    private var waiting: [[ByteSlice]: [(String?) -> Void]] = [:]
+/// Asks DNS whether one of a certificate's names belongs to a client's address.
+final class CertificateNameCheck {
+    private let problem: String
+    private var pendingLookups: Int
+    /// Nil once the result has been reported.
+    private var done: ((String?) -> Void)?
+
+    private init(of names: [String], for host: String, lookups: Int, done: @escaping (String?) -> Void) {
+        problem = "tls: \"\(host)\" does not match any of DNSNames \(names)"
+        pendingLookups = lookups
+        self.done = done
+    }
 
     /// Calls `done` with the reason to reject the client, or with nil. It's called at once if no lookup is needed.
-    func check(
+    static func run(
         _ certificate: Certificate, from address: SocketAddress, on loop: EventLoop, done: @escaping (String?) -> Void
     ) {
         let names = certificate.dnsNames
         guard let host = address.host, !names.isEmpty, !certificate.isValid(forHost: host) else { return done(nil) }
-        let key = ([host] + names).map(\.exact)
-        waiting[key, default: []].append(done)
-        guard waiting[key]?.count == 1 else { return }
-        loop.offloadWait {
-            Self.lookUp(names, expecting: address)
-        } then: { [self] isMatch in
-            let problem = isMatch ? nil : "tls: \"\(host)\" does not match any of DNSNames \(names)"
-            for done in waiting.removeValue(forKey: key) ?? [] { done(problem) }
+        let plainNames = names.filter { !$0.hasPrefix("*.") }
+        let check = CertificateNameCheck(of: names, for: host, lookups: plainNames.count + 1, done: done)
+
+        // Members often share a certificate that lists all of them. We run the lookups in parallel and accept the first
+        // match, so a healthy member doesn't have to wait for a dead one's name to time out.
+        for name in plainNames {
+            loop.resolve(.tcp(host: name, port: 0)) { result in
+                let found = (try? result.get()) ?? []
+                check.finishLookup(isMatch: found.contains { $0.host == host })
+            }
+        }
+        loop.lookUp("name of \(host)", address.lookUpName) { own in
+            guard let own else { return check.finishLookup(isMatch: false) }
+            check.finishLookup(isMatch: names.contains { name($0, covers: own) })
         }
     }
 
-    /// Whether one of the names belongs to the address. Blocks the thread.
-    private static func lookUp(_ names: [String], expecting address: SocketAddress) -> Bool {
-        for name in names where !name.hasPrefix("*.") {
-            let found = (try? Endpoint.tcp(host: name, port: 0).resolve()) ?? []
-            if found.contains(where: { $0.host == address.host }) { return true }
-        }
-        guard let own = address.lookUpName() else { return false }
-        return names.contains { name($0, covers: own) }
+    private func finishLookup(isMatch: Bool) {
+        pendingLookups -= 1
+        guard isMatch || pendingLookups == 0, let done = done.take() else { return }
+        done(isMatch ? nil : problem)
     }
 
     private static func name(_ name: String, covers host: String) -> Bool {

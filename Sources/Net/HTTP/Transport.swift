@@ -97,7 +97,7 @@ package final class Transport {
     /// Nil unless the transport is connecting.
     private var dialer: Dialer?
     /// Set if a client's certificate must match its address, which can require DNS lookups after the handshake.
-    var nameChecks: CertificateNameChecks?
+    var checksNames = false
 
     package init(
         accepted socket: Socket, session: TLSSession?, scratch: TransportScratch, handler: any TransportHandler
@@ -240,9 +240,9 @@ package final class Transport {
     /// Opens the connection once the names in the client's certificate have been checked, if that's required. Reading
     /// stays paused until then, and `plaintext`, which arrived with the handshake, is held back.
     private func checkNames(before plaintext: ByteSlice) {
-        guard let nameChecks, let certificate = session?.peerCertificate else { return becomeOpen(plaintext) }
+        guard checksNames, let certificate = session?.peerCertificate else { return becomeOpen(plaintext) }
         stage = .checkingNames
-        nameChecks.check(certificate, from: socket.peer, on: loop) { [weak self] problem in
+        CertificateNameCheck.run(certificate, from: socket.peer, on: loop) { [weak self] problem in
             guard let self, stage == .checkingNames else { return }
             guard let problem else { return becomeOpen(plaintext) }
             reached(.handshakeFailed, "TLS handshake: \(problem); closed")

@@ -60,7 +60,7 @@ package enum Endpoint: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// Looks up the host name, which may block for seconds. Call it at startup or inside `EventLoop.offload`.
+    /// Looks up the host name, which may block for seconds. On a running loop, use `EventLoop.resolve`.
     package func resolve() throws(SystemError) -> [SocketAddress] {
         if let numericAddress { return [numericAddress] }
         guard case .tcp(let host, let port) = self else { return [] }

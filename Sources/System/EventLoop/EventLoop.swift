@@ -71,8 +71,8 @@ package final class EventLoop {
     var leftOut = LeftOut()
     var stopwatch = TurnStopwatch()
     /// Offloaded work that's restricted to part of the thread pool (Offload.swift).
-    var waits = LimitedWork(threads: 2)
     var conversions = LimitedWork(threads: 1)
+    var lookups = Lookups()
     /// Whether the idle handle is active, so that the loop does not wait.
     private var skipsWait = false
     private var isStopping = false
@@ -165,6 +165,7 @@ package final class EventLoop {
         while unsafe uv_run(uv, UV_RUN_DEFAULT) != 0 {}
         participants.removeAll()
         dirtySockets.removeAll()
+        lookups = Lookups()
         leftOut = LeftOut()
         stopwatch = TurnStopwatch()
         deadlines = nil

@@ -1,14 +1,14 @@
 // Offload.swift: runs slow functions on other threads.
 //
-// Hashing a password takes fifty milliseconds, an RSA signature takes one, and looking up a host name may take seconds.
-// On the event loop, all clients would have to wait for them. `offload` runs such a function on one of libuv's four
-// threads, and passes its result to a function on the loop.
+// Hashing a password takes fifty milliseconds, and an RSA signature takes one. On the event loop, all clients would
+// have to wait for them. `offload` runs such a function on one of libuv's four threads, and passes its result to a
+// function on the loop.
 //
-// SOME WORK GETS ONLY SOME THREADS. Looking up a host name can take many seconds, and converting the message of a
-// client a tenth of a second. If they used all threads, TLS handshakes, logins and snapshots would wait. Lookups
-// therefore get at most two threads and conversions one, which leaves at least one for everything else.
+// Converting a client's message to or from JSON can take a tenth of a second. If conversions used all the threads, TLS
+// handshakes, logins and snapshots would wait, so only one runs at a time. DNS lookups can block for far longer, and
+// don't use this pool at all.
 //
-// READ NEXT  SystemError.swift
+// READ NEXT  Lookups.swift
 
 internal import Bytes
 internal import CUV
@@ -44,29 +44,19 @@ extension EventLoop {
         precondition(status == 0, "libuv could not start work on another thread: \(SystemError.text(status))")
     }
 
-    /// Like `offload`, for work that waits for the network, such as looking up a host name.
-    package func offloadWait<Result: Sendable>(
-        _ work: @escaping @Sendable () -> Result, then done: @escaping (Result) -> Void
-    ) { offload(\.waits, of: ObjectIdentifier(self), work, then: done) }
-
     /// Like `offload`, for converting the message of a client. The connections take turns.
     package func offloadConversion<Result: Sendable>(
         of connection: AnyObject, _ work: @escaping @Sendable () -> Result, then done: @escaping (Result) -> Void
-    ) { offload(\.conversions, of: ObjectIdentifier(connection), work, then: done) }
-
-    private func offload<Result: Sendable>(
-        _ kind: ReferenceWritableKeyPath<EventLoop, LimitedWork>, of owner: ObjectIdentifier,
-        _ work: @escaping @Sendable () -> Result, then done: @escaping (Result) -> Void
     ) {
         let begin = { [unowned self] in
             offload(work) { [unowned self] result in
-                self[keyPath: kind].inProgress -= 1
-                self[keyPath: kind].next()?()
+                conversions.inProgress -= 1
+                conversions.next()?()
                 done(result)
             }
         }
-        self[keyPath: kind].waiting.append(begin, of: owner)
-        self[keyPath: kind].next()?()
+        conversions.waiting.append(begin, of: ObjectIdentifier(connection))
+        conversions.next()?()
     }
 }
 

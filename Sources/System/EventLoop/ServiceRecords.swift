@@ -20,7 +20,7 @@ package struct ServiceRecord: Hashable, Sendable {
     package let port: UInt16
     package let target: String
 
-    /// Uses the resolver of the system, which may block for seconds. Call it at startup or inside `EventLoop.offload`.
+    /// Uses the resolver of the system, which may block for seconds. Call it at startup or inside `EventLoop.lookUp`.
     /// The records are sorted, because DNS returns them in a different order each time.
     package static func lookUp(_ name: String) throws(SystemError) -> [ServiceRecord] {
         var text = [CChar](repeating: 0, count: 16 * 1024)

@@ -33,6 +33,22 @@ package final class WorkerThread: Sendable {
 
     /// The system shows the first 15 bytes of the name in `top -H` and in debuggers.
     package init(named name: String, _ body: @escaping @Sendable () -> Void) {
+        // A member cannot work without its threads, so stop with a message for the operator.
+        guard let thread = Self.start(name, body) else {
+            preconditionFailure(
+                "the system could not create the thread \(name). Raise the limit on threads (ulimit -u)")
+        }
+        self.thread = thread
+    }
+
+    /// Starts a thread that the process can do without, and never joins. Returns false if the system refuses.
+    package static func detach(named name: String, _ body: @escaping @Sendable () -> Void) -> Bool {
+        guard let thread = start(name, body) else { return false }
+        pthread_detach(thread)
+        return true
+    }
+
+    private static func start(_ name: String, _ body: @escaping @Sendable () -> Void) -> pthread_t? {
         var created = pthread_t()
         let work = unsafe Unmanaged.passRetained(Work(body))
         // SAFETY: `work` was retained once, and the new thread releases it once.
@@ -43,13 +59,14 @@ package final class WorkerThread: Sendable {
                 unsafe Unmanaged<Work>.fromOpaque(context).takeRetainedValue().body()
                 return nil
             }, work.toOpaque())
-        // A member cannot work without its threads, so stop with a message for the operator.
-        precondition(
-            failure == 0,
-            "the system could not create the thread \(name) (error \(failure)). Raise the limit on threads (ulimit -u)")
+        guard failure == 0 else {
+            // SAFETY: there's no thread that could release it.
+            unsafe work.release()
+            return nil
+        }
         // SAFETY: the name is copied during the call.
         unsafe files_name_thread(created, String(name.prefix(15)))
-        thread = created
+        return created
     }
 
     // If `join` was not called, the thread continues, and the system frees its resources when it ends.

@@ -15,7 +15,8 @@ from pathlib import Path
 import grpc
 import pytest
 
-from harness.api import pb
+from harness.api import METHODS, pb
+from harness.clients.flags import is_accepted
 from harness.faults.network import MBIT, Network
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
 from harness.servers import IS_LONG, at_end, certificates, work_directory
@@ -26,12 +27,13 @@ pytestmark = pytest.mark.own_network
 
 
 class NameServer(threading.Thread):
-    """Serves the A records in `addresses`. While `answering` is clear, queries wait."""
+    """Serves the A records in `addresses`. While `answering` is clear, queries wait. Those for `hanging` names are dropped."""
 
     def __init__(self):
         super().__init__(daemon=True)
         self.addresses, self.answering = {}, threading.Event()
         self.answering.set()
+        self.hanging, self.dropped = set(), set()
         self.socket = socket.socket(type=socket.SOCK_DGRAM)
         self.socket.bind(("127.0.0.1", 53))
 
@@ -39,7 +41,8 @@ class NameServer(threading.Thread):
         while True:
             query, client = self.socket.recvfrom(512)
             self.answering.wait()
-            self.socket.sendto(self.answer(query), client)
+            if answer := self.answer(query):
+                self.socket.sendto(answer, client)
 
     def answer(self, query):
         """RFC 1035, section 4.1 describes the format."""
@@ -47,7 +50,11 @@ class NameServer(threading.Thread):
         while length := query[end]:
             labels.append(query[end + 1:end + 1 + length].decode())
             end += 1 + length
-        known, wants_ipv4 = self.addresses.get(".".join(labels), []), query[end + 1:end + 3] == b"\0\1"
+        name = ".".join(labels)
+        if name in self.hanging:
+            self.dropped.add(name)
+            return None
+        known, wants_ipv4 = self.addresses.get(name, []), query[end + 1:end + 3] == b"\0\1"
         records = [struct.pack("!HHHIH4s", 0xC00C, 1, 1, 0, 4, socket.inet_aton(address)) for address in known if wants_ipv4]
         no_error, no_such_name = 0x8580, 0x8583
         return query[:2] + struct.pack("!HHH4x", no_error if known else no_such_name, 1, len(records)) + query[12:end + 5] + b"".join(records)
@@ -56,7 +63,7 @@ class NameServer(threading.Thread):
 @pytest.fixture
 def dns():
     configuration = Path(work_directory(), "resolv.conf")
-    configuration.write_text("nameserver 127.0.0.1\noptions timeout:30\n")
+    configuration.write_text("nameserver 127.0.0.1\noptions timeout:30 attempts:5\n")
     subprocess.run(["mount", "--bind", configuration, "/etc/resolv.conf"], check=True)
     server = NameServer()
     server.start()
@@ -105,6 +112,38 @@ def test_a_silent_name_server_does_not_lock_out_tls_clients(dns):
     wait_for(lambda: follower.ask("Put", put(0)), "the follower to rejoin")
     # Unlike a put, this is always forwarded on a connection that the follower has opened.
     wait_for(lambda: follower.ask("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease)).TTL > 0, "the leader to accept the follower's certificate")
+
+
+def test_leases_are_renewed_at_a_follower_while_the_names_of_dead_members_hang(dns):
+    """Renewals that arrive together need new connections to the leader, and so a lookup of its name."""
+    cluster = NamedCluster(dns, "127.0.0.1", size=5).start()
+    follower, _, *dead = cluster.followers()
+    leases = [cluster.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=3600)).ID for _ in range(40)]
+    for member in dead:
+        dns.hanging.add(member.peer_host)
+        member.kill()
+    wait_for(lambda: dns.dropped == dns.hanging, "lookups of the dead members")
+    # Give every survivor time to redial.
+    time.sleep(0.5)
+
+    requests = (pb.LeaseKeepAliveRequest(ID=lease).SerializeToString() for lease in leases)
+    with follower.channel() as channel:
+        replies = channel.stream_stream(METHODS["LeaseKeepAlive"].path)(requests, timeout=PATIENCE)
+        assert [pb.LeaseKeepAliveResponse.FromString(reply).TTL for reply in replies] == [3600] * len(leases)
+
+
+def test_a_peer_is_accepted_while_other_names_in_its_certificate_hang(dns):
+    dns.hanging = {f"dead{number}.test" for number in range(10)}
+    dns.addresses["healthy.test"] = ["127.0.0.1"]
+    names = ",".join(f"DNS:{name}" for name in [*dns.hanging, "healthy.test"])
+    pem, private_key = f"{work_directory()}/shared.pem", f"{work_directory()}/shared.key"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=peer",
+                    "-addext", f"subjectAltName={names}", "-out", pem, "-keyout", private_key], check=True)
+    flags = [f"--peer-cert-file={pem}", f"--peer-key-file={private_key}", f"--peer-trusted-ca-file={pem}", "--peer-client-cert-auth"]
+    member, = Cluster(["ours"], flags, peer_scheme="https").start().members
+    assert is_accepted(member.peer_port, pem, private_key)
+    # Shutdown mustn't wait for the lookups either.
+    member.stop()
 
 
 @pytest.mark.parametrize("first_address", ["refuses", "drops"])

@@ -31,17 +31,6 @@ package enum HTTPReply {
     case failed(String)
 }
 
-extension EventLoop {
-    /// Looks up the addresses of an endpoint on another thread. Calls `done` on the loop's thread.
-    package func resolve(_ endpoint: Endpoint, done: @escaping (Result<[SocketAddress], SystemError>) -> Void) {
-        let lookUp: @Sendable () -> Result<[SocketAddress], SystemError> = {
-            Result { () throws(SystemError) in try endpoint.resolve() }
-        }
-        // Only a name needs the network.
-        if endpoint.numericAddress == nil { offloadWait(lookUp, then: done) } else { offload(lookUp, then: done) }
-    }
-}
-
 extension Endpoint {
     /// The host name that the server's certificate must contain.
     package var host: String {
@@ -60,9 +49,6 @@ package final class HTTPClient {
     private let serverName: String?
     private let scratch = TransportScratch()
     private var pool: [HTTP1ClientConnection] = []
-    /// The callers that need a new connection, while the host's name is looked up. They share one lookup. Without a
-    /// response from the DNS server, it takes many seconds, and several would delay the lookups of other names.
-    private var waiting: [(Result<HTTP1ClientConnection, SystemError>) -> Void] = []
     private var isClosed = false
     /// In nanoseconds, including the TLS handshake.
     package var connectTimeout: UInt64 = 5_000_000_000
@@ -93,18 +79,9 @@ package final class HTTPClient {
         while !fresh, let kept = pool.popLast() {
             if kept.isReusable { return ready(.success(kept)) }
         }
-        waiting.append(ready)
-        guard waiting.count == 1 else { return }
         loop.resolve(endpoint) { [weak self] result in
             guard let self else { return }
-            let callers = waiting
-            waiting = []
-            for ready in callers {
-                switch result {
-                case .failure(let error): ready(.failure(error))
-                case .success(let found): ready(connect(to: found))
-                }
-            }
+            ready(result.flatMap(connect))
         }
     }
 

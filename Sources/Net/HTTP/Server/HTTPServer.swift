@@ -46,7 +46,6 @@ package final class HTTPServer {
     /// How often each connection checks its time limits, in nanoseconds: a quarter of the shortest limit, but at
     /// least 20 ms and at most 5 s.
     let checkInterval: UInt64
-    private let nameChecks = CertificateNameChecks()
     private var listeners: [Listener] = []
     private var connections: [ObjectIdentifier: ServerConnection] = [:]
     /// How many connections each host has. Clients on a Unix socket have no host.
@@ -105,7 +104,7 @@ package final class HTTPServer {
             }
         }
         let connection = ServerConnection(socket, session: session, server: self)
-        if checksAddresses { connection.transport.nameChecks = nameChecks }
+        connection.transport.checksNames = checksAddresses
         connections[ObjectIdentifier(connection)] = connection
         countsByHost[connection.account.peer.host, default: 0] += 1
         counters.open = connections.count

@@ -297,28 +297,24 @@ internal import Testing
         loop.close()
     }
 
-    @Test("work that waits for the network leaves a thread for other work")
-    func waits() {
+    @Test("hanging lookups delay neither other lookups, the thread pool nor closing, and equal ones share a thread")
+    func lookups() {
         let loop = EventLoop()
-        var order: [String] = []
-        func end(_ name: String) {
-            order.append(name)
-            if order.count == 5 { loop.stop() }
-        }
-        for _ in 0..<4 {
-            loop.offloadWait {
-                _ = usleep(300_000)
-            } then: {
-                end("wait")
+        let nameServers = (0..<20).map { _ in BinarySemaphore() }
+        for (number, nameServer) in nameServers.enumerated() {
+            loop.lookUp("dead \(number)") {
+                nameServer.wait(upTo: 60_000_000_000)
+            } then: { _ in
+                Issue.record("something waited for a hanging lookup")
             }
         }
-        loop.offload {
-        } then: {
-            end("work")
-        }
+        var answers: [Int?] = []
+        for number in 1...3 { loop.lookUp("healthy", { number }, then: { answers.append($0) }) }
+        loop.lookUp("healthy", { 4 }, then: { _ in loop.offload({}, then: { loop.stop() }) })
         loop.run()
-        #expect(order == ["work", "wait", "wait", "wait", "wait"])
         loop.close()
+        #expect(answers == [1, 1, 1])
+        for nameServer in nameServers { nameServer.signal() }
     }
 }
 
