@@ -55,7 +55,7 @@ package enum Endpoint: Hashable, Sendable, CustomStringConvertible {
     package var numericAddress: SocketAddress? {
         switch self {
         case .unix(let path): SocketAddress(unixPath: path)
-        case .tcp("", let port): SocketAddress(v6: "::", port: port) ?? SocketAddress(v4: "0.0.0.0", port: port)!
+        case .tcp("", let port): SocketAddress(v6: "::", port: port)
         case .tcp(let host, let port): SocketAddress(v4: host, port: port) ?? SocketAddress(v6: host, port: port)
         }
     }

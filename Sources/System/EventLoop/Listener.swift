@@ -2,6 +2,9 @@
 //
 // Accepted connections stay on the loop of their listener.
 //
+// WILDCARDS. As in Go, `0.0.0.0` and `::` both mean every address of the host, whether IPv4 or IPv6. The same flags
+// therefore work on IPv4-only, IPv6-only and dual-stack networks.
+//
 // TOO MANY CONNECTIONS. If the process has no file descriptor left, it cannot accept a waiting connection, and a simple
 // loop would try again and again. libuv keeps a spare descriptor, with which it accepts such connections and closes
 // them. HTTPLimits.swift limits the number of connections, so that this does not happen.
@@ -57,9 +60,10 @@ package final class Listener: HandleOwner {
             unsafe unlink(path)
             status = unsafe uv_pipe_bind(handle.assumingMemoryBound(to: uv_pipe_t.self), path)
         } else {
-            status = unsafe sharesPort ? Self.share(handle.assumingMemoryBound(to: uv_tcp_t.self), address) : 0
+            let local = Self.addressToBind(for: address)
+            status = unsafe sharesPort ? Self.share(handle.assumingMemoryBound(to: uv_tcp_t.self), local) : 0
             if status == 0 {
-                status = unsafe address.withSockaddr {
+                status = unsafe local.withSockaddr {
                     unsafe uv_tcp_bind(handle.assumingMemoryBound(to: uv_tcp_t.self), $0, 0)
                 }
             }
@@ -85,6 +89,21 @@ package final class Listener: HandleOwner {
             unsafe uv_tcp_getsockname(handle.assumingMemoryBound(to: uv_tcp_t.self), address, &length)
         }
         if let bound { self.address = bound }
+    }
+
+    /// Replaces a wildcard with the widest one that this host supports. A socket bound to `::` accepts IPv4 too,
+    /// because libuv turns off IPV6_V6ONLY.
+    private static func addressToBind(for address: SocketAddress) -> SocketAddress {
+        guard address.host == "0.0.0.0" || address.host == "::" else { return address }
+        return Endpoint.tcp(host: hasIPv6 ? "::" : "0.0.0.0", port: address.port).numericAddress ?? address
+    }
+
+    /// False if the kernel was built or booted without IPv6, or a sandbox forbids it.
+    private static var hasIPv6: Bool {
+        let probe = socket(AF_INET6, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        guard probe >= 0 else { return false }
+        Glibc.close(probe)
+        return true
     }
 
     /// Gives the handle a socket with the option SO_REUSEPORT, which must be set before the socket is bound.
