@@ -41,6 +41,9 @@ package struct ClientSettings: Sendable {
     package var repeatsCalls = true
     /// Whether to open another connection to a member if the calls in progress use all streams that it allows.
     package var addsConnections = false
+    /// The flow-control window. It's large so that latency doesn't slow down backups and large responses, which costs
+    /// no memory as long as each message is handled when it arrives.
+    package var windowBytes: Int32 = 32 << 20
     /// Whether calls that need a token at the same time wait for one login. Each login costs a member a password hash.
     package var sharesLogins = false
     /// The largest request and the largest reply. The members limit the size of requests, but not that of replies.
@@ -122,6 +125,7 @@ extension ClientSettings {
         // A member that restarts is back within a second, so do not wait much longer than that.
         options.backoff = Backoff(base: 50_000_000, factor: 2, limit: 1_000_000_000)
         (options.maxSendBytes, options.maxReceiveBytes) = (maxRequestBytes, maxReplyBytes)
+        options.windowBytes = windowBytes
         options.serverName = serverName
         options.addsConnections = addsConnections
         return options

@@ -60,6 +60,7 @@ final class ProxiedWatchCall: GRPCCallHandler {
         do throws(WireError) { requests.append(try WatchRequest(decoding: ByteSlice(copying: message))) } catch {
             return call.finish(GRPCStatus(malformed: error))
         }
+        call.queuedBytes += MemoryLayout<WatchRequest>.stride + message.count
         takeRequests()
     }
 
@@ -77,6 +78,7 @@ final class ProxiedWatchCall: GRPCCallHandler {
             }
         }
         guard !call.isEnded else { return }
+        if requests.isEmpty { call.queuedBytes = 0 }
         if !requests.isEmpty { call.holdsMessages = true } else if call.holdsMessages { call.releaseMessages() }
     }
 

@@ -226,6 +226,7 @@ private struct ProxyStart {
         pings.serverInterval = interval > 0 ? interval : nil
         if timeout > 0 { pings.serverTimeout = timeout }
         limits.pings = pings
+        limits.widenWindow(forRequestsOf: limit("max-send-bytes"))
         let streams = limit("max-concurrent-streams")
         if streams < Int32.max { limits.concurrentStreams = UInt32(streams) }
         // Some files remain for the connections to the members.

@@ -30,6 +30,8 @@ internal import Work
 final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
     /// While more than this waits for the client, no further replies are read.
     private static let holdAboveBytes = threshold(1 << 20, atLeast: 1)
+    /// How much the member may still send after that.
+    private static let windowBytes: Int32 = 1 << 20
     /// The most that a call with many replies holds: those bytes, its window at the member, and two more replies.
     private static let streamBytes = 4 << 20
     private static let maxAttempts = 10
@@ -140,7 +142,7 @@ final class RelayedCall: GRPCCallHandler, GRPCClientHandler {
         attemptedAt = proxy.loop.now
         let timeLeft = call.deadline.map { max($0, attemptedAt + GRPCProxy.shortestCall) - attemptedAt }
         let fields = Caller(call).fields + (call.requiresLeader ? [("hasleader", "true")] : [])
-        if hasManyReplies { ownChannel = proxy.client.channel.duplicate() }
+        if hasManyReplies { ownChannel = proxy.client.channel.duplicate(windowBytes: Self.windowBytes) }
         let attempt = (ownChannel ?? proxy.client.channel).call(
             schema.path, metadata: HeaderList(fields), timeout: timeLeft, handler: self)
         guard !attempt.isEnded else { return }

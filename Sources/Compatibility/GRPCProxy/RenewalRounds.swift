@@ -104,7 +104,8 @@ final class ProxiedKeepAliveCall: GRPCCallHandler {
     fileprivate let call: GRPCServerCall
     fileprivate let caller: Caller
     private let rounds: RenewalRounds
-    private var unanswered = 0
+    /// Each of these takes about 100 bytes in its round's table.
+    private var unanswered = 0 { didSet { call.queuedBytes = 100 * unanswered } }
     private var isHalfClosed = false
 
     /// While this is true, no further requests are read.

@@ -35,6 +35,9 @@ package struct GRPCChannelOptions: Sendable {
     package var maxReceiveBytes = 4 * 1024 * 1024
     /// The maximum size of a sent message.
     package var maxSendBytes = Int(Int32.max)
+    /// Each call's flow-control window: the most that the server can send per round trip, and the most that can still
+    /// arrive after the call sets `holdsMessages`.
+    package var windowBytes: Int32 = 1 << 20
     /// The pauses between failed attempts to connect.
     package var backoff = Backoff()
     /// The value of the `user-agent` field.
@@ -93,8 +96,12 @@ package final class GRPCChannel {
         nextEndpoint = 0
     }
 
-    /// A channel to the same endpoints, with connections of its own.
-    package func duplicate() -> GRPCChannel { GRPCChannel(to: addresses, tls: tls, options: options, on: loop) }
+    /// A channel to the same endpoints, with its own connections and flow-control window.
+    package func duplicate(windowBytes: Int32) -> GRPCChannel {
+        var options = options
+        options.windowBytes = windowBytes
+        return GRPCChannel(to: addresses, tls: tls, options: options, on: loop)
+    }
 
     /// The number of connected endpoints.
     package var readyCount: Int { endpoints.count { $0.isReady } }
@@ -185,8 +192,8 @@ package final class GRPCChannel {
         _ = tls?.refresh()
         let session = try tls?.makeSession(host: options.serverName ?? host)
         return HTTP2ClientConnection(
-            to: address, tls: session, within: options.connectTimeout, keepalive: options.keepalive, on: loop,
-            scratch: scratch, delegate: delegate)
+            to: address, tls: session, within: options.connectTimeout, keepalive: options.keepalive,
+            windowBytes: options.windowBytes, on: loop, scratch: scratch, delegate: delegate)
     }
 
     private var isTLS: Bool { tls != nil }

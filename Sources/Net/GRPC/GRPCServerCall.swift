@@ -106,6 +106,10 @@ package final class GRPCServerCall {
         set { exchange.holdsBody = newValue }
     }
 
+    /// The memory that a stream's handler uses for requests that it has queued. A whole window of them can arrive after
+    /// it sets `holdsMessages`, so they have to count toward the client's budget.
+    package var queuedBytes = 0 { didSet { holdRequest(requestBytes) } }
+
     /// Clears `holdsMessages` and allows the client to continue.
     package func releaseMessages() {
         exchange.holdsBody = false
@@ -286,7 +290,7 @@ extension GRPCServerCall: HTTPReceiver {
 
     private func holdRequest(_ bytes: Int) {
         requestBytes = bytes
-        exchange.hold(bytes, for: .requests)
+        exchange.hold(bytes + queuedBytes, for: .requests)
     }
 
     /// A few bytes can complete a large message, or decompress to several, so the loop counts their whole size.

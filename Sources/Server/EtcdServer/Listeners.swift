@@ -52,7 +52,8 @@ struct Listeners {
         options.maxReceiveBytes = Int(settings.maxRequestBytes) + 512 * 1024
         grpc = GRPCServer(options)
         let shares = FileShares(of: ThisProcess.raiseFileLimit(), settings)
-        let limits = settings.clientLimits
+        var limits = settings.clientLimits
+        limits.widenWindow(forRequestsOf: options.maxReceiveBytes)
         memory = ClientMemory(limit: settings.clientMemoryBytes, on: loop)
         log.reportPressure(of: memory)
         let pages = PacedService(clientPages)

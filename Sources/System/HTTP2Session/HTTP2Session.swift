@@ -103,8 +103,9 @@ package final class HTTP2Session {
         package var maxConcurrentStreams: UInt32?
         /// The flow-control window of a stream: how many bytes the peer may send before we have processed some of them.
         package var streamWindowBytes: Int32 = 256 * 1024
-        /// The flow-control window of the whole connection.
-        package var connectionWindowBytes: Int32 = 1024 * 1024
+        /// The flow-control window of the whole connection. It reopens as soon as bytes arrive, so a small one would
+        /// save no memory and only limit throughput.
+        package var connectionWindowBytes: Int32 = 64 << 20
         /// The maximum size of a header list, as defined by `HeaderList.listBytes`.
         package var maxHeaderListBytes = 64 * 1024
         /// Whether this side opens the streams.

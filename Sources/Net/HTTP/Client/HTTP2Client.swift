@@ -71,10 +71,11 @@ package final class HTTP2ClientConnection {
     private var pingedAt: UInt64?
     private var reason: String?
 
-    /// Starts to connect. With `tls`, the server must select `h2` with ALPN.
+    /// Starts to connect. With `tls`, the server must select `h2` with ALPN. `windowBytes` is each stream's
+    /// flow-control window.
     package init(
         to address: SocketAddress, tls: TLSSession?, within nanoseconds: UInt64, keepalive: ClientKeepalive?,
-        on loop: EventLoop, scratch: TransportScratch, delegate: any HTTP2ClientDelegate
+        windowBytes: Int32, on loop: EventLoop, scratch: TransportScratch, delegate: any HTTP2ClientDelegate
     ) {
         self.address = address
         self.delegate = delegate
@@ -83,8 +84,7 @@ package final class HTTP2ClientConnection {
         receivedAt = loop.now
         var options = HTTP2Session.Options()
         options.isClient = true
-        options.streamWindowBytes = 1024 * 1024
-        options.connectionWindowBytes = 4 * 1024 * 1024
+        options.streamWindowBytes = windowBytes
         session = HTTP2Session(options, delegate: self)
         transport = Transport.connect(
             to: [address], session: tls, within: nanoseconds, on: loop, scratch: scratch, handler: self)

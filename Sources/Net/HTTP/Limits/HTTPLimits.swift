@@ -107,6 +107,12 @@ package struct HTTPLimits: Sendable {
     package var windowUpdates = TokenBucket(burst: 20_000, perSecond: 20_000)
 
     package init() {}
+
+    /// Lets a client send a request of this size without stopping, since each wait for the window costs it a round
+    /// trip. A window is only permission to send: memory is charged as the bytes arrive (ClientMemory.swift).
+    package mutating func widenWindow(forRequestsOf bytes: Int) {
+        streamWindowBytes = max(streamWindowBytes, Int32(min(bytes, 16 << 20)))
+    }
 }
 
 /// A limit that a client reached, or another reason to close its connection. The raw value is the name used in logs and

@@ -42,7 +42,7 @@ private final class Visitor: HTTP2ClientDelegate, HTTP2StreamHandler {
     init(_ test: TestServer, _ tls: TLSContext, host: String = "127.0.0.1") throws {
         connection = HTTP2ClientConnection(
             to: test.address, tls: try tls.makeSession(host: host), within: 5_000_000_000, keepalive: nil,
-            on: test.loop, scratch: TransportScratch(), delegate: self)
+            windowBytes: 1 << 20, on: test.loop, scratch: TransportScratch(), delegate: self)
     }
     func ask(_ path: String, body: ByteSlice = ByteSlice()) throws {
         let head = HeaderList([

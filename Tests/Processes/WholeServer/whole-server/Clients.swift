@@ -41,6 +41,8 @@ final class Client {
         self.user = run.hasUsers ? user : ""
         self.usesProxy = usesProxy
         settings.requestTimeout = 600_000_000_000
+        // Small enough that a stream which holds its messages soon makes the member wait.
+        settings.windowBytes = 1 << 20
         settings.requiresLeader = chance(700)
         settings.token = token
         if run.hasUsers, token == nil, !user.isEmpty { settings.user = (user, "secret") }

@@ -1,0 +1,58 @@
+"""test_flow_control.py: HTTP/2 windows are large enough for distant clients, and what they let in is charged to the memory budget.
+
+A sender that has used up its window waits a round trip for more. Checking the windows therefore tests latency without a clock.
+"""
+import socket
+import struct
+import subprocess
+
+import pytest
+from greedy_clients import LARGE, MB, Connection, metric
+
+from harness.api import METHODS, pb
+from harness.clients.http2 import PREFACE, START
+from harness.members import PATIENCE, wait_for
+from harness.servers import Proxy, Server, at_end, program, work_directory
+from harness.workloads.expensive import framed
+
+
+def first_window(incoming):
+    """Reads the peer's first frames, and returns how much we may send on a stream without waiting."""
+    settings, window_update, initial_window_size = 4, 8, 4
+    payloads = {}
+    while window_update not in payloads:
+        head = incoming.read(9)
+        payloads.setdefault(head[3], incoming.read(int.from_bytes(head[:3], "big")))
+    of_stream = dict(struct.iter_unpack("!HI", payloads[settings]))[initial_window_size]
+    return min(of_stream, 65_535 + int.from_bytes(payloads[window_update], "big"))
+
+
+@pytest.mark.parametrize("size, member_flags, proxy_flags", [
+    (LARGE, [], []), (9 * MB, [f"--max-request-bytes={10 * MB}"], [f"--max-send-bytes={10 * MB}"])], ids=["default", "raised"])
+def test_a_large_request_takes_one_round_trip(size, member_flags, proxy_flags):
+    member = Server("ours", flags=member_flags).start()
+    for server in member, Proxy([member], proxy_flags).start():
+        with socket.create_connection(("127.0.0.1", server.port), PATIENCE) as client, client.makefile("rb") as incoming:
+            client.sendall(START)
+            assert first_window(incoming) > size
+
+
+def test_a_backup_has_at_least_the_largest_window_of_a_go_client():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(PATIENCE)
+        command = [program("etcdctl"), f"--endpoints=127.0.0.1:{listener.getsockname()[1]}", "snapshot", "save", "backup.db"]
+        at_end(subprocess.Popen(command, cwd=work_directory()).kill)
+        with listener.accept()[0] as client, client.makefile("rb") as incoming:
+            assert incoming.read(len(PREFACE)) == PREFACE
+            assert first_window(incoming) >= 16 * MB
+
+
+@pytest.mark.parametrize("name, message", [
+    ("Watch", pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))), ("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=1))])
+def test_requests_that_wait_in_the_proxy_count_toward_its_budget(name, message):
+    unreachable = Server("ours")
+    proxy = Proxy([unreachable]).start()
+    client = Connection(proxy).request(METHODS[name].path, message, body=5_000 * framed(message))
+    with client.socket:
+        wait_for(lambda: metric(proxy, "bytes") > 200_000, "the requests to be counted")
+    wait_for(lambda: metric(proxy, "bytes") < 100_000, "their memory to be released")
