@@ -122,12 +122,11 @@ extension HTTP2Session {
         unsafe Unmanaged<HTTP2Stream>.fromOpaque(data)._withUnsafeGuaranteedRef(body)
     }
 
-    /// Whether the client has waited for a response on this stream: a part of the body was sent, the stream was opened
-    /// at `time` or earlier, or the response is complete, so that the stream is closed.
-    package func hasWaited(on id: Int32, since time: UInt64) -> Bool {
-        var hasWaited = true
-        withStream(id) { hasWaited = $0.hasSentBody || $0.openedAt <= time }
-        return hasWaited
+    /// When a stream was opened, if it's still waiting for its response. Nil if it's closed or has sent part of a body.
+    package func unansweredSince(_ id: Int32) -> UInt64? {
+        var since: UInt64?
+        withStream(id) { if !$0.hasSentBody { since = $0.openedAt } }
+        return since
     }
 
     /// On a server, a new head creates the stream. For trailers, and always on a client, the stream exists already.

@@ -137,6 +137,7 @@ def flood(server, make):
 BOMB = b"\x82\x86\x84\x01\x01x\x40\x01a\x7f\xb9\x16" + b"b" * 3000 + b"\xbe" * 13000
 FLOODS = {
     "rapid-reset": ("reset_flood", lambda stream: get(stream, b"/echo", 4) + frame(3, 0, stream, b"\0\0\0\x08")),
+    "rapid-reset-of-earlier-streams": ("reset_flood", lambda stream: get(stream, b"/echo", 4) + frame(3, 0, max(1, stream - 20), b"\0\0\0\x08")),
     "ping": ("too_many_pings", lambda stream: PING),
     "settings": ("settings_flood", lambda stream: SETTINGS),
     "empty-data": ("useless_frames", lambda stream: get(1, b"/echo", 4) if stream == 1 else frame(0, 0, 1)),

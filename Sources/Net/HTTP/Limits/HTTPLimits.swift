@@ -38,14 +38,14 @@ package struct TokenBucket: Sendable {
         level = burst
     }
 
-    /// Takes one token. Returns false if the bucket is empty.
-    package mutating func take(at now: UInt64) -> Bool {
-        if level < 1 || now &- filledAt > 1_000_000_000 {
+    /// Takes one token, or part of one. Returns false if the bucket doesn't have that much.
+    package mutating func take(_ tokens: Double = 1, at now: UInt64) -> Bool {
+        if level < tokens || now &- filledAt > 1_000_000_000 {
             level = min(burst, level + Double(now &- filledAt) / 1e9 * perSecond)
             filledAt = now
         }
-        guard level >= 1 else { return false }
-        level -= 1
+        guard level >= tokens else { return false }
+        level -= tokens
         return true
     }
 }
@@ -93,8 +93,7 @@ package struct HTTPLimits: Sendable {
     /// Nil if the server does not serve gRPC.
     package var pings: PingPolicy? = PingPolicy()
 
-    /// RST_STREAM frames from the client, for open streams that are less than 100 ms old and on which no part of a body
-    /// was sent.
+    /// RST_STREAM frames for unanswered requests. Only an immediate reset takes a whole token (HTTP2Server.swift).
     package var resets = TokenBucket(burst: 1_000, perSecond: 200)
     /// PING frames that do not follow a response or a part of one. The gRPC policy applies in addition.
     package var pingFrames = TokenBucket(burst: 100, perSecond: 10)

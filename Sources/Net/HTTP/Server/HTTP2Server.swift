@@ -5,7 +5,7 @@
 // and counts the types that attackers use:
 //
 //     frame            known attack                                 limit
-//     RST_STREAM       "rapid reset": open, cancel, repeat          resets, unless the client has waited (`hasWaited`)
+//     RST_STREAM       "rapid reset": open, cancel, repeat          resets, `countReset`
 //     PING             each needs a response                        pingFrames, and gRPC's policy
 //     SETTINGS         each needs an acknowledgement, and can       settingsFrames, `countSettings`
 //                      change the window of every stream
@@ -61,9 +61,6 @@ final class HTTP2ServerConnection {
     private static let keepalivePing: UInt64 = 0x616C_6976_6500_0001
     /// The payload with which gRPC's Go client measures a connection.
     private static let measuringPing: UInt64 = 0x0204_1010_090E_0707
-
-    /// An attacker resets each stream much sooner, to open as many as possible. In nanoseconds.
-    private static let waitingTime: UInt64 = 100_000_000
 
     init(owner: ServerConnection, of server: HTTPServer, info: ConnectionInfo) {
         self.owner = owner
@@ -227,11 +224,7 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
         case .headers:
             headerBlockSince = now
             idleSince = now
-        // Each short watch ends in this way. If there is no leader, a client can give up thousands of requests at once.
-        // And clients written in Go also reset a stream that the server has ended before they have.
-        case .resetStream where session.hasWaited(on: frame.stream, since: now &- Self.waitingTime): break
-        case .resetStream:
-            if !limits.resets.take(at: now) { end(.resetFlood, "sent too many RST_STREAM frames", "too_many_resets") }
+        case .resetStream: countReset(of: frame.stream, at: now)
         case .settings:
             if !frame.hasEndOrAckFlag { countSettings(at: now) }
         case .ping:
@@ -248,6 +241,25 @@ extension HTTP2ServerConnection: HTTP2SessionDelegate {
                 end(.uselessFrames, "sent too many frames that have no effect", "too_many_empty_frames")
             }
         }
+    }
+
+    /// Tells a rapid-reset attack from clients that give up, by how long they waited for a response.
+    ///
+    /// An attacker resets each stream right away, to start as many requests as possible. But during an outage, honest
+    /// clients time out by the thousand too, and behind a proxy they all share the connection that we would close. Any
+    /// fixed minimum wait would punish those with a shorter deadline, so a reset gets cheaper as its stream ages:
+    ///
+    ///     the client waited     0 ms     1 ms      5 ms      10 ms       50 ms
+    ///     allowed in a burst    1,000    4,000    36,000    121,000    2,601,000     and a fifth of that per second
+    ///
+    /// We ignore the deadline that the request states, because an attacker can state any.
+    private func countReset(of stream: Int32, at now: UInt64) {
+        // Resetting an answered stream is free. Every watch ends that way, and Go clients also reset streams that the
+        // server has already ended.
+        guard let since = session.unansweredSince(stream) else { return }
+        let milliseconds = Double(now - min(since, now)) / 1e6
+        let cost = 1 / ((1 + milliseconds) * (1 + milliseconds))
+        if !limits.resets.take(cost, at: now) { end(.resetFlood, "sent too many RST_STREAM frames", "too_many_resets") }
     }
 
     /// nghttp2 visits every stream when the initial window changes. Clients change it at most once per round trip, so

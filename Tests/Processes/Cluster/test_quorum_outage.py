@@ -1,0 +1,59 @@
+"""test_quorum_outage.py: how a member without a quorum treats clients that don't want to wait.
+
+ETCD_TEST_KIND=newest shows what etcd does.
+"""
+import queue
+import socket
+import time
+
+import grpc
+import pytest
+
+from harness.api import METHODS, pb
+from harness.clients.http2 import START, frame
+from harness.members import PATIENCE, Cluster, wait_for
+from harness.workloads.expensive import KIND, framed
+
+DATA, HEADERS, RST_STREAM, GOAWAY = 0, 1, 3, 7
+END_STREAM, END_HEADERS = 1, 4
+
+
+@pytest.fixture(scope="module")
+def survivor():
+    cluster = Cluster([KIND] * 2).start()
+    follower, = cluster.followers()
+    cluster.leader().kill()
+    wait_for(lambda: follower.ask("Status").leader == 0, "the follower to miss its leader")
+    return follower
+
+
+def read(stream, serializable=False):
+    """The frames of a range request."""
+    fields = {":method": "POST", ":scheme": "http", ":path": METHODS["Range"].path, ":authority": "x", "content-type": "application/grpc"}
+    head = "".join(f"\0{len(name):c}{name}{len(value):c}{value}" for name, value in fields.items()).encode()
+    body = framed(pb.RangeRequest(key=b"k", serializable=serializable))
+    return frame(HEADERS, END_HEADERS, stream, head) + frame(DATA, END_STREAM, stream, body)
+
+
+def wait_for_response(incoming, stream):
+    while True:
+        head = incoming.read(9)
+        payload = incoming.read(int.from_bytes(head[:3], "big"))
+        assert head and head[3] != GOAWAY, payload
+        if head[3] == DATA and int.from_bytes(head[5:], "big") == stream:
+            return
+
+
+@pytest.mark.parametrize("deadline", [0.005, 0.05])
+def test_reads_that_time_out_are_not_mistaken_for_an_attack(survivor, deadline):
+    """Behind a proxy, closing the connection would end other clients' watches too."""
+    with socket.create_connection(("127.0.0.1", survivor.port), PATIENCE) as client, client.makefile("rb") as incoming:
+        client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        client.sendall(START)
+        for first in range(1, 4096, 256):
+            # The last read needs no quorum. Its response tells us that the member has seen the others.
+            *doomed, last = range(first, first + 256, 2)
+            client.sendall(b"".join(map(read, doomed)) + read(last, serializable=True))
+            wait_for_response(incoming, last)
+            time.sleep(deadline)
+            client.sendall(b"".join(frame(RST_STREAM, 0, stream, b"\0\0\0\x08") for stream in doomed))
