@@ -41,6 +41,9 @@ extension GRPCCallHandler {
     package func callEnded(_ call: GRPCServerCall, _ status: GRPCStatus) {}
 }
 
+/// Creates a call's handler as soon as its head arrives. Throwing rejects the call without waiting for a message.
+package typealias GRPCHandlerFactory = (GRPCServerCall) throws(GRPCStatus) -> any GRPCCallHandler
+
 package final class GRPCMethod {
     /// In the form `/package.Service/Method`.
     package let path: ByteSlice
@@ -49,7 +52,7 @@ package final class GRPCMethod {
     /// The handler of all calls, for methods whose handler has no state per call.
     let shared: (any GRPCCallHandler)?
     /// Creates the handler of a call. Not used if there is a shared one.
-    let begin: (GRPCServerCall) -> any GRPCCallHandler
+    let begin: GRPCHandlerFactory
     /// The number of calls that were started, for each of `GRPCServer.clientVersions`.
     package internal(set) var startedByVersion = [UInt64](repeating: 0, count: GRPCServer.clientVersionLimit)
     package var started: UInt64 { startedByVersion.reduce(0, +) }
@@ -60,7 +63,7 @@ package final class GRPCMethod {
     /// The number of calls that ended with another status.
     package internal(set) var failed: [GRPCCode: UInt64] = [:]
 
-    init(path: String, takesOneMessage: Bool, begin: @escaping (GRPCServerCall) -> any GRPCCallHandler) {
+    init(path: String, takesOneMessage: Bool, begin: @escaping GRPCHandlerFactory) {
         self.path = ByteSlice(utf8: path)
         self.takesOneMessage = takesOneMessage
         self.begin = begin
@@ -116,12 +119,12 @@ package final class GRPCServer: HTTPService {
 
     /// Registers a method with one request message and any number of response messages. `begin` creates the handler of
     /// a call.
-    package func serverStream(_ path: String, _ begin: @escaping (GRPCServerCall) -> any GRPCCallHandler) {
+    package func serverStream(_ path: String, _ begin: @escaping GRPCHandlerFactory) {
         add(GRPCMethod(path: path, takesOneMessage: true, begin: begin))
     }
 
     /// Registers a method with any number of request messages (client streaming or bidirectional).
-    package func stream(_ path: String, _ begin: @escaping (GRPCServerCall) -> any GRPCCallHandler) {
+    package func stream(_ path: String, _ begin: @escaping GRPCHandlerFactory) {
         add(GRPCMethod(path: path, takesOneMessage: false, begin: begin))
     }
 

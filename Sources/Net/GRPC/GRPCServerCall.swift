@@ -81,7 +81,11 @@ package final class GRPCServerCall {
     }
 
     func begin(timeout: UInt64?) {
-        if method.shared == nil { handler = method.begin(self) }
+        do throws(GRPCStatus) {
+            if method.shared == nil { handler = try method.begin(self) }
+        } catch {
+            finish(error)
+        }
         guard let timeout, !isEnded else { return }
         let loop = exchange.connection.loop
         deadline = loop.now &+ timeout

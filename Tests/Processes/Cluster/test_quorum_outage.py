@@ -57,3 +57,15 @@ def test_reads_that_time_out_are_not_mistaken_for_an_attack(survivor, deadline):
             wait_for_response(incoming, last)
             time.sleep(deadline)
             client.sendall(b"".join(frame(RST_STREAM, 0, stream, b"\0\0\0\x08") for stream in doomed))
+
+
+@pytest.mark.parametrize("path", [
+    "etcdserverpb.Watch/Watch", "etcdserverpb.Lease/LeaseKeepAlive", "etcdserverpb.Maintenance/Snapshot", "etcdserverpb.KV/RangeStream",
+    "v3electionpb.Election/Observe"])
+def test_a_stream_that_requires_a_leader_fails_before_its_first_message(survivor, path):
+    requests = queue.Queue()
+    with survivor.channel() as channel:
+        stream = channel.stream_stream(f"/{path}")(iter(requests.get, None), timeout=PATIENCE, metadata=[("hasleader", "true")])
+        status = stream.code(), stream.details()
+    requests.put(None)
+    assert status == (grpc.StatusCode.UNAVAILABLE, "etcdserver: no leader")

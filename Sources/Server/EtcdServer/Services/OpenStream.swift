@@ -6,7 +6,7 @@
 //     no leader    A member without a leader receives no changes and can't renew leases, so its streams go silent,
 //                  possibly forever. A client that would rather fail over to another member sends the metadata
 //                  `hasleader: true`. We end its streams after three election timeouts without a leader, or
-//                  immediately if it sends a request in the meantime.
+//                  immediately if it opens one or sends a request in the meantime.
 //     shutdown     A graceful shutdown waits for calls to finish, so these streams would stall it until it timed out.
 //
 // READ NEXT  LeaseService.swift

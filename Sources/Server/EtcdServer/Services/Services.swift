@@ -67,17 +67,16 @@ struct Services {
             if let handler = handlers[call.path] {
                 let isBackup = call.names.method == "Snapshot"
                 let isLongLived = call.kind != .unary && !isBackup
-                let begin: (GRPCServerCall) -> any GRPCCallHandler = { [unowned server] in
+                let begin: GRPCHandlerFactory = { [unowned server] opened throws(GRPCStatus) in
                     // A learner (a non-voting member) may have stale data, so it rejects all of these calls except
-                    // backups. We also reject a call if its client requires a leader and there isn't one.
-                    if server.member.isLearner, !isBackup {
-                        return RejectedCall(server.status(of: .notSupportedForLearner))
-                    }
-                    if server.lacksLeader($0) { return RejectedCall(APIError.noLeader.status) }
+                    // backups. We also reject a call if its client requires a leader and there isn't one. Neither check
+                    // waits for a message, because a client may open a stream long before it has anything to send.
+                    if server.member.isLearner, !isBackup { throw server.status(of: .notSupportedForLearner) }
+                    if server.lacksLeader(opened) { throw APIError.noLeader.status }
 
                     // Track streams that never end by themselves, so we can end them on shutdown or leader loss.
-                    if isLongLived { return OpenStream(handler($0), of: $0, on: server) }
-                    return Self.logged(handler($0), call, to: server.log)
+                    if isLongLived { return OpenStream(handler(opened), of: opened, on: server) }
+                    return Self.logged(handler(opened), call, to: server.log)
                 }
                 if call.kind == .bidirectional {
                     server.grpc.stream(call.path, begin)
@@ -92,7 +91,10 @@ struct Services {
                 if let durations { server.metrics.requests.append(durations) }
                 let service = UnaryService(method, of: server, counting: durations)
                 if call.kind == .serverStream {
-                    server.grpc.serverStream(call.path) { _ in service }
+                    server.grpc.serverStream(call.path) { [unowned server] opened throws(GRPCStatus) in
+                        if server.lacksLeader(opened) { throw APIError.noLeader.status }
+                        return service
+                    }
                 } else {
                     let observed: any GRPCCallHandler =
                         observers[call.path].map { ObservedService(service, $0) } ?? service
@@ -132,13 +134,4 @@ private final class ObservedService: GRPCCallHandler {
         if let start, status.code == .ok { succeeded(EventLoop.preciseNow &- start) }
         service.callEnded(call, status)
     }
-}
-
-/// Ends a call with an error when its first message arrives.
-private final class RejectedCall: GRPCCallHandler {
-    private let status: GRPCStatus
-
-    init(_ status: GRPCStatus) { self.status = status }
-
-    func call(_ call: GRPCServerCall, received message: ByteView) { call.finish(status) }
 }
