@@ -8,7 +8,8 @@
 //
 // A channel with a backlog is congested. That isn't an error, so nothing is dropped or reported to Raft. Instead, the
 // two kinds of large messages wait until it has drained: appends wait here, and forwarded proposals wait in the member
-// (Member/Writes/ProposalBatches.swift). Heartbeats, votes and responses go ahead of them.
+// (Member/Writes/ProposalBatches.swift). Heartbeats, votes and responses go ahead of them. Appends that are still
+// waiting when their term ends are discarded.
 //
 // A member can have several URLs. All channels use the same one until it fails, then they use the next.
 //
@@ -158,6 +159,11 @@ final class Peer {
         }
         waitingAppends.append((message, event))
         return nil
+    }
+
+    func discardReplication(before term: Term) {
+        waitingAppends.removeAll { $0.message.term < term }
+        if let snapshot, snapshot.term < term { snapshot.cancel() }
     }
 
     private var areMessagesCongested: Bool { messages?.isCongested ?? pipeline.isCongested }

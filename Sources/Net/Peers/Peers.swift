@@ -232,6 +232,13 @@ package final class Peers {
         return peers[message.to]?.send(message, reportedBy: event)
     }
 
+    /// Stops sending the appends and snapshots of earlier terms. A follower that knows the new term would ignore them
+    /// (Raft paper, section 5.1), but they'd compete with the new leader for its bandwidth. All other messages are kept,
+    /// including forwarded proposals, which have no term and which nobody would resend.
+    package func discardReplication(before term: Term) {
+        for member in members { peers[member]?.discardReplication(before: term) }
+    }
+
     /// Whether proposals for this peer should wait. If so, `drained` will be reported when they can continue.
     package func checkCongestion(of member: MemberID) -> Bool { peers[member]?.checkCongestion() ?? false }
 

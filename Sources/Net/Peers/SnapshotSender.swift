@@ -50,6 +50,8 @@ final class SnapshotSender: HTTP1ResponseHandler {
     private var timeout: UInt64 = 0
     private var isEnded = false
 
+    var term: Term { message.term }
+
     init(_ message: Message, _ source: any SnapshotSource, to peer: Peer, at address: PeerAddress) {
         self.message = message
         self.source = source
@@ -134,15 +136,24 @@ final class SnapshotSender: HTTP1ResponseHandler {
     /// The peer was removed, or this member stops.
     func stop() { end("the connections to this member were closed") }
 
-    /// Reports the result once (Peers-D2). `failure` is nil if the peer has stored the image.
+    /// Gives up on a snapshot that's no longer needed, without blaming the peer's URL.
+    func cancel() { finish(isDelivered: false) }
+
+    /// `failure` is nil if the peer has stored the image.
     private func end(_ failure: String?) {
+        guard !isEnded else { return }
+        if status == 403 { peer.owner.report(.wasRemoved) }
+        if let failure { peer.failed(address, because: failure) }
+        finish(isDelivered: failure == nil)
+    }
+
+    /// Reports the result once (Peers-D2).
+    private func finish(isDelivered: Bool) {
         guard !isEnded else { return }
         isEnded = true
         source = nil
         peer.owner.loop.deadlines?.cancel(alarm)
         connection?.close()
-        if status == 403 { peer.owner.report(.wasRemoved) }
-        if let failure { peer.failed(address, because: failure) }
-        peer.snapshotEnded(isDelivered: failure == nil)
+        peer.snapshotEnded(isDelivered: isDelivered)
     }
 }

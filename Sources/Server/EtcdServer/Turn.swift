@@ -123,7 +123,9 @@ extension EtcdServer: TurnParticipant {
         case .saveSnapshot(let snapshot): save(snapshot)
         case .pinned(let id, let version): SnapshotCall.begin(id, version, on: self)
         case .releaseLog: removeOldFiles()
-        case .leadership(let leadership): report(leadership)
+        case .leadership(let leadership):
+            peers.discardReplication(before: leadership.term)
+            report(leadership)
         case .ready: becomeReady()
         case .stop(let reason): shutdown.stopNow(because: reason)
         case .restore(let snapshot): disks.pageThread.submit(.restore(snapshot))

@@ -27,6 +27,7 @@ from harness.workloads.open_loop import median_latency, open_loop
 
 pytestmark = pytest.mark.slow
 MB = 1_000_000
+CATCHUP_FLAG = "--experimental-snapshot-catchup-entries" if KIND in ("real", "newest") else "--snapshot-catchup-entries"
 
 
 def start(*flags, tls=False):
@@ -54,8 +55,7 @@ def write_megabytes(member, count):
 def test_a_follower_catches_up_under_load_with_one_snapshot():
     """The leader must keep the entries after the snapshot until the follower has installed it. Slow fsyncs widen that window."""
     megabytes, rate, snapshot_count = (50, 1000, 2000) if IS_LONG else (6, 200, 200)
-    catchup_flag = "--experimental-snapshot-catchup-entries" if KIND in ("real", "newest") else "--snapshot-catchup-entries"
-    network, leader, follower, other = start(f"--snapshot-count={snapshot_count}", f"{catchup_flag}={snapshot_count // 2}")
+    network, leader, follower, other = start(f"--snapshot-count={snapshot_count}", f"{CATCHUP_FLAG}={snapshot_count // 2}")
     network.close_links([follower], [leader, other])
     write_megabytes(leader, megabytes)
     put_all(leader, lambda _: (b"small", b""), 3 * snapshot_count, batch=1)
@@ -101,6 +101,30 @@ def test_reconnecting_to_a_lagging_follower_does_not_multiply_the_traffic(stream
     call(follower, "Put", put(0))
     print(f"{link.bytes / MB:.1f} MB sent to deliver {megabytes}")
     assert link.bytes <= allowed
+
+
+@pytest.mark.parametrize("backlog", ["appends", "snapshot"])
+def test_a_former_leader_stops_replicating_to_a_lagging_follower(backlog):
+    megabytes = 50 if IS_LONG else 12
+    needs_snapshot = backlog == "snapshot"
+    network, leader, follower, successor = start(*["--snapshot-count=20", f"{CATCHUP_FLAG}=5"] * needs_snapshot)
+    network.limit(MBIT, [leader], [follower])
+    if needs_snapshot:
+        network.close_links([follower], [leader])
+    write_megabytes(leader, megabytes)
+    if needs_snapshot:
+        wait_for(lambda: any(Path(leader.directory, "member/snap").glob("*.snap")), "the leader to save a snapshot")
+        network.open_links([follower], [leader])
+        wait_for(lambda: network.snapshots[follower.advertised_port], "the transfer to start")
+
+    leader.cluster.move_leader(successor)
+    link = network.link(leader, follower)
+    link.bytes = 0
+    network.heal()
+    wait_for(lambda: follower.ask("Put", put(0)), "the follower to catch up")
+    print(f"{link.bytes / MB:.1f} MB sent by the former leader")
+    # It can't take back what's already in its send buffers.
+    assert link.bytes < 3 * MB
 
 
 # ---- Backpressure -----------------------------------------------------------------------------------------
