@@ -29,13 +29,15 @@ internal import Trace
 
 /// What was exchanged with a peer since it was added.
 package struct PeerCounters: Hashable, Sendable {
-    /// Bytes of messages, without HTTP, TLS and snapshots.
+    /// Bytes of messages and snapshots, without HTTP and TLS.
     package internal(set) var sentBytes: UInt64 = 0
     package internal(set) var receivedBytes: UInt64 = 0
     /// Messages that were dropped or not accepted.
     package internal(set) var sendFailures: UInt64 = 0
     /// Streams that ended, and attempts to open one that failed.
     package internal(set) var receiveFailures: UInt64 = 0
+    /// How often the last open stream was lost.
+    package internal(set) var disconnections: UInt64 = 0
     /// The latest measurement, in nanoseconds. Nil if the peer did not respond.
     package internal(set) var roundTrip: UInt64?
 }
@@ -287,7 +289,7 @@ final class Peer {
         let isConnected = openStreams > 0
         guard isConnected != (connectedSince != nil) else { return }
         connectedSince = isConnected ? owner.loop.now : nil
-        if isConnected { problems = [] }
+        if isConnected { problems = [] } else { counters.disconnections += 1 }
         owner.report(isConnected ? .connected(id) : .disconnected(id))
     }
 

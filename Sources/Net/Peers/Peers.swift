@@ -182,7 +182,11 @@ package final class Peers {
         guard member != identity.member, !removed.contains(member) else { return }
         if let peer = peers[member], !peer.isRemote { return peer.move(to: urls) }
         peers[member]?.stop()
-        peers[member] = Peer(member, at: urls, isRemote: false, of: self)
+
+        // A joining member receives its snapshot while the leader is still a remote, so keep what we've counted.
+        let peer = Peer(member, at: urls, isRemote: false, of: self)
+        peer.counters = counters(of: member)
+        peers[member] = peer
     }
 
     /// Adds a member that is reached with POST requests only, unless it is known already.

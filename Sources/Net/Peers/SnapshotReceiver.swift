@@ -123,6 +123,7 @@ final class SnapshotReceiver: HTTPReceiver {
         isStoring = true
         if waiting.isEmpty { return sink.finish { [self] in finished($0, exchange) } }
         let part = waiting.slice()
+        if let message { owner?[message.from]?.counters.receivedBytes += UInt64(part.count) }
         let count = held
         waiting.removeAll()
         held = 0

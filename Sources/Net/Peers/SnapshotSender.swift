@@ -110,6 +110,7 @@ final class SnapshotSender: HTTP1ResponseHandler {
             isReading = false
             guard !isEnded else { return }
             guard let part else { return end("the database cannot be read") }
+            peer.counters.sentBytes += UInt64(part.count)
             guard part.isEmpty else { return connection.write(part.view) }
             connection.finishBody()
             expectProgress(within: 5 * peer.owner.options.snapshotTimeout)

@@ -92,6 +92,9 @@ package struct Metrics {
     var snapshots = Histogram()
     /// When the last of them began, on the event loop's clock.
     var snapshotBegan: UInt64 = 0
+    /// Snapshot transfers to and from each peer.
+    var sentSnapshots: [MemberID: SnapshotTransfers] = [:]
+    var receivedSnapshots: [MemberID: SnapshotTransfers] = [:]
     /// Times until other members responded.
     var roundTrips: [MemberID: Histogram] = [:]
     /// Durations of all calls by method, with `--metrics=extensive`.
@@ -117,6 +120,32 @@ package struct Metrics {
             let known = applied.firstIndex { $0.command.isSimilar(to: command) }
             if known == nil { applied.append((command, Histogram(from: 100, buckets: 20))) }
             applied[known ?? applied.count - 1].times.add(share, times: command.count)
+        }
+    }
+}
+
+/// The snapshot transfers in one direction between this member and a peer.
+struct SnapshotTransfers {
+    private(set) var inFlight = 0
+    private(set) var successes = 0
+    private(set) var failures = 0
+    /// Only successful transfers are timed.
+    private(set) var durations = Histogram(from: 100_000, buckets: 10)
+    /// When the latest transfer began. Transfers only overlap briefly, when one of them is about to fail.
+    private var began: UInt64 = 0
+
+    mutating func begin(at now: UInt64) {
+        inFlight += 1
+        began = now
+    }
+
+    mutating func end(at now: UInt64, succeeded: Bool) {
+        inFlight -= 1
+        if succeeded {
+            successes += 1
+            durations.add(now - began)
+        } else {
+            failures += 1
         }
     }
 }
@@ -255,9 +284,34 @@ private struct Metric {
         }
     }
 
+    /// The metrics for one direction of snapshot transfers. As in etcd, a peer is only listed once it has a value.
+    static func snapshots(
+        _ verb: String, _ label: String, _ transfers: KeyPath<Metrics, [MemberID: SnapshotTransfers]>
+    ) -> [Metric] {
+        typealias Reader = (SnapshotTransfers, _ labels: [(String, String)]) -> [Sample]
+        func metric(_ name: String, _ type: String, _ help: String, _ read: @escaping Reader) -> Metric {
+            Metric(name: "etcd_network_snapshot_\(verb)_\(name)", type: type, help: help) { server in
+                server.metrics[keyPath: transfers].sorted { $0.key < $1.key }.flatMap { read($1, [(label, "\($0)")]) }
+            }
+        }
+        let subject = "snapshot transfers \(label.lowercased()) other members"
+        return [
+            metric("failures", "counter", "Failed \(subject).") {
+                $0.failures == 0 ? [] : [Sample($0.failures, "", $1)]
+            },
+            metric("inflights_total", "gauge", "Running \(subject).") { [Sample($0.inFlight, "", $1)] },
+            metric("success", "counter", "Successful \(subject).") {
+                $0.successes == 0 ? [] : [Sample($0.successes, "", $1)]
+            },
+            metric("total_duration_seconds", "histogram", "Duration of successful \(subject).") {
+                $0.durations.isEmpty ? [] : $0.durations.samples($1)
+            },
+        ]
+    }
+
     /// `usage` is what the system counts for this process. Its names are those of Prometheus' own libraries.
     static func all(_ usage: ThisProcess.Usage) -> [Metric] {
-        [
+        let rows: [Metric] = [
             .text("etcd_cluster_version", "cluster_version", "The cluster version.") {
                 $0.member.membership.version.map { "\($0.major).\($0.minor)" } ?? "not_decided"
             },
@@ -398,6 +452,14 @@ private struct Metric {
             },
             .counter("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to clients.") {
                 Int($0.listeners.clients.counters.sentBytes)
+            },
+            Metric(name: "etcd_network_disconnected_peers_total", type: "counter", help: "Losses of contact.") {
+                server in
+                server.peers.members.compactMap {
+                    let count = Int(server.peers.counters(of: $0).disconnections)
+                    return count == 0
+                        ? nil : Sample(count, "", [("Local", "\(server.member.id)"), ("Remote", "\($0)")])
+                }
             },
             Metric(name: "etcd_network_known_peers", type: "gauge", help: "1 for members, 0 for removed ones.") {
                 let (own, members) = ("\($0.member.id)", $0.member.membership)
@@ -556,6 +618,7 @@ private struct Metric {
             },
             .gauge("process_virtual_memory_bytes", "Address space in use.") { _ in usage.virtualBytes },
         ]
+        return rows + snapshots("receive", "From", \.receivedSnapshots) + snapshots("send", "To", \.sentSnapshots)
     }
 }
 

@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import re
 import subprocess
 import time
 import urllib.parse
@@ -12,8 +13,11 @@ import pytest
 from harness.api import METHODS, pb
 from harness.checkers.comparison import Side
 from harness.checkers.differences import ABSENT_METRICS
+from harness.clients.flags import metric
+from harness.faults.network import MBIT, Network
 from harness.members import Cluster, wait_for
 from harness.servers import CHECKOUT, KILLED_WITH_SCRIPT, Server, at_end, free_ports, scope, work_directory
+from harness.workloads.expensive import put_all
 
 FOLDER = os.path.join(CHECKOUT, "Tutorials", "deploy")
 
@@ -98,6 +102,52 @@ def test_the_same_requests_are_counted_as_in_etcd(pages):
     for name in ("etcd_disk_wal_write_duration_seconds_sum", "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_sum",
                  'etcd_server_apply_duration_seconds_sum{op="Put",success="true",version="v3"}'):
         assert 0 < ours[name] < 1000, f"{name} is {ours[name]}"
+
+
+class SlowToJoin(Cluster):
+    """Throttles the links to a new member before it starts."""
+
+    def introduce(self, member, members, state):
+        self.network.limit(MBIT, members, [member])
+        super().introduce(member, members, state)
+
+
+def pages_after_snapshot(kind):
+    """The leader's and the receiver's pages after a broken transfer, a successful one and a partition, with member IDs replaced by roles."""
+    network = Network()
+    cluster = SlowToJoin([kind], ["--snapshot-count=20", "--experimental-snapshot-catchup-entries=5"], network).start()
+    leader = cluster.members[0]
+    put_all(leader, lambda number: (b"%d" % number, bytes(50_000)), 100, batch=1)
+    wait_for(lambda: metric(leader, "etcd_snap_fsync_duration_seconds_count"), "the leader to save a snapshot")
+    learner = cluster.add(kind, learner=True)
+    wait_for(lambda: network.link(leader, learner).bytes > 50_000, "the transfer to start")
+    assert metric(leader, "etcd_network_snapshot_send_inflights_total") == 1
+
+    network.close_links([leader], [learner])
+    wait_for(lambda: metric(leader, "etcd_network_snapshot_send_failures"), "the transfer to fail")
+    network.heal()
+    wait_for(lambda: learner.ask("Status").header.revision > 100, "the learner to catch up")
+    wait_for(lambda: metric(leader, "etcd_network_snapshot_send_success"), "the leader to count the transfer")
+    assert metric(leader, "etcd_network_peer_sent_bytes_total") > 4_000_000
+    assert metric(learner, "etcd_network_peer_received_bytes_total") > 4_000_000
+
+    wait_for(lambda: all(metric(member, "etcd_network_active_peers") for member in cluster.members), "the streams to open")
+    network.close_links([leader], [learner])
+    wait_for(lambda: all(metric(member, "etcd_network_disconnected_peers_total") for member in cluster.members), "both to lose contact")
+    leader_id, learner_id = (f"{cluster.identity(member):x}" for member in cluster.members)
+    return [page(member.port).replace(leader_id, "leader").replace(learner_id, "learner") for member in cluster.members]
+
+
+@pytest.mark.releases
+def test_snapshot_transfers_and_lost_peers_have_the_same_metrics_as_in_etcd():
+    for texts in zip(pages_after_snapshot("ours"), pages_after_snapshot("newest")):
+        ours, theirs = (set(re.findall(r"(?m)^# TYPE (.*)", text)) for text in texts)
+        # Round-trip times only appear after the first probe, which we don't wait for.
+        assert not {name for name in theirs - ours if not name.startswith((*ABSENT_METRICS, "etcd_network_peer_round_trip"))}
+
+        ours, theirs = ({name for name in values(text) if re.match("etcd_network_(snapshot|disconnected)", name)} for text in texts)
+        assert ours == theirs
+        assert all(values(texts[0])[name] == 0 for name in ours if "inflights" in name)
 
 
 def test_the_transfer_of_the_database_to_a_learner_and_its_promotion_are_counted():

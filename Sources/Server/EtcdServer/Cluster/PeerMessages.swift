@@ -148,11 +148,7 @@ final class PeerMessages: PeersDelegate {
         // The congestion has cleared. Calling `prepareForInput` was enough, because the member forwards its waiting
         // proposals at the end of the turn.
         case .drained: break
-        case .snapshotSent(let id, let isDelivered):
-            log.info(isDelivered ? "sent database snapshot" : "failed to send database snapshot") {
-                $0.text("remote-peer-id", "\(id)")
-            }
-            server.member.snapshotReported(to: id, delivered: isDelivered, into: &server.output)
+        case .snapshotSent(let id, let isDelivered): snapshots.sent(to: id, isDelivered: isDelivered)
         case .wasRemoved: server.member.wasRemoved(into: &server.output)
         case .inOtherCluster(let id, let cluster):
             log.warn("request cluster ID mismatch") {

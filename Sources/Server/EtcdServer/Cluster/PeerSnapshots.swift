@@ -45,13 +45,24 @@ final class PeerSnapshots {
             $0.number("snapshot-index", offer.message.snapshot?.metadata.index.rawValue ?? 0)
             $0.text("remote-peer-id", "\(offer.message.to)")
         }
+        server.metrics.sentSnapshots[offer.message.to, default: SnapshotTransfers()].begin(at: server.loop.now)
         let name = server.peers.sendSnapshot(offer.message, from: OutgoingDatabase(offer.version, of: server))
         server.peerMessages.reportTransmission(name, offer.event)
+    }
+
+    /// Handles the result of `send`.
+    func sent(to peer: MemberID, isDelivered: Bool) {
+        server.log.info(isDelivered ? "sent database snapshot" : "failed to send database snapshot") {
+            $0.text("remote-peer-id", "\(peer)")
+        }
+        server.metrics.sentSnapshots[peer]?.end(at: server.loop.now, succeeded: isDelivered)
+        server.member.snapshotReported(to: peer, delivered: isDelivered, into: &server.output)
     }
 
     /// Returns a sink for the database that follows this snapshot message, or nil to reject the snapshot.
     func receive(_ message: Message) -> (any SnapshotSink)? {
         guard !server.shutdown.isClosing else { return nil }
+        server.metrics.receivedSnapshots[message.from, default: SnapshotTransfers()].begin(at: server.loop.now)
         server.log.info("receiving database snapshot") {
             $0.number("snapshot-index", message.snapshot?.metadata.index.rawValue ?? 0)
             $0.text("remote-peer-id", "\(message.from)")
@@ -66,6 +77,7 @@ final class PeerSnapshots {
             }
         } catch {
             server.log.warn("rejected a database snapshot") { $0.text("error", "\(error)") }
+            server.metrics.receivedSnapshots[message.from]?.end(at: server.loop.now, succeeded: false)
             return nil
         }
         lastTransfer += 1
@@ -187,14 +199,18 @@ private final class IncomingDatabase: SnapshotSink {
         // Calling `done` passes the snapshot message to Raft, so the database must be durable first. Once the follower
         // records the snapshot in its WAL, its Raft log starts there. If a crash then lost this file, the follower
         // would have neither the earlier entries nor the state they produced.
-        server.disks.keepDatabase(at: path, of: message) { [server, began] failure in
-            if failure == nil { server.metrics.receivedDatabases.add(EventLoop.preciseNow &- began) }
+        server.disks.keepDatabase(at: path, of: message) { [server, began, sender = message.from] failure in
+            if failure == nil {
+                server.metrics.receivedDatabases.add(EventLoop.preciseNow &- began)
+                server.metrics.receivedSnapshots[sender]?.end(at: server.loop.now, succeeded: true)
+            }
             done(failure)
         }
     }
 
     /// Deletes the temporary file after a failed transfer.
     func abandon() {
+        server.metrics.receivedSnapshots[message.from]?.end(at: server.loop.now, succeeded: false)
         file = nil
         let path = path
         server.loop.offload {
