@@ -80,7 +80,10 @@ package enum ThisProcess {
     ///
     /// Other parents close the standard streams. This opens `/dev/null` for each missing stream, because the next files
     /// would otherwise get their numbers, and the log would be written to one of these files.
+    ///
+    /// This also makes sure that a crash ends the process without waiting for a key (crash.c).
     package static func prepare() {
+        files_skip_crash_prompt()
         // `open` returns the lowest number that is free.
         var next: Int32
         // SAFETY: the path is passed as a C string that is valid until the call returns.

@@ -68,6 +68,9 @@ int files_last_interrupt(void);
 
 void files_forget_interrupt(void);
 
+/// Keeps Swift's crash handler from waiting for a key, unless SWIFT_BACKTRACE asks for that. See crash.c.
+void files_skip_crash_prompt(void);
+
 /// The words of the command line, as `main` receives them. The list ends with NULL.
 char *const *files_command_line(void);
 
