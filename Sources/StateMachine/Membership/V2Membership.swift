@@ -111,7 +111,7 @@ extension Membership {
     package var snapshotData: ByteSlice {
         var system: [(name: String, child: Node)] = [("members", .directory(peers.map { ("\($0.id)", Node($0)) }))]
         if !removed.isEmpty { system.append(("removed_members", .directory(removed.map { ("\($0)", .leaf("")) }))) }
-        if let version { system.append(("version", .leaf(version.description))) }
+        if let agreedVersion { system.append(("version", .leaf(agreedVersion.description))) }
         return JSONWriter.object { json in
             json.key("Root")
             json.write(.directory([("0", .directory(system)), ("1", .directory([]))]), at: "")

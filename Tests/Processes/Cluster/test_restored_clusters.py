@@ -88,3 +88,17 @@ def test_one_lower_cluster_version_lowers_a_restored_cluster(leader):
     cluster = restored(backup_of("ours"), ["ours"] * 3, ["ours"] * 3, leader)
     cluster.members[0].version = "3.5"
     check_agreement(cluster.start(), "3.5")
+
+
+def test_a_late_member_can_still_lower_the_version_after_catching_up_from_a_snapshot():
+    cluster = restored(backup_of("ours"), ["ours"] * 3, ["ours"] * 3, leader=0)
+    cluster.flags += ["--snapshot-count=5", "--snapshot-catchup-entries=1"]
+    last = cluster.members.pop()
+    last.version = "3.5"
+    cluster.start()
+    for _ in range(30):
+        cluster.ask("Put", pb.PutRequest(key=b"early"))
+    cluster.members.append(last.start())
+    check_agreement(cluster, "3.5")
+    last.stop()
+    last.start()
