@@ -88,6 +88,11 @@ extension WatchHub {
             guard let stream = streams.find(id) else { continue }
 
             // The client may have created another watcher in the meantime, in which case it has to wait for that too.
+            // If a watcher is unsynced, `resumeDelayedRequests` puts the stream back in the queue later.
+            if streams[stream].syncedCount < streams[stream].activeCount {
+                streams[stream].isProgressAwaitingCatchUp = true
+                continue
+            }
             let minimum = streams[stream].minimumProgress
             if minimum <= notified {
                 streams[stream].delayedProgressCount -= 1
@@ -95,6 +100,12 @@ extension WatchHub {
             }
             if streams[stream].delayedProgressCount > 0 { progress.delayed.append((id, minimum)) }
         }
+    }
+
+    /// Call this when one of a stream's watchers has become synced or has been canceled.
+    mutating func resumeDelayedRequests(on stream: StreamRow) {
+        guard exchange(&streams[stream].isProgressAwaitingCatchUp, with: false) else { return }
+        progress.delayed.append((streams[stream].id, notified))
     }
 
     /// Answers a progress request for a whole stream. Sends nothing if any of its watchers isn't up to date, or if the

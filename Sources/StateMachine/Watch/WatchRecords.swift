@@ -101,6 +101,8 @@ struct WatchStream {
     /// `notified` to get there (WatchProgress.swift).
     var minimumProgress = Revision.zero
     var delayedProgressCount = 0
+    /// Whether those requests are also waiting for an unsynced watcher to catch up.
+    var isProgressAwaitingCatchUp = false
     /// The first watch ID to try when the server assigns one.
     var nextID: Int64 = 0
     /// The highest watch ID that has ever been used on this stream.

@@ -8,7 +8,7 @@
 //               rejected, the response has both `created` and `canceled` set, and the ID -1.
 //     cancel    One response with `canceled` set, and no more events after it. An unknown ID gets no response.
 //     progress  Asks "which revision am I up to?" One response with the ID -1, if the stream has watchers and
-//               they're all up to date. Otherwise there's no response, and the client has to ask again.
+//               they're all up to date. Otherwise there may be none, and the client has to ask again.
 //
 // None of this goes through Raft. A watcher exists only on the member that its client is connected to.
 //

@@ -46,6 +46,7 @@ extension WatchHub {
         watchers[row].state = .synced
         streams[watchers[row].stream].syncedCount += 1
         watchers.append(row, to: &ranges.rows[watchers[row].range].synced)
+        resumeDelayedRequests(on: watchers[row].stream)
     }
 
     /// Hands a watcher to `catchUp`, which will replay the history from its `next`. It must not be in a synced,
@@ -117,5 +118,6 @@ extension WatchHub {
         counts.watchers -= 1
         streams[watcher.stream].activeCount -= 1
         if watcher.options.contains(.progress) { streams[watcher.stream].progressCount -= 1 }
+        resumeDelayedRequests(on: watcher.stream)
     }
 }

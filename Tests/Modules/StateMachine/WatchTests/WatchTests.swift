@@ -372,6 +372,22 @@ struct WatchProgressTests {
         #expect(responses.map(\.header?.revision) == [2, 3, 3, 3, 3])
     }
 
+    @Test("on request: a delayed response isn't lost if a later watcher has to catch up", arguments: [false, true])
+    func delayedByCatchUp(isCanceled: Bool) throws {
+        let rig = try WatchRig()
+        rig.open(1)
+        try rig.write([.put("a", "2")], isQuiet: true)
+        try rig.watch(watching("b"))
+        try rig.requestProgress()
+        try rig.watch(watching("a", from: 1))
+        try rig.notify()
+        try rig.advance(0)
+        #expect(rig.take().map(\.watchID) == [0, 1])
+        if isCanceled { try rig.cancel(1) } else { try rig.catchUp() }
+        try rig.advance(0)
+        #expect(rig.take().map(\.watchID) == [1, -1])
+    }
+
     @Test("a periodic notification is never older than the watcher's creation")
     func periodicAfterCreation() throws {
         let rig = try WatchRig()
