@@ -64,13 +64,14 @@ package struct StoppedMember {
             hint: elsewhere == nil ? "If the server was started with --wal-dir, use this flag here, too." : nil)
     }
 
-    /// Reads the newest snapshot file and the log after it.
+    /// Reads the snapshot that a server would start from, and the WAL after it.
     package func read(log: String) throws -> (Snapshot?, LogContents) {
-        let disk = FileSystem()
-        let recorded = try LogReader.survey(log, on: disk)
-        let snapshot = try SnapshotFiles.newest(among: recorded, in: joinPath(directory, "member/snap"), on: disk)
-        let start = LogPosition(snapshot?.metadata ?? SnapshotMetadata())
-        return (snapshot, try LogReader.read(log, on: disk, from: start))
+        let files = DataDirectory(directory, logDirectory: log, on: FileSystem(), reserving: 0)
+
+        // A corrupt database is no reason not to look at the WAL.
+        let database = try? files.inspectDatabase(databasePath)
+        let applied = withExtendedLifetime(database) { try? database?.backend().applied }
+        return try files.readLog(for: applied ?? AppliedState())
     }
 
     package static func named(by invocation: Invocation, needsLock: Bool = true) throws(CommandFailure) -> StoppedMember
@@ -186,7 +187,7 @@ extension StoppedMember {
                     "cannot determine storage version: the database was written by etcd 3.4 or earlier",
                     hint: "Start the member with etcd 3.5 once.")
             }
-            if !isForced, try checkLog(Self.log(of: directory, elsewhere: log), for: target) == nil, isChange {
+            if !isForced, try checkLog(Self.log(of: directory, elsewhere: log), backend, for: target) == nil, isChange {
                 try Membership.setVersionOfNewCluster(target, in: &backend)
             }
             try Membership.setStorageVersion(target, in: &backend)
@@ -196,9 +197,11 @@ extension StoppedMember {
     }
 
     /// Throws if etcd of this version could not start with the log. Returns the cluster version, if it has one.
-    private func checkLog(_ log: String, for target: ClusterVersion) throws -> ClusterVersion? {
+    private func checkLog(_ log: String, _ backend: borrowing Backend, for target: ClusterVersion) throws
+        -> ClusterVersion?
+    {
         let (snapshot, contents) = try read(log: log)
-        var members = try Membership(of: Metadata(decoding: contents.metadata), snapshot)
+        var members = try Membership(of: Metadata(decoding: contents.metadata), snapshot, orStoredIn: backend)
         var isReadable = members.version ?? .oldest <= target
         for entry in contents.entries {
             guard let form = members.readAnnouncement(entry) else { continue }

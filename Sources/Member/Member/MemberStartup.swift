@@ -51,8 +51,15 @@ extension Member {
 
         // Take the membership from the snapshot, since that's where replay starts. The database tells us which learners
         // were accepted before the restart, so replay won't reject them if `--max-learners` has been lowered since.
-        var members = try membership(of: owner, snapshot, backend)
+        var members: Membership
+        do { members = try Membership(of: owner, snapshot, orStoredIn: backend) } catch {
+            if case .v2Store = error { throw StopReason(error.description) }
+            throw StopReason(error.description, fault: snapshot?.data.isEmpty == true ? .logMissing : .logCorrupt)
+        }
         try reading(members.limitLearners(to: maxLearners, after: backend))
+
+        // A restored member's snapshot has no cluster version, and a Go leader may never announce one
+        // (StoredMembership.swift).
         if snapshot != nil { try reading(members.inheritVersion(from: backend, upTo: version)) }
 
         // Refuse to run at a lower version than the cluster's, whose data may already depend on newer features.
@@ -65,20 +72,6 @@ extension Member {
         logged.readAttributes(in: entries)
         if logged.version == nil, ClusterVersion.supported.contains(stored) { return members }
         throw StopReason("invalid downgrade; server version is lower than determined cluster version: \(objection)")
-    }
-
-    /// Reads the membership from the snapshot or, if that has no data, from the database (StoredMembership.swift).
-    private static func membership(of owner: Metadata, _ snapshot: Snapshot?, _ backend: borrowing Backend)
-        throws(StopReason) -> Membership
-    {
-        let isMissing = snapshot?.data.isEmpty == true
-        do throws(MembershipError) {
-            if isMissing { return try Membership(clusterID: owner.clusterID, ownID: owner.nodeID, storedIn: backend) }
-            return try Membership(of: owner, snapshot)
-        } catch {
-            if case .v2Store = error { throw StopReason(error.description) }
-            throw StopReason(error.description, fault: isMissing ? .logMissing : .logCorrupt)
-        }
     }
 
     /// Restores a member from its files. Call `start` next.

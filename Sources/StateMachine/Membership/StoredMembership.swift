@@ -15,6 +15,7 @@ package import Backend
 package import BoltFile
 internal import Bytes
 package import Identifiers
+package import RaftMessages
 
 extension Membership {
     /// Takes the cluster version from the database if the snapshot had none. Does nothing if `setting`, the value of
@@ -27,6 +28,17 @@ extension Membership {
         else { return }
         version = stored
         isVersionInherited = true
+    }
+
+    /// Loads the membership from the snapshot or, if that has no data, from the database.
+    package init(of owner: Metadata, _ snapshot: Snapshot?, orStoredIn backend: borrowing Backend)
+        throws(MembershipError)
+    {
+        if snapshot?.data.isEmpty == true {
+            try self.init(clusterID: owner.clusterID, ownID: owner.nodeID, storedIn: backend)
+        } else {
+            try self.init(of: owner, snapshot)
+        }
     }
 
     /// Loads the membership as of the database's applied index. Throws if the database can't be trusted to have it.

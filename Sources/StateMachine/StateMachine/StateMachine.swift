@@ -76,8 +76,8 @@ package struct StateMachine: ~Copyable {
         // Skip entries the database already has. It reaches the disk up to 100 ms after the WAL, so a restarted member
         // has to replay its log. Raft replays from the last snapshot, but the database is often further along. With a
         // snapshot at entry 100 and the database at 140, applying 101 to 140 again would create revisions that no other
-        // member has. Membership is the exception: it's restored from the snapshot, so it needs the replay,
-        // unless we had to load it from the database too (StoredMembership.swift).
+        // member has. Membership is the exception: it's restored from the snapshot, so it needs the replay, unless we
+        // had to load it from the database too (StoredMembership.swift).
         let isNew = command.index > backend.applied.index
         guard isNew || command.kind.needsReplay else { return .repeated }
         if command.kind == .memberChange, command.index <= membership.loadedAt { return .repeated }

@@ -148,9 +148,9 @@ extension DataDirectory {
         _ = try inspectDatabase(incoming).backend()
     }
 
-    /// Opens a received database for reading, without locking it.
-    package func inspectDatabase(_ incoming: String) throws(StorageError) -> DatabaseFile<Store> {
-        let file = try onDisk(disk.open(incoming, .reading))
+    /// Opens a database for reading, without locking it.
+    package func inspectDatabase(_ path: String) throws(StorageError) -> DatabaseFile<Store> {
+        let file = try onDisk(disk.open(path, .reading))
         let mapping = try onDisk(file.map(reserving: max(reservation, 2 * file.size())))
         return DatabaseFile(file: file, mapping: mapping)
     }

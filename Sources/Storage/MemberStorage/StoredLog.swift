@@ -71,6 +71,13 @@ extension DataDirectory {
         throw StorageError(mismatch.reason, fault: mismatch.fault, advice: mismatch.advice)
     }
 
+    /// Runs only the first two steps, for tools that inspect the WAL whether or not the member could start.
+    package func readLog(for applied: AppliedState) throws(StorageError) -> (Snapshot?, LogContents) {
+        let start = try chooseStart(for: applied)
+        let contents = try inLog(LogReader.read(logDirectory, on: disk, from: start?.position ?? LogPosition()))
+        return (start?.snapshot, contents)
+    }
+
     /// Step 1: chooses the snapshot to read the WAL from. Returns nil if there's no WAL.
     func chooseStart(for applied: AppliedState, acceptsAnyDatabase: Bool = false) throws(StorageError) -> LogStart? {
         guard try onDisk(hasLog()) else {

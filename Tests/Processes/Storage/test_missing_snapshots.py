@@ -10,7 +10,7 @@ import pytest
 from harness.api import pb
 from harness.faults.network import Network
 from harness.members import PATIENCE, Cluster, retry, wait_for
-from harness.storage.snapshots import ask, refusal, state_of
+from harness.storage.snapshots import ask, folder, must, refusal, state_of
 
 SMALL_WAL = ["--snapshot-count=20", "--wal-file-bytes=65536", "--max-wals=1"]
 
@@ -63,6 +63,13 @@ def test_force_new_cluster_works_without_snapshot_files():
     delete_snapshots(member)
     member.flags = ["--force-new-cluster"]
     assert len(ask(member.start(), "MemberList").members) == 1 and ask(member, "Range", key=b"key").count == 1
+
+
+def test_the_offline_commands_accept_a_directory_without_snapshot_files():
+    member, = purged_cluster(1).members
+    delete_snapshots(member)
+    for command in ("migrate --target-version=3.7", "check v2store", f"backup --with-v3=false --backup-dir={folder()}/copy"):
+        must("ours", *command.split(), f"--data-dir={member.directory}")
 
 
 def test_the_member_list_of_a_3_5_database_is_not_trusted():

@@ -125,7 +125,8 @@ extension StoppedMember {
         let database = try files.openDatabase().get()
         var storage = try files.open(database, beginningWith: nil)
         let forced = ForcedCluster(
-            storage.persistentState, try Membership(of: storage.owner, storage.snapshot),
+            storage.persistentState,
+            try Membership(of: storage.owner, storage.snapshot, orStoredIn: storage.database.backend()),
             peerURLs: ["http://localhost:2380"],
             database: try database.backend().applied)
         guard let forced else { throw CommandFailure("this member was removed from its cluster; copy another one") }

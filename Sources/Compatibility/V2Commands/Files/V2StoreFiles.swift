@@ -44,7 +44,7 @@ extension StoppedMember {
     /// Says where the first key of the old API is. Nil if it has no such key.
     fileprivate func firstV2Key(log: String) throws -> String? {
         let (snapshot, contents) = try read(log: log)
-        if let snapshot, let path = try Membership.firstV2Key(in: snapshot.data.view) {
+        if let snapshot, !snapshot.data.isEmpty, let path = try Membership.firstV2Key(in: snapshot.data.view) {
             return "The newest snapshot file has the key \(path)."
         }
         for entry in contents.entries {

@@ -60,6 +60,9 @@ final class RecipeCall: GRPCCallHandler {
         // If the call ended while the client was still queued, remove its key. Otherwise the key would reach the front
         // with nobody to unlock it, and block everyone else until its lease expired. Checking the create revision keeps
         // us from deleting a newer key with the same name.
+        //
+        // As in etcd, a call that ends while it's still joining may leave its key until the lease ends. Deleting it
+        // later would be unsafe, since a retry with the same lease may hold the lock through that key by then.
         guard let key = queued else { return }
         queued = nil
         ask(key.ifUnchanged(.requestDeleteRange(DeleteRangeRequest(key: key.key)))) { _ in }
