@@ -9,21 +9,23 @@
 //
 // SHOWN BY  SnapshotStallTests, RandomFaultTests
 
+internal import Identifiers
+internal import Member
 internal import RandomGenerator
 
 extension Cluster {
     /// From now on, stalls the WAL and the database of every member that receives a snapshot, each for a random time.
     package func stallSnapshots() {
         onSnapshot = { [unowned self] member in
-            stall(\.isLogStalled, of: member)
-            stall(\.isDatabaseStalled, of: member)
+            stall(member) { member.isLogStalled = $0 }
+            stall(member) { member.isDatabaseStalled = $0 }
         }
     }
 
-    private func stall(_ isStalled: ReferenceWritableKeyPath<SimulatedMember, Bool>, of member: SimulatedMember) {
-        member[keyPath: isStalled] = true
+    private func stall(_ member: SimulatedMember, _ setStalled: @escaping (Bool) -> Void) {
+        setStalled(true)
         plan(after: random.roll(4 * settings.tickTime)) { [unowned self] in
-            member[keyPath: isStalled] = false
+            setStalled(false)
             if member.isUp, onSnapshot != nil { resumeWriter(of: member) }
         }
     }
