@@ -191,9 +191,11 @@ def test_a_full_member_raises_no_alarm_for_a_forbidden_write_through_another_mem
     secure(other)
     root, alice = log_in(other, "root", "r"), log_in(other, "alice", "new")
     succeed(other, "Put", pb.PutRequest(key=b"a", value=bytes(1 << 20)), root)
+    alarm, = wait_for(lambda: succeed(other, "Alarm", pb.AlarmRequest(), root).alarms, "the alarm for root's put")
+    succeed(other, "Alarm", pb.AlarmRequest(action=2, memberID=alarm.memberID, alarm=alarm.alarm), root)
     for _ in range(3):
-        time.sleep(0.5)  # the member compares the size with its quota when it writes pages
         assert call(other, "Put", pb.PutRequest(key=b"z"), alice) == DENIED
+        time.sleep(0.5)  # the member compares the size with its quota when it writes pages
     assert not succeed(other, "Alarm", pb.AlarmRequest(), root).alarms
 
 
