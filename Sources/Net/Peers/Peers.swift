@@ -237,7 +237,7 @@ package final class Peers {
     }
 
     /// Stops sending the appends and snapshots of earlier terms. A follower that knows the new term would ignore them
-    /// (Raft paper, section 5.1), but they'd compete with the new leader for its bandwidth. All other messages are kept,
+    /// (Raft paper, section 5.1), but they'd compete with the new leader for its bandwidth. Other messages are kept,
     /// including forwarded proposals, which have no term and which nobody would resend.
     package func discardReplication(before term: Term) {
         for member in members { peers[member]?.discardReplication(before: term) }

@@ -71,7 +71,9 @@ struct SignedTokens: Sendable {
         json.key("exp")
 
         // Convert to seconds before adding. The TTL may be centuries, which could overflow a sum of nanoseconds.
-        json.number(SystemClock.wallNanoseconds / 1_000_000_000 + lifetimeNanoseconds / 1_000_000_000)
+        // Unlike etcd, we count from the next whole second, or a token with a short TTL could expire right away.
+        let nextSecond = SystemClock.wallNanoseconds / 1_000_000_000 + 1
+        json.number(nextSecond + lifetimeNanoseconds / 1_000_000_000)
         json.key("revision")
         json.number(login.revision)
         json.key("username")
