@@ -25,6 +25,7 @@ let base: [Target] = [
     .target(name: "Work", path: "Sources/Base/Work"),
     .target(name: "Containers", dependencies: ["Bytes", "Work"], path: "Sources/Base/Containers"),
     .target(name: "Identifiers", path: "Sources/Base/Identifiers"),
+    .target(name: "ProjectVersion", path: "Sources/Base/ProjectVersion", swiftSettings: unoptimized),
     .target(name: "JSON", dependencies: ["Bytes"], path: "Sources/Base/JSON"),
     .target(name: "GoText", dependencies: ["Bytes", "JSON"], path: "Sources/Base/GoText"),
     .target(name: "RandomGenerator", dependencies: ["Bytes"], path: "Sources/Base/RandomGenerator"),
@@ -239,15 +240,17 @@ let server: [Target] = [
         dependencies: [
             "Alarms", "Backend", "BoltFile", "Bytes", "Containers", "Crypt", "Disk", "EtcdAPI", "EtcdCaller",
             "EventLoop", "Faults", "Files", "GRPC", "GoText", "HTTP", "HTTP2Session", "Identifiers", "JSON", "MVCC",
-            "Member", "MemberStorage", "Membership", "OpenTelemetry", "Peers", "Protobuf", "Raft", "RaftMessages",
-            "ServerSettings", "StateMachine", "StorageThreads", "TLS", "Trace", "TraceFiles", "Watch", "Work", "Zlib",
+            "Member", "MemberStorage", "Membership", "OpenTelemetry", "Peers", "ProjectVersion", "Protobuf", "Raft",
+            "RaftMessages", "ServerSettings", "StateMachine", "StorageThreads", "TLS", "Trace", "TraceFiles", "Watch",
+            "Work", "Zlib",
         ], path: "Sources/Server/EtcdServer"),
 ]
 
 let commands: [Target] = [
     .target(name: "OptionReader", path: "Sources/Commands/OptionReader", swiftSettings: unoptimized),
     .target(
-        name: "CommandTree", dependencies: ["Bytes", "Files", "GoText", "JSON"], path: "Sources/Commands/CommandTree",
+        name: "CommandTree", dependencies: ["Bytes", "Files", "GoText", "JSON", "ProjectVersion"],
+        path: "Sources/Commands/CommandTree",
         swiftSettings: unoptimized),
     .target(
         name: "ToolConnection",
@@ -359,8 +362,8 @@ let visualizer: [Target] = [
         name: "visualizer",
         dependencies: [
             "Bytes", "Catalogue", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Files",
-            "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "Replay", "Simulation", "StorageMap",
-            "TLAExport", "TLS", "Trace", "TraceModel",
+            "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "ProjectVersion", "Replay", "Simulation",
+            "StorageMap", "TLAExport", "TLS", "Trace", "TraceModel",
         ], path: "Visualizer/Tools/visualizer", swiftSettings: unoptimized),
 ]
 
@@ -384,14 +387,16 @@ let tools: [Target] = [
             "Identifiers", "Kubernetes", "OfflineData", "Protobuf", "ToolConnection", "V2Commands", "YAML",
         ], path: "Sources/Tools/etcdutl", swiftSettings: unoptimized),
     .executableTarget(
-        name: "examiner", dependencies: ["Bytes", "CommandTree", "Course", "Disk", "Files", "OptionReader"],
+        name: "examiner",
+        dependencies: ["Bytes", "CommandTree", "Course", "Disk", "Files", "OptionReader", "ProjectVersion"],
         path: "Sources/Tools/examiner", swiftSettings: unoptimized),
     .executableTarget(
         name: "playground",
         dependencies: [
             "Bytes", "CommandTree", "Diagrams", "Disk", "EtcdAPI", "EtcdCaller", "EventLoop", "Files", "GRPC",
             "Graphviz", "HTTP", "HTTP2Session", "Identifiers", "JSON", "KubernetesStory", "OptionReader",
-            "Prompts", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd", "etcdctl", "etcdutl",
+            "ProjectVersion", "Prompts", "Protobuf", "Replay", "TLS", "Trace", "TraceFiles", "TraceModel", "etcd",
+            "etcdctl", "etcdutl",
         ], path: "Sources/Tools/playground", swiftSettings: unoptimized),
     .executableTarget(
         name: "MessageGenerator", dependencies: ["Bytes", "Disk", "Files", "Protobuf"],

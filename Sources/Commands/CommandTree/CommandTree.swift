@@ -22,6 +22,7 @@
 // SHOWN BY   CommandTreeTests
 
 internal import Files
+internal import ProjectVersion
 
 /// A command, a group of commands, or both.
 package struct Command: Sendable {
@@ -93,8 +94,8 @@ package struct Command: Sendable {
 package struct Tool: Sendable {
     package let name: String
     let about: String
-    /// What `--version` prints.
-    let version: String
+    /// What `--version` prints: the same lines as etcd's tool, followed by this project's version.
+    package let version: String
     /// The prefix of the environment variables that set global flags, such as `ETCDCTL_`.
     let variablePrefix: String
     /// Known variables that have this prefix but don't set a flag. An unknown variable with the prefix causes a
@@ -117,7 +118,7 @@ package struct Tool: Sendable {
     ) {
         self.name = name
         self.about = about
-        self.version = version
+        self.version = version + ProjectVersion.line
         self.variablePrefix = variablePrefix
         self.otherVariables = otherVariables
         self.otherNames = otherNames

@@ -40,6 +40,7 @@ internal import MemberStorage
 internal import Membership
 internal import OpenTelemetry
 internal import Peers
+internal import ProjectVersion
 internal import Raft
 internal import RaftMessages
 package import ServerSettings
@@ -326,6 +327,8 @@ extension ServerLog {
     fileprivate func announceStart(_ settings: Settings, isInitialized: Bool) {
         info("starting an etcd server") {
             $0.text("etcd-version", ServerVersion.text)
+            $0.text("etcd-swift", ProjectVersion.number)
+            $0.text("git-sha", ProjectVersion.commit ?? "none")
             $0.number("max-cpu-available", ThisProcess.processors)
             $0.bool("member-initialized", isInitialized)
             $0.text("name", settings.name)

@@ -9,6 +9,7 @@
 internal import EtcdAPI
 internal import Member
 internal import Membership
+internal import ProjectVersion
 
 package enum ServerVersion {
     package static let text = EtcdVersion.text
@@ -21,13 +22,13 @@ package enum ServerVersion {
             + "To measure it or to run it in production, build it with `swift build -c release`"
     }
 
-    /// The output of `--version`. Scripts read the first line, which is the same as etcd's.
+    /// The output of `--version`. Scripts parse the first four lines, which have the same labels as etcd's.
     package static let banner = """
         etcd Version: \(text)
-        Git SHA: none
+        Git SHA: \(ProjectVersion.commit ?? "none")
         Go Version: none, this is Swift
         Go OS/Arch: \(platform)
-
+        \(ProjectVersion.line)
         """
 
     /// The version of the compiler, in the place where etcd reports that of Go.

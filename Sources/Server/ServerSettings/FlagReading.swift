@@ -9,7 +9,7 @@
 //     unknown flag, invalid value      a message and the usage on standard error     exit code 2
 //     unknown log level                a message on standard error                   2
 //     -h, --help                       usage and flags                               0
-//     --version                        four lines                                    0
+//     --version                        the versions                                  0
 //     extra word, invalid setting      an error in the log                           1
 //
 // A lone `\` and a flag without dashes are common mistakes, so their errors say what to write instead.

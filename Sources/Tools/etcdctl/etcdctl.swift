@@ -74,12 +74,7 @@ enum Etcdctl {
 
     private static let versionCommand = Command(
         "version", "Prints the version of etcdctl", formats: OutputFormat.ofEtcd, example: "etcdctl version"
-    ) { (invocation) throws(CommandFailure) in
-        Printout.write { output in
-            output.line("etcdctl version: \(EtcdVersion.text)")
-            output.line("API version: \(EtcdVersion.minor)")
-        }
-    }
+    ) { (invocation) throws(CommandFailure) in Printout.write { $0.bytes.append(invocation.tool.version) } }
 
     /// Maps the v2 API's commands and flags, which some guides still show, to their v3 replacements.
     private static let former: [String: String] = [

@@ -44,7 +44,7 @@ enum Etcdutl {
             Command(
                 "version", "Prints the version of etcdutl", formats: OutputFormat.ofEtcd,
                 example: "etcdutl version"
-            ) { (_) throws(CommandFailure) in Printout.write { $0.bytes.append(version) } },
+            ) { (invocation) throws(CommandFailure) in Printout.write { $0.bytes.append(invocation.tool.version) } },
         ],
         replacement: { word in
             switch word {

@@ -15,6 +15,7 @@ import Course
 import Disk
 import Files
 import OptionReader
+import ProjectVersion
 
 @main
 struct Examiner {
@@ -30,6 +31,7 @@ struct Examiner {
           --seed N        with --stage: only this run, which is drawn even if it passes; seed 0 is the stage's goal
           --patience N    seconds to wait for an answer; the default is 5, and the first answer may take 120 more
           --brief         do not shrink or draw a failure, and write no files
+          --version       print the version
 
         A run is drawn in DIR/last-run. Tutorials/teaching/build-your-own/README.md explains the rest.
         EXIT CODES  0 passed   1 a rule was broken   2 usage error, or no program
@@ -47,6 +49,9 @@ struct Examiner {
         while let option = reader.nextOption() {
             switch option {
             case "--help", "-h": return say(help)
+            case "--version":
+                StandardStream.output.write(ProjectVersion.line)
+                return
             case "--brief": examiner.isBrief = true
             case "--thorough": examiner.isThorough = true
             case "--cost": examiner.printsCost = true

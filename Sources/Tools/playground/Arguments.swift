@@ -35,6 +35,7 @@ struct Arguments {
             case "--kubernetes": runsKubernetes = true
             case "--tls": options.hasTLS = true
             case "--help", "-h": words = ["help"]
+            case "--version" where reader.arguments.isEmpty: words = ["version"]
             default: reader.passOn()
             }
         }
@@ -68,6 +69,7 @@ struct Arguments {
           --page           also show the cluster in a browser, with its own prompt
           --page-port N    the same, on a port of your choice
           --kubernetes     also start a real Kubernetes control plane backed by the cluster
+          --version        print the version
 
 
         """

@@ -22,6 +22,7 @@
 
 import EtcdCaller
 import Files
+import ProjectVersion
 import Prompts
 
 @main
@@ -47,6 +48,7 @@ enum Playground {
             let name = arguments.words.dropFirst().first
             StandardStream.output.write(
                 (name == nil ? Arguments.usage : "") + Grammar(of: .playground).help(name) + "\n")
+        case "version": StandardStream.output.write(ProjectVersion.line)
         case "clean":
             let cluster = try existing(arguments.tag)
             try cluster.remove()

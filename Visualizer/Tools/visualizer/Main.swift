@@ -21,6 +21,7 @@ import Disk
 import Files
 import Graphviz
 import Identifiers
+import ProjectVersion
 import Replay
 import Simulation
 import TLAExport
@@ -50,6 +51,7 @@ enum Visualizer {
         do { options = try Options(arguments) } catch { throw Failure(reason: error.reason, code: 2) }
         switch options.command {
         case .help: StandardStream.output.write(Options.help)
+        case .version: StandardStream.output.write(ProjectVersion.line)
         case .demoList:
             for demo in KnownScenario.all {
                 StandardStream.output.write(TextPage.fitted(demo.name, 21) + "\(demo.title) (\(demo.diagram))\n")

@@ -19,6 +19,7 @@ struct UsageError: Error {
 struct Options {
     enum Command {
         case help
+        case version
         case diagram(DiagramKind)
         case demo(String)
         case demoList
@@ -69,6 +70,10 @@ struct Options {
         var given: [String] = []
         while let option = try reader.nextOption() {
             if option == "-h" || option == "--help" { return }
+            if option == "--version" {
+                command = .version
+                return
+            }
             given.append(option)
             switch option {
             case "--list-events": listsEvents = true
@@ -294,6 +299,7 @@ struct Options {
           visualizer export --from SOURCE... --format ndjson|tla [--redact]
                                                     merge traces into one history, causes before effects;
                                                     --redact replaces keys and values with numbers
+          visualizer --version                      print the version
 
         DIAGRAM
         \(DiagramKind.allCases.map { "  " + TextPage.fitted($0.rawValue, 12) + $0.about }.joined(separator: "\n"))
