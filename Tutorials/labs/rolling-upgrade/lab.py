@@ -87,7 +87,7 @@ def changes(directory, name):
     with open(f"{directory}/logs/{name}.log", encoding="utf-8", errors="replace") as file:
         entries = [json.loads(line) for line in file if line.startswith("{") and line.endswith("}\n")]
     for entry in entries:
-        moment = datetime.datetime.fromisoformat(entry["ts"].replace("Z", "+00:00")).timestamp()
+        moment = datetime.datetime.strptime(entry["ts"], "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
         if entry["msg"] == "Running: ":
             wanted = [cluster, *re.findall(r"-cluster-version[= ](3\.\d)", " ".join(entry["args"]))][-1]
         if entry["msg"] in ("Running: ", "received signal; shutting down"):

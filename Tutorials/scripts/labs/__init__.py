@@ -1,6 +1,6 @@
 """The `labs` command: self-checking exercises that run against real etcd servers.
 
-This package is the tooling, and it needs only the standard library. The tasks, checks and solutions live in Tutorials/labs.
+This package is the tooling, and it needs only Python 3.9's standard library. The tasks, checks and solutions live in Tutorials/labs.
 From the top layer down:
 
     cli.py, commands.py    parse the command line and carry out each command

@@ -1,4 +1,6 @@
 """commands.py: the commands for working on a lab. Each takes the options that cli.py parsed and returns an exit status."""
+from __future__ import annotations
+
 import os
 import signal
 import sys

@@ -17,14 +17,14 @@ import subprocess
 import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import NamedTuple
+from typing import NamedTuple, Optional
 
 from labs.lab import Lab
 from labs.mistake import Diagram, Mistake
 from labs.workspace import initialize
 
 #: The name of each case in `labs test`, with what went wrong, or None if it passed.
-CaseResults = Iterator[tuple[str, str | None]]
+CaseResults = Iterator[tuple[str, Optional[str]]]
 
 
 class Verdict(NamedTuple):

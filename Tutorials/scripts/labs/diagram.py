@@ -129,7 +129,7 @@ def timeline(lab, members, directory):
         if line.startswith("    ms  "):
             names = line[8:]
         elif event and "  heartbeat " not in line:
-            moment = datetime.datetime.fromisoformat(start + "+00:00").timestamp() + float(event[1]) / 1000
+            moment = datetime.datetime.strptime(start + "Z", "%Y-%m-%dT%H:%M:%S.%f%z").timestamp() + float(event[1]) / 1000
             columns = list(event[2])
             for number, (name, end) in enumerate(members.items()):
                 offset = number * len(columns) // len(members)

@@ -3,6 +3,8 @@
 The file n1.flags holds the command line for member n1, much as a systemd unit would. The student edits it and runs
 `member restart n1`. We keep a copy of the flags each member started with, so a check can tell when that restart was forgotten.
 """
+from __future__ import annotations
+
 import json
 import os
 import re

@@ -14,7 +14,8 @@ Each lab is a directory in Tutorials/labs:
 
 READ NEXT  ../../labs/backup-and-restore/lab.py
 """
-import glob
+from __future__ import annotations
+
 import os
 import random
 import re
@@ -109,8 +110,9 @@ class LocalLab(Definition):
 
     def try_cases(self, name: str, directory: str, only_solution: bool) -> CaseResults:
         patterns = ["solution.sh"] if only_solution else ["solution*.sh", "mistakes/*.sh"]
-        scripts = [glob.glob(pattern, root_dir=os.path.join(CONTENT, name)) for pattern in patterns]
-        for case in ["untouched", *sorted(sum(scripts, []))]:
+        content = Path(CONTENT, name)
+        scripts = [str(script.relative_to(content)) for pattern in patterns for script in content.glob(pattern)]
+        for case in ["untouched", *sorted(scripts)]:
             lab = None
             try:
                 lab = self.create(name, f"student of {case}", f"{directory}-{os.path.basename(case)}")

@@ -1,8 +1,9 @@
 """mistake.py: how a check reports that a lab isn't solved yet."""
 from collections.abc import Sequence
+from typing import Union
 
 #: Either finished text, or a list of steps that diagram.py looks up in the recorded events.
-Diagram = str | Sequence[str]
+Diagram = Union[str, Sequence[str]]
 
 
 class Mistake(Exception):

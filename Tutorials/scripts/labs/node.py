@@ -7,6 +7,8 @@ import this module, so the others don't depend on its Linux-specific code.
 A check reads the manifests first, because that identifies a mistake immediately, while an API server with the wrong endpoint takes
 twenty seconds to give up. It only accepts a solution once the real components have responded.
 """
+from __future__ import annotations
+
 import os
 import random
 import sys

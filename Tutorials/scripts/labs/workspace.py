@@ -15,6 +15,8 @@ The student can edit all of these, which is why a teacher sees lab results as se
 
 READ NEXT  lab.py
 """
+from __future__ import annotations
+
 import base64
 import json
 import os

@@ -163,7 +163,9 @@ def bracketed(tokens):
         else:
             values.append(bracketed(tokens))
     tokens.popleft()
-    return values if first == "[" else dict(zip(values[::2], values[1::2], strict=True))
+    if first == "{" and len(values) % 2:
+        raise ValueError("a key has no value")
+    return values if first == "[" else dict(zip(values[::2], values[1::2]))
 
 
 def unquoted(text):

@@ -6,6 +6,8 @@
 
 Grading plans the same scenario again, so it needs no saved state and no server. See Tutorials/teaching/grading.md.
 """
+from __future__ import annotations
+
 import argparse
 import os
 import re

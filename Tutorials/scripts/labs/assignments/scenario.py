@@ -8,12 +8,12 @@ import abc
 import hmac
 import itertools
 import json
-from typing import NamedTuple
+from typing import NamedTuple, Optional
 
 import labs
 
 #: Keys and their values. None means that the key is deleted.
-Writes = dict[str, str | None]
+Writes = dict[str, Optional[str]]
 #: Go etcd 3.6 refuses a data directory from 3.7, and 3.7 can't replay the v2 entries in a WAL from 3.5.
 FLAGS = ["--cluster-version=3.6"]
 

@@ -12,13 +12,14 @@ import stat
 import zipfile
 from collections.abc import Callable, Iterator
 from pathlib import Path, PurePosixPath
+from typing import Optional
 
 MAX_ENTRIES = 100_000
 #: Written by the examiner, compilers, package managers and archivers.
 GENERATED = {"last-run", "__pycache__", "target", "node_modules", "venv", "__MACOSX"}
 
 #: A reader takes a byte count and returns at most that much of its file. Symlinks and special files have None instead.
-Listing = dict[PurePosixPath, Callable[[int], bytes] | None]
+Listing = dict[PurePosixPath, Optional[Callable[[int], bytes]]]
 
 
 class Unreadable(Exception):

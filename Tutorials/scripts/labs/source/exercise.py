@@ -19,6 +19,8 @@ The source has no markers. We find functions by name, as the book's excerpts do.
 
 READ NEXT  scripts.py
 """
+from __future__ import annotations
+
 import difflib
 import pathlib
 import re

@@ -6,6 +6,8 @@ minus the other targets. We remove the flaws (the bugs that tests can switch on)
 Labs in the same directory share one build in .labs-build, and we only rewrite the files that differ, so the second lab compiles quickly.
 Set LABS_BUILD to put that build somewhere else.
 """
+from __future__ import annotations
+
 import contextlib
 import fcntl
 import os

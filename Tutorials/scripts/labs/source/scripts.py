@@ -6,6 +6,8 @@ Their seeds never change, which means the same code always gets the same verdict
 A random script can have thousands of steps, of which a handful matter. We shrink it by deleting steps for as long as it still fails in the
 same way. Every attempt is a new process, because wrong code may crash or never return.
 """
+from __future__ import annotations
+
 import os
 import re
 import signal

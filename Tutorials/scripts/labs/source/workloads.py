@@ -11,6 +11,8 @@ So how do we know the right results? In one of three ways:
 
 The workloads here are shared. Those that only suit one lab are in its exercise file.
 """
+from __future__ import annotations
+
 import functools
 from collections.abc import Callable, Iterable
 from random import Random
