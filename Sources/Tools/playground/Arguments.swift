@@ -2,6 +2,7 @@
 //
 // READ NEXT  Commands.swift
 
+import EventLoop
 import OptionReader
 import Prompts
 
@@ -11,6 +12,8 @@ struct Arguments {
     private(set) var tag: String?
     /// Nil without a page, and 0 for any free port.
     private(set) var pagePort: UInt16?
+    /// The name that other machines use for the page. Nil keeps the page on the loopback address.
+    private(set) var pageHost: String?
     private(set) var runsKubernetes = false
     private(set) var options = Cluster.Options()
     /// The options that only a new cluster can have.
@@ -19,6 +22,7 @@ struct Arguments {
     init(_ arguments: [String]) throws(Problem) {
         // The value of a put may be a negative number.
         var reader = OptionReader(arguments.prefix { $0 != "--" }, allowsDashInArguments: true) { Problem($0) }
+        var hasPage = false
         while let option = try reader.nextOption() {
             if ["--members", "--slow-motion", "--tls"].contains(option) { creating.append(option) }
             switch option {
@@ -30,7 +34,8 @@ struct Arguments {
                 }
                 options.size = size
             case "--slow-motion": options.isSlow = true
-            case "--page": pagePort = pagePort ?? 0
+            case "--page": hasPage = true
+            case "--page-host": pageHost = try Self.host(reader.value())
             case "--page-port": pagePort = try reader.number(UInt16.self)
             case "--kubernetes": runsKubernetes = true
             case "--tls": options.hasTLS = true
@@ -39,6 +44,9 @@ struct Arguments {
             default: reader.passOn()
             }
         }
+        // A container's ports are published before it starts, so --page-host needs a predictable default.
+        if pageHost != nil { pagePort = pagePort ?? 8080 }
+        if hasPage { pagePort = pagePort ?? 0 }
         // `--` ends our own options. A command such as `put` needs to see it too, but another program doesn't.
         let isForCommand = reader.arguments.first.map { !Grammar.programs.contains($0) } ?? false
         words += reader.arguments + arguments.drop { $0 != "--" }.dropFirst(isForCommand ? 0 : 1)
@@ -52,6 +60,23 @@ struct Arguments {
             throw Problem(
                 "Kubernetes stops with the prompt, so --kubernetes takes no command. Run `playground --kubernetes`")
         }
+    }
+
+    /// Spells a host the way browsers do in `Host`: in lowercase, with an IPv6 address shortened and in brackets.
+    private static func host(_ text: String) throws(Problem) -> String {
+        let name = text.lowercased()
+        if let address = (Endpoint("\(name):0") ?? Endpoint("[\(name)]:0"))?.numericAddress?.host {
+            if address != "0.0.0.0", address != "::", !name.contains("%") {
+                return address.contains(":") ? "[\(address)]" : address
+            }
+        } else if name.contains(where: \.isLetter), name.first != "-", name.first != ".",
+            name.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) })
+        {
+            return name
+        }
+        throw Problem(
+            "--page-host needs the host name or IP address that you'll type in the browser, such as `localhost` or "
+                + "`lab.example.edu`, not `\(text)`. It can't be a wildcard or include a scheme or port")
     }
 
     static let usage = """
@@ -68,6 +93,7 @@ struct Arguments {
           --tls            encrypt all connections
           --page           also show the cluster in a browser, with its own prompt
           --page-port N    the same, on a port of your choice
+          --page-host H    the same, open to the network at http://H:8080 (not encrypted)
           --kubernetes     also start a real Kubernetes control plane backed by the cluster
           --version        print the version
 

@@ -132,8 +132,13 @@ enum Playground {
         let page = arguments.pagePort.map { (port: $0, prompt: PagePrompt(sharing: session)) }
         defer { page?.prompt.close() }
         if let page {
-            session.say(
-                "In a browser on this machine:\n  \(try LivePage.start(for: cluster, on: page.port, page.prompt))")
+            let url = try LivePage.start(for: cluster, as: arguments.pageHost, on: page.port, page.prompt)
+            if arguments.pageHost == nil {
+                session.say("In a browser on this machine:\n  \(url)")
+            } else {
+                session.say(LivePage.warning)
+                session.say("In a browser (if the port is forwarded, use the outer port):\n  \(url)")
+            }
         }
         var prompt = Prompt(session)
         let hasSucceeded = prompt.run()

@@ -3,12 +3,14 @@
 Set ETCD_PICTURES to a directory to keep screenshots.
 """
 import contextlib
+import http.client
 import os
 import pathlib
 import re
 import select
 import socket
 import socketserver
+import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -109,8 +111,79 @@ def test_a_page_needs_a_free_port_and_a_prompt():
     desk = Desk()
     assert "takes no command" in desk.run("status --page", status=1)
     with socket.create_server(("127.0.0.1", 0)) as taken:
-        assert "Choose a free port" in desk.run(f"--members 1 --page-port {taken.getsockname()[1]}", status=1)
+        for option in ("", "--page-host localhost"):
+            assert "Choose a free port" in desk.run(f"--members 1 {option} --page-port {taken.getsockname()[1]}", status=1)
     wait_for(lambda: not desk.processes(), "the member to exit")
+
+
+def on_another_machine(name, printed):
+    """Starts `playground --page-host NAME` in a network namespace that we reach over a virtual Ethernet link, like a container."""
+    setup = f"""ip link set lo up; ip link add inner type veth peer name outer netns {os.getpid()}
+                ip address add 192.0.2.2/24 dev inner; ip link set inner up; exec "$@" """
+    live = LiveCluster("--slow-motion", "--page-host", name, host=printed, launcher=["unshare", "--net", "sh", "-ec", setup, "sh"])
+    subprocess.run("ip address add 192.0.2.1/24 dev outer && ip link set outer up", shell=True, check=True)
+    live.address = "192.0.2.2"
+    return live
+
+
+@pytest.mark.own_network
+def test_a_named_host_opens_only_the_page_to_the_network_and_keeps_its_checks():
+    live = on_another_machine("Lab.Test", "lab.test")
+    assert live.port == 8080 and "isn't encrypted" in live.introduction
+    accepted = [("lab.test:8080", "http://lab.test:8080"), ("LAB.test:9000", "http://lab.test:9000"), ("localhost:9000", "http://localhost:9000"),
+                ("lab.test", "https://lab.test"), ("lab.test:8443", "https://lab.test:8443"), ("localhost:8080", "https://lab.test")]
+    rejected = [(host, f"http://{host}") for host in ("example.com", "lab.test.example.com", "x.lab.test", "192.0.2.2:8080")] + [
+        ("lab.test:8080", origin) for origin in ("null", "https://example.com", "http://lab.test:1", "https://lab.test.example.com")]
+    for path, body in {"/": None, "/data": None, "/command": "help"}.items():
+        for host, origin in accepted + rejected:
+            statuses = [live.request(f"{path}?token={token}", body, Host=host, Origin=origin)[0] for token in ("TOKEN", "0" * 32)]
+            assert statuses == [200 if (host, origin) in accepted else 403, 403], f"{path} on {host} from {origin}"
+
+    # Browsers don't send Sec-Fetch-Site over plain HTTP, so the referrer policy must let them name the origin.
+    connection = http.client.HTTPConnection(live.address, live.port)
+    connection.request("GET", f"/?token={live.token}", headers={"Host": "lab.test"})
+    with connection.getresponse() as page:
+        assert page.headers["Referrer-Policy"] == "same-origin" and b'<meta name="referrer"' not in page.read()
+
+    listeners = subprocess.check_output(["nsenter", "--net", f"--target={live.process.pid}", "ss", "-Hltn"], text=True)
+    addresses = [line.split()[3].rpartition(":") for line in listeners.splitlines()]
+    assert {host for host, _, port in addresses if port != "8080"} == {"127.0.0.1"}, "the members should stay on loopback"
+
+
+@pytest.mark.own_network
+def test_a_stranger_cannot_hold_unlimited_connections_or_lock_others_out():
+    live = LiveCluster("--members", "1", "--page-host", "localhost", host="localhost")
+    with contextlib.ExitStack() as stack:
+        for _ in range(800):
+            stack.enter_context(socket.create_connection(("127.0.0.1", live.port), source_address=("127.0.0.2", 0)))
+        live.run("help")
+        assert len(os.listdir(f"/proc/{live.process.pid}/fd")) < 700
+
+
+@pytest.mark.own_network
+@pytest.mark.parametrize("name, printed", [("192.0.2.2", "192.0.2.2"), ("2001:DB8:0::1", "[2001:db8::1]"), ("[2001:db8::1]", "[2001:db8::1]")])
+def test_a_page_host_can_be_an_ip_address(name, printed):
+    live = LiveCluster("--members", "1", "--page-port", "9000", "--page-host", name, host=printed)
+    live.address = "::1" if ":" in name else "127.0.0.2"
+    assert live.port == 9000 and live.request("/?token=TOKEN", Host=f"{printed}:9000")[0] == 200
+
+
+def test_a_page_host_must_name_one_host():
+    desk = Desk()
+    for name in ("", "0.0.0.0", "0", "::", "[::]", "*", "*.test", ".test", "a,b", "lab:80", "[::1]:80", "https://lab", "unix:x", "--tls"):
+        assert "that you'll type in the browser" in desk.run(f"--page-host={name}", status=1), name
+
+
+@pytest.mark.browser
+@pytest.mark.own_network
+def test_the_page_works_from_another_machine_without_a_secure_context():
+    with LivePage(1280, 720, host="192.0.2.2") as browser:
+        browser.begin(on_another_machine("192.0.2.2", "192.0.2.2").url)
+        assert not browser.evaluate("isSecureContext")
+        browser.enter("kill n3")
+        browser.expect("#output", "n3 was killed")
+        browser.enter("draw timeline")
+        browser.wait_for("document.querySelector('#diagram[open] img')?.naturalWidth > 0")
 
 
 def forward(port):

@@ -9,14 +9,14 @@
 //
 // The page can kill processes, so it is protected from three sides:
 //
-//     other machines      The server listens on the loopback address only.
+//     other machines      The server listens on the loopback address only, unless you pass --page-host.
 //     other users         Each request needs the token, 128 random bits that only the printed address contains.
 //     other web sites     Their scripts run in your browser, on this machine. Such a request names the site in
 //                         `Origin`, or in `Host` if the site lets its own name resolve to 127.0.0.1 (DNS rebinding).
 //                         Both are rejected, even with the token. No site can show the page in a frame or learn its
 //                         address.
 //
-// We check the name in `Host` but not its port, because `ssh -L` and editors may forward from a different one.
+// We check the name in `Host` but not its port, because Docker and `ssh -L` may forward from a different one.
 //
 // The server has a thread of its own, because the main thread waits for the keyboard.
 //
@@ -38,6 +38,13 @@ import TraceModel
 final class LivePage: HTTPService {
     /// How many bytes of each trace one response covers in full. The present must be cheap enough to poll in a debug build.
     private static let excerptBytes = (present: 50_000, past: 200_000)
+    static let warning = """
+        Warning: the page listens on every network interface, and the connection isn't encrypted.
+        Anyone who has the URL or can see your traffic can read and change all keys, kill members
+        and put load on this machine. Only use --page-host on a network you trust.
+        """
+    /// The name from --page-host, which we accept in addition to the loopback names.
+    private let publicHost: String?
     private let token = Randomness.bytes(16).array.map { String(256 + Int($0), radix: 16).dropFirst() }.joined()
     private let cluster: Cluster
     private let prompt: PagePrompt
@@ -49,7 +56,9 @@ final class LivePage: HTTPService {
     private var replies: Mailbox<PageCommand>?
 
     /// Serves the page until the program ends, and returns its address. Port 0 means any free one.
-    static func start(for cluster: Cluster, on port: UInt16, _ prompt: PagePrompt) throws(Problem) -> String {
+    static func start(for cluster: Cluster, as host: String?, on port: UInt16, _ prompt: PagePrompt) throws(Problem)
+        -> String
+    {
         let address = Mutex<Result<String, Problem>?>(nil)
         let isReady = BinarySemaphore()
         _ = WorkerThread(named: "page") {
@@ -57,7 +66,7 @@ final class LivePage: HTTPService {
                 address.withLock { $0 = result }
                 isReady.signal()
             }
-            do { try LivePage(cluster, prompt).run(on: port) { report(.success($0)) } } catch {
+            do { try LivePage(cluster, host, prompt).run(on: port) { report(.success($0)) } } catch {
                 report(.failure(Problem("\(error)")))
             }
         }
@@ -65,18 +74,25 @@ final class LivePage: HTTPService {
         return try address.withLock { $0! }.get()
     }
 
-    private init(_ cluster: Cluster, _ prompt: PagePrompt) throws(DiskError) {
-        (self.cluster, self.prompt) = (cluster, prompt)
+    private init(_ cluster: Cluster, _ publicHost: String?, _ prompt: PagePrompt) throws(DiskError) {
+        (self.cluster, self.publicHost, self.prompt) = (cluster, publicHost, prompt)
         reader = try RunReader(cluster.traceFiles(), on: FileSystem(), budget: 0, isBounded: true)
     }
 
     private func run(on port: UInt16, reporting report: (String) -> Void) throws(Problem) {
         let loop = EventLoop()
-        let server = HTTPServer(on: loop, service: self)
-        guard let loopback = try? Endpoint("127.0.0.1:\(port)")?.resolve().first,
-            let own = try? server.listen(at: loopback)
-        else {
-            throw Problem("the page can't listen on 127.0.0.1:\(port). Choose a free port above 1023 with --page-port")
+        // Connecting takes no token. With limits sized for etcd, a stranger could use up a laptop's memory, or the file
+        // descriptors that the prompt needs.
+        var limits = HTTPLimits()
+        limits.connections = 500
+        limits.concurrentStreams = 16
+        let server = HTTPServer(
+            on: loop, limits: limits, memory: ClientMemory(limit: 128 << 20, on: loop), service: self)
+
+        // Behind Docker or a forwarder, the public name isn't one of our own addresses, so we listen on all of them.
+        let endpoint = Endpoint.tcp(host: publicHost == nil ? "127.0.0.1" : "0.0.0.0", port: port)
+        guard let address = endpoint.numericAddress, let own = try? server.listen(at: address) else {
+            throw Problem("the page can't listen on \(endpoint). Choose a free port above 1023 with --page-port")
         }
         replies = Mailbox(on: loop) { [unowned self] commands in
             for command in commands {
@@ -88,7 +104,7 @@ final class LivePage: HTTPService {
         // Keep reading while no browser asks, or members might delete files that we haven't seen.
         let timer = Timer(on: loop) { [unowned self] in try? reader.update(cluster.traceFiles()) }
         timer.start(after: 0, repeating: 1_000_000_000)
-        report("http://127.0.0.1:\(own.port)/?token=\(token)")
+        report("http://\(publicHost ?? "127.0.0.1"):\(own.port)/?token=\(token)")
         withExtendedLifetime((server, timer)) { loop.run() }
     }
 
@@ -111,14 +127,16 @@ final class LivePage: HTTPService {
     }
 
     private func isAllowed(_ exchange: HTTPExchange) -> Bool {
-        let host = exchange.authority.lossyText
-        let isLoopback = ["127.0.0.1", "localhost", "[::1]"].contains {
+        let host = exchange.authority.lossyText.lowercased()
+        let isKnown = ["127.0.0.1", "localhost", "[::1]", publicHost].compactMap(\.self).contains {
             host == $0 || host.hasPrefix($0 + ":") && UInt16(host.dropFirst($0.count + 1)) != nil
         }
-        guard isLoopback else { return false }
-        // Some browsers send the origin `null` for our own page, because it sends no referrer.
+        guard isKnown else { return false }
+        // An HTTPS forwarder changes the scheme, and may also rewrite `Host` to a loopback name.
+        let origins = ["http://\(host)"] + (publicHost.map { ["https://\(host)", "https://\($0)"] } ?? [])
+        // Browsers vouch for our own page in a header that scripts can't set, but only over HTTPS or loopback.
         let isOwn = exchange.head["sec-fetch-site"]?.lossyText == "same-origin"
-        if let origin = exchange.head["origin"]?.lossyText, origin != "http://\(host)", !isOwn { return false }
+        if let origin = exchange.head["origin"]?.lossyText, !origins.contains(origin), !isOwn { return false }
         // Compare all bytes, so that the time of the response does not reveal how many were right.
         let (given, wanted) = (parameter("token", of: exchange).utf8, token.utf8)
         return given.count == wanted.count && zip(given, wanted).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0
@@ -181,9 +199,10 @@ final class LivePage: HTTPService {
     }
 
     private func respond(_ exchange: HTTPExchange, _ status: Int, _ text: String, as type: String = "text/plain") {
+        // With `no-referrer`, some browsers would send `Origin: null` for our own page, and we'd reject its commands.
         let fields = [
             ("content-type", type + "; charset=utf-8"), ("x-content-type-options", "nosniff"),
-            ("cache-control", "no-store"), ("referrer-policy", "no-referrer"), ("x-frame-options", "DENY"),
+            ("cache-control", "no-store"), ("referrer-policy", "same-origin"), ("x-frame-options", "DENY"),
         ]
         let body = ByteSlice(utf8: text)
         exchange.respond(status, fields, body: body.view)

@@ -29,14 +29,15 @@ class PageError(RuntimeError):
 
 
 class Browser:
-    def __init__(self, width=1440, height=900):
+    def __init__(self, width=1440, height=900, host="localhost"):
+        """The browser can only reach 127.0.0.1 and `host`."""
         self.profile = tempfile.mkdtemp(prefix="browser-")
         (commands, self.to_browser), (self.from_browser, replies) = os.pipe(), os.pipe()
         flags = ["--headless", "--remote-debugging-pipe", f"--user-data-dir={self.profile}", "--no-sandbox", "--disable-gpu",
                  "--disable-dev-shm-usage", "--no-first-run", "--disable-background-networking", "--disable-component-update",
                  "--disable-extensions", "--disable-crash-reporter", "--no-proxy-server",
                  "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup",
-                 "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"]
+                 f"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE {host}"]
         # The browser expects the pipes as descriptors 3 and 4. A sanitizer's library is not meant for it.
         self.process = subprocess.Popen(
             ["bash", "-c", 'exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null', "chromium", *flags, "about:blank"], stdin=commands,

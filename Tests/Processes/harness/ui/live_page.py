@@ -13,21 +13,24 @@ from harness.ui.playground import PLAYGROUND, Desk
 class LiveCluster:
     """A playground with a page. It runs in an empty directory, so any file that it writes there stands out."""
 
-    def __init__(self, *options):
+    def __init__(self, *options, host="127.0.0.1", launcher=()):
+        """`host` is what the printed URL must name, and `launcher` is a command that wraps the playground."""
+        self.address, self.introduction = "127.0.0.1", ""
         self.desk = Desk()
         self.directory = self.desk.directory + "-cwd"
         os.mkdir(self.directory)
-        self.process = self.desk.spawn([PLAYGROUND, "--page", *options], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+        self.process = self.desk.spawn([*launcher, PLAYGROUND, "--page", *options], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
                                        cwd=self.directory)
         while "/?token=" not in (line := self.process.stdout.readline()):
             assert line, "the playground exited without printing the page's URL"
+            self.introduction += line
         self.url = line.split()[-1]
-        port, self.token = re.fullmatch(r"http://127\.0\.0\.1:(\d+)/\?token=([0-9a-f]{32})", self.url).groups()
+        port, self.token = re.fullmatch(rf"http://{re.escape(host)}:(\d+)/\?token=([0-9a-f]{{32}})", self.url).groups()
         self.port = int(port)
 
     def request(self, target, body=None, **headers):
         """Returns the response's status and text. TOKEN in the target stands for the token."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=120)
+        connection = http.client.HTTPConnection(self.address, self.port, timeout=120)
         body = body.encode() if isinstance(body, str) else body
         connection.request("GET" if body is None else "POST", target.replace("TOKEN", self.token), body, headers)
         with connection.getresponse() as response:
