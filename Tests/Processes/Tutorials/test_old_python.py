@@ -14,6 +14,8 @@ TYPES = {"None", "bool", "bytes", "dict", "float", "int", "list", "set", "str", 
 @pytest.fixture(scope="module")
 def scripts():
     files = [file for name in ("labs", "scripts", "teaching", "tutorials") for file in (TUTORIALS / name).rglob("*") if file.is_file()]
+    # `labs grade` replays challenges with this file.
+    files.append(TUTORIALS.parent / "Tests/Processes/harness/ui/browser.py")
     return [file for file in files if file.suffix == ".py" or not file.suffix and file.read_bytes().startswith(b"#!/usr/bin/env python")]
 
 

@@ -41,7 +41,7 @@ class Browser:
         # The browser expects the pipes as descriptors 3 and 4. A sanitizer's library is not meant for it.
         self.process = subprocess.Popen(
             ["bash", "-c", 'exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null', "chromium", *flags, "about:blank"], stdin=commands,
-            stdout=replies, stderr=subprocess.DEVNULL, process_group=0, env={**os.environ, "LD_PRELOAD": "", "XDG_CONFIG_HOME": self.profile})
+            stdout=replies, stderr=subprocess.DEVNULL, start_new_session=True, env={**os.environ, "LD_PRELOAD": "", "XDG_CONFIG_HOME": self.profile})
         os.close(commands)
         os.close(replies)
         self.number, self.unread, self.session, self.errors, self.requests = 0, b"", None, [], []
