@@ -3,6 +3,7 @@
 No supported Debian release has that version, so these checks are static. Each one catches something that the others miss.
 """
 import ast
+import re
 import subprocess
 
 import pytest
@@ -46,3 +47,8 @@ def test_no_union_type_is_evaluated(scripts):
 def test_timestamps_are_not_parsed_with_fromisoformat(scripts):
     """Before Python 3.11, it rejects the `+0100` in the server's logs, which you'd never notice on a machine that runs on UTC."""
     assert not [file for file in scripts if "fromisoformat" in file.read_text()], "use strptime with %z"
+
+
+def test_a_computed_width_has_an_explicit_alignment(scripts):
+    """Python 3.9 takes a width of 0 for the zero-padding flag, which it rejects for strings."""
+    assert not [file for file in scripts if re.search(r"\{[\w.()]+:\{\w+\}\}", file.read_text())], "write {text:<{width}}"

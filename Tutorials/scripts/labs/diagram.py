@@ -194,7 +194,7 @@ def layout(names, lines):
     width = max((len(columns) for _, columns, _, _ in lines), default=0)
     drawn = "".join(columns for _, columns, _, _ in lines)
     legend = "  ".join(f"{sign} {state}" for sign, state in STATES.items() if sign in drawn)
-    result = [f"time      {names.strip():{width}}{legend}"] if width else []
+    result = [f"time      {names.strip():<{width}}{legend}"] if width else []
     for moment, columns, words, remark in lines:
         clock = time.strftime("%H:%M:%S", time.localtime(moment)) if moment else "now"
         pieces = textwrap.wrap(words, WIDTH - 10 - width, break_on_hyphens=False, max_lines=3, placeholder=" …")
@@ -202,6 +202,6 @@ def layout(names, lines):
             pieces[-1] += f"  <- {remark}"
         elif remark:
             pieces += textwrap.wrap(f"<- {remark}", WIDTH - 10 - width, subsequent_indent="   ")
-        result.append(f"{clock:10}{columns:{width}}{pieces[0]}")
+        result.append(f"{clock:10}{columns:<{width}}{pieces[0]}")
         result += [" " * (10 + width) + piece for piece in pieces[1:]]
     return result
