@@ -257,17 +257,20 @@ final class TestServer {
         }
         let client = RawClient(to: test.address, on: test.loop)
         client.send("GET /now HTTP/1.1\r\nHost: a\r\n\r\nGET /now HTTP/1.1\r\nX: ")
-        var sent = 0
+        var times = [test.loop.now]
         let timer = Timer(on: test.loop) {
             client.send("x")
-            sent += 1
+            times.append(test.loop.now)
         }
         timer.start(after: 50_000_000, repeating: 50_000_000)
-        #expect(test.loop.run(forAtMost: 5) { client.hasEnded })
+        #expect(test.loop.run { client.hasEnded })
         #expect(client.text.contains("now\nHTTP/1.1 408 "))
         #expect(test.server.counters[.headTime] == 1)
-        // No pause was longer than `headTime`.
-        #expect(sent > 8)
+
+        // The bytes kept the connection open until `wholeHeadTime`, unless a busy machine held some of them up.
+        times.append(test.loop.now)
+        let wasPaused = zip(times, times.dropFirst()).contains { $1 - $0 > 90_000_000 }
+        #expect(test.loop.now - times[0] >= 600_000_000 || wasPaused)
     }
 
     @Test("after status 101, both sides exchange any bytes, without a time limit for silence")

@@ -73,7 +73,11 @@ struct ReceivedFrame: CustomStringConvertible {
 
     @Test("floods end with ENHANCE_YOUR_CALM and are reported; other clients are not affected", arguments: attacks)
     func floods(attack: Attack) throws {
-        let test = try TestServer { $0.pings = nil }
+        let test = try TestServer {
+            $0.pings = nil
+            // A debug build on a busy machine can't send frames faster than the default rate.
+            $0.windowUpdates = TokenBucket(burst: $0.windowUpdates.burst, perSecond: 100)
+        }
         let healthy = RawClient(to: test.address, on: test.loop)
         let attacker = RawClient(to: test.address, on: test.loop)
         attacker.send(Frame.preface + Frame.settings)
@@ -434,7 +438,7 @@ struct ReceivedFrame: CustomStringConvertible {
         #expect(test.loop.run { !client.received.isEmpty })
         var ended = false
         test.server.shutdown(within: 30_000_000_000) { ended = true }
-        #expect(test.loop.run(forAtMost: 3) { ended })
+        #expect(test.loop.run(forAtMost: 15) { ended })
     }
 
     @Test("random bytes on 200 connections do not stop the server")

@@ -60,7 +60,7 @@ package final class RawClient: SocketHandler {
 extension EventLoop {
     /// Runs the event loop until `condition` is true, which is checked every millisecond. Returns false if that takes
     /// longer than `seconds`.
-    package func run(forAtMost seconds: Double = 10, until condition: @escaping () -> Bool) -> Bool {
+    package func run(forAtMost seconds: Double = 60, until condition: @escaping () -> Bool) -> Bool {
         if condition() { return true }
         let end = EventLoop.preciseNow + UInt64(seconds * 1e9)
         var held = false

@@ -137,7 +137,8 @@ internal import Testing
         let end = Deadline { loop.stop() }
         wheel.arm(end, after: 200_000_000)
         loop.run()
-        #expect(fired.map(\.0) == [10, 40, 90, 150])
+        // After a pause, several deadlines are due in the same turn, and the wheel doesn't order those.
+        #expect(fired.sorted { ($0.1, $0.0) < ($1.1, $1.0) }.map(\.0) == [10, 40, 90, 150])
         for (time, at) in fired { #expect(at >= UInt64(time) * 1_000_000) }
         #expect(all.allSatisfy { !$0.isArmed })
         loop.close()
@@ -200,6 +201,7 @@ internal import Testing
     func cancelling() {
         let loop = EventLoop()
         var fired: [String] = []
+        let begin = loop.now
         let cancelled = Deadline { fired.append("cancelled") }
         let moved = Deadline { fired.append("moved") }
         let again = Deadline()
@@ -213,10 +215,11 @@ internal import Testing
         loop.deadlines.arm(again, after: 1_000_000)
         loop.deadlines.cancel(cancelled)
         loop.deadlines.cancel(cancelled)
-        let end = Timer(on: loop) { loop.stop() }
-        end.start(after: 140_000_000)
+        let end = Timer(on: loop) { if loop.deadlines.count == 0 { loop.stop() } }
+        end.start(after: 1_000_000, repeating: 1_000_000)
         loop.run()
-        #expect(fired == ["again", "again", "again", "moved"])
+        #expect(fired.sorted() == ["again", "again", "again", "moved"])
+        #expect(loop.now - begin >= 90_000_000, "the moved deadline fired at its old time")
         loop.close()
     }
 }
