@@ -633,3 +633,10 @@ def test_the_copy_in_the_repository_works_offline(chromium):
     browser.tell("election", len(steps_of(browser, "election")))
     assert all(url.startswith(("file:", "data:", "blob:", "about:")) for url in browser.requests), "the page uses the network"
     assert not JUDGES_TIMES or first < 1000, f"the first picture needs {first:.0f} ms"
+
+
+def test_the_licenses_can_be_reached_from_the_list_of_stories(chromium):
+    browser = chromium.begin(PUBLISHED, "stories")
+    browser.evaluate("document.querySelector('footer a[href*=licenses]').click()")
+    browser.wait_for("!document.getElementById('licenses').hidden")
+    assert "wasi-libc" in browser.text("#licenses")

@@ -97,6 +97,8 @@ function showList(name) {
         {},
         "Teachers can ",
         element("a", { href: link(["editor", ""]) }, "write their own stories"),
+        ". This page is open source, under ",
+        element("a", { href: link(["licenses", ""]) }, "these licenses"),
         ".",
       ),
   );
@@ -115,6 +117,10 @@ function find(items, name, what) {
 /** Returns the two parts of the heading. */
 function open(part, fields) {
   if (lists[part]) return showList(part);
+  if (part === "licenses") {
+    player.state = "ready";
+    return ["", "Licenses"];
+  }
   if (part === "editor") {
     [control("script").value, player.state] = [fields.get("text") ?? example, "ready"];
     return ["For teachers", "Write your own story"];
@@ -143,6 +149,7 @@ const sections = {
   challenge: ["ring", "sandbox"],
   challenges: ["contents"],
   editor: ["editor"],
+  licenses: ["licenses"],
 };
 
 function route() {
@@ -156,7 +163,7 @@ function route() {
   if (["light", "dark"].includes(fields.get("theme"))) root.dataset.theme = fields.get("theme");
   document.body.classList.toggle("is-embedded", fields.has("embed"));
   const show = (...ids) =>
-    ["problem", "contents", "ring", "story", "sandbox", "task", "editor", "slides"].forEach((id) => {
+    ["problem", "contents", "ring", "story", "sandbox", "task", "editor", "slides", "licenses"].forEach((id) => {
       control(id).hidden = !ids.includes(id);
     });
   show(...(sections[part] ?? []));
