@@ -11,7 +11,7 @@ download() {
     local release name folder=.build/downloads
     release=$(git remote get-url origin | sed -E 's|^git@([^:]+):|https://\1/|; s|\.git$||')/releases/latest/download
     [[ $release == http* ]] && mkdir -p "$folder" && curl -fsSL -o "$folder/SHA256SUMS" "$release/SHA256SUMS" || return
-    name=$(grep -om 1 "etcd-[^ /]*-$(dpkg --print-architecture).tar.gz" "$folder/SHA256SUMS") || return
+    name=$(grep -om 1 "etcd-swift-v[^ /]*-$(dpkg --print-architecture).tar.gz" "$folder/SHA256SUMS") || return
     curl -fsSL -o "$folder/$name" "$release/$name" && echo "$folder/$name"
 }
 

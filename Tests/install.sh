@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Tests/install.sh: installs the test dependencies. Tests/run.sh calls it.
 #
-#     bash Tests/install.sh        for the essential tests: a few packages, pytest in .venv, and etcd 3.5.16 in .debian
-#     bash Tests/install.sh all    for the full test suite
+#     bash Tests/install.sh          for the essential tests: a few packages, and pytest in .venv
+#     bash Tests/install.sh debug    also ruff, and etcd 3.5.16 in .debian
+#     bash Tests/install.sh all      for the full test suite
 #
-# If everything is already installed, this doesn't need network access or root. Outside CI, the only test dependencies the first form
-# insists on are Python, pytest, protoc and two fonts. The second form requires Debian.
+# If everything is already installed, this doesn't need network access or root. Outside CI, the first two forms only insist on
+# Python and its packages, protoc and two fonts. The last form requires Debian.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export DEBIAN_FRONTEND=noninteractive
@@ -23,10 +24,10 @@ others=(
     nghttp2-client                    # h2load, the benchmarks' load generator
     dnsmasq-base                      # DNS discovery
     prometheus postgresql vip-manager # programs that use etcd; PostgreSQL is for Patroni
-    systemd busybox-static buildah    # the unit file, the archive and the image
+    systemd buildah                   # the unit file and the images
     podman crun                       # run the image
     netavark aardvark-dns iptables    # Podman's networks, container names and published ports
-    mmdebstrap                        # fresh Debian systems, and the base of the classroom image
+    mmdebstrap                        # fresh Debian systems, and the base of the images
     systemd-container                 # boots the recipes' machines
     bubblewrap                        # the sandbox for students' programs
     gpg gpg-agent                     # signs a toolchain for the installer's tests
@@ -118,7 +119,10 @@ if [[ ! -e .venv/bin/pip ]]; then
     quietly 'a virtual environment for Python' "$python" -m venv .venv
 fi
 python_packages dependencies
-if [[ ${1:-} != all ]]; then
+(($# > 0)) || exit 0
+
+python_packages debug
+if [[ $1 != all ]]; then
     optional release trixie etcd-server etcd-client
     exit
 fi

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Tests/run.sh: installs what the tests need, builds the project and runs pytest.
 #
-#     bash Tests/run.sh               the essential tests, with the debug build
-#     bash Tests/run.sh ci            what CI runs next, with the release build: faults, etcd, recipes, labs, a browser
-#     bash Tests/run.sh all [PART]    the pre-release check, or one part of it: modules, server, tools, book, recipes, platforms, workflow
+#     bash Tests/run.sh               the essential tests: the modules, a cluster under kill -9 and the first seven tutorials
+#     bash Tests/run.sh debug         what CI runs next, with the same debug build: linters, generated files, the rest of the book
+#     bash Tests/run.sh ci            what CI runs last, with the release build: faults, etcd, recipes, labs, a browser
+#     bash Tests/run.sh all [PART]    the pre-release check, or one part of it: modules, server, tools, book, recipes, release, platforms, workflow
 #     bash Tests/run.sh refresh       regenerates the checked-in golden files, diagrams, excerpts and reference pages
 #     bash Tests/run.sh night HOURS   more seeds, the fuzzer, sanitizers and timed benchmarks (Tests/long.sh)
 #
@@ -11,7 +12,7 @@
 #
 # ENVIRONMENT  ETCD_TEST_SANITIZE=X   builds in .build/X with the sanitizer X, which is `thread` or `address`
 #              ETCD_TEST_SLOWER=N     multiplies all timeouts
-#              POISON_STALE_VIEWS=1   overwrites expired bytes (Poison.swift); the default for the essential tests
+#              POISON_STALE_VIEWS=1   overwrites expired bytes (Poison.swift); the default with the debug build
 # READ NEXT    README.md
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -21,16 +22,17 @@ export LC_ALL=C.UTF-8 PATH=$PWD/.toolchain/usr/bin:$PATH ETCD_TEST_PROGRAMS=1
 declare -A parts=(
     [modules]='Project WholeServer Fuzzing Client'
     [server]='API Cluster Compatibility Limits Net Server Storage'
-    [tools]='Tools Visualizer Benchmarks Release'
+    [tools]='Tools Visualizer Benchmarks'
     [book]='Tutorials'
     [recipes]='Recipes'
+    [release]='Release'
     [platforms]='Platforms/test_debian_12.py Platforms/test_debian_13.py'
     [workflow]='Platforms/test_workflow.py'
 )
 paths=(Tests/Processes)
 
 begin() { printf '\n== %s (%d:%02d)\n' "$*" $((SECONDS / 60)) $((SECONDS % 60)); }
-usage() { sed -n 4,10p Tests/run.sh >&2; exit 2; }
+usage() { sed -n 4,11p Tests/run.sh >&2; exit 2; }
 
 install() {
     begin install
@@ -78,9 +80,16 @@ esac
 
 case $tier in
     essential)
+        # The essential tests need no helper binaries, but other tests that the arguments select might.
+        (($# > 0)) || unset ETCD_TEST_PROGRAMS
         install
         build debug --build-tests
-        POISON_STALE_VIEWS=${POISON_STALE_VIEWS:-1} run_tests 'essential or generated' "$@"
+        POISON_STALE_VIEWS=${POISON_STALE_VIEWS:-1} run_tests essential "$@"
+        ;;
+    debug)
+        install debug
+        build debug
+        POISON_STALE_VIEWS=${POISON_STALE_VIEWS:-1} run_tests 'debug_build or generated' "$@"
         ;;
     ci)
         install
@@ -90,7 +99,7 @@ case $tier in
         trap wait EXIT
         build release # without the Swift tests, which already ran in the debug build
         wait $!
-        run_tests '(both_builds or not (essential or generated)) and not (prerelease or night)' "$@"
+        run_tests '(both_builds or not (essential or debug_build or generated)) and not (prerelease or night)' "$@"
         ;;
     all)
         if (($# == 0)); then
@@ -117,7 +126,7 @@ case $tier in
         ;;
     refresh)
         # Generated Swift comes first, because the rest of the package may not compile without it.
-        install
+        install debug
         export ETCD_REFRESH=1
         build debug --product MessageGenerator
         run_tests generated -n 0 Tests/Processes/Project/test_generated.py -k swift_code

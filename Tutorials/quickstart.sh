@@ -16,7 +16,7 @@
 #     clean    stop the cluster and delete its data, but keep the diagrams
 #
 # The script exits with 0 if every step had the expected result. Otherwise, the last lines of output explain what went wrong.
-# `bash Tests/run.sh` also runs it as a test. The release archive includes a copy, which skips the build.
+# CI also runs it as a test. The release archive includes a copy, which skips the build.
 #
 # ENVIRONMENT  ETCD_PROGRAMS=DIR   skip the build and use the binaries in this directory
 set -euo pipefail

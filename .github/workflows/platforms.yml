@@ -1,4 +1,4 @@
-# Tests the other systems. These jobs have not run yet, so a release does not wait for them.
+# Tests the other systems. These jobs have not run yet, so their failures don't fail the workflow or hold up a release.
 name: platforms
 on:
   push:
@@ -10,6 +10,7 @@ jobs:
   # On macOS, Package.swift has only the pure layers and their tests. The runner's Xcode must have Swift 6.3.
   macos:
     runs-on: macos-26
+    continue-on-error: true
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
@@ -17,11 +18,13 @@ jobs:
 
   arm64:
     runs-on: ubuntu-24.04-arm
+    continue-on-error: true
     timeout-minutes: 60
     container:
       image: debian:12
       options: --privileged --init
     steps:
+      - run: apt-get update && apt-get install -y ca-certificates git zstd
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
       - run: bash Tests/run.sh

@@ -1,8 +1,16 @@
-# Publishes the archives and the image of a tag. Tutorials/project/contributing.md explains how to make a release.
+# Publishes a tag's archives and image. Starting it by hand is a dry run, which does everything except publish.
+# Tutorials/project/publishing.md explains both.
+#
+#     version --+--> tests --+--> publish --+--> add-arm64
+#               +--> amd64 --'              |
+#               '--> arm64 -----------------'
+#
+# arm64 has never run on real hardware, so the release doesn't wait for it. Its files are added afterward if they pass their tests.
 name: release
 on:
   push:
     tags: ["v*"]
+  workflow_dispatch:
 permissions:
   contents: read
 env:
@@ -12,54 +20,37 @@ jobs:
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v6
-      - run: bash Tutorials/project/release.sh notes "$GITHUB_REF_NAME"
+      - run: bash Tutorials/project/release.sh check "$TAG"
+        env:
+          TAG: ${{ github.ref_type == 'tag' && github.ref_name || '' }}
 
   tests:
     needs: version
     uses: ./.github/workflows/tests.yml
+    with:
+      prerelease: true
 
-  archive:
+  amd64:
     needs: version
-    strategy:
-      matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm]
-    runs-on: ${{ matrix.runner }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
     container:
       image: debian:12
       options: --privileged --init
     steps:
+      - run: apt-get update && apt-get install -y ca-certificates git zstd
       - uses: actions/checkout@v6
-      - run: bash Tutorials/scripts/install.sh
-      # These tests make the archive.
-      - run: bash Tests/run.sh all Tests/Processes/Release
+      - uses: ./.github/actions/prepare
+      - run: bash Tests/run.sh all release
+      - run: bash Tutorials/project/release.sh package release
       - uses: actions/upload-artifact@v7
         with:
-          name: archive-${{ matrix.runner }}
-          path: .build/archive/*.tar.gz
-          include-hidden-files: true
+          name: package-amd64
+          path: release
           if-no-files-found: error
 
-  image:
-    needs: [tests, archive]
-    strategy:
-      matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm]
-    runs-on: ${{ matrix.runner }}
-    permissions:
-      contents: read
-      packages: write
-    steps:
-      - uses: actions/checkout@v6
-      - uses: actions/download-artifact@v8
-        with:
-          name: archive-${{ matrix.runner }}
-          path: archives
-      - run: bash Tutorials/project/release.sh image "$GITHUB_REF_NAME" "$IMAGE" archives
-        env:
-          GH_TOKEN: ${{ github.token }}
-
   publish:
-    needs: image
+    needs: [tests, amd64]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
@@ -68,9 +59,54 @@ jobs:
       - uses: actions/checkout@v6
       - uses: actions/download-artifact@v8
         with:
-          pattern: archive-*
+          name: package-amd64
+          path: release
+      - run: bash Tutorials/project/release.sh assemble release
+      - if: github.event_name == 'push'
+        run: bash Tutorials/project/release.sh publish release "$IMAGE"
+        env:
+          GH_TOKEN: ${{ github.token }}
+
+  arm64:
+    needs: version
+    continue-on-error: true
+    outputs:
+      artifact: ${{ steps.upload.outputs.artifact-id }}
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 90
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      - run: apt-get update && apt-get install -y ca-certificates git zstd
+      - uses: actions/checkout@v6
+      - uses: ./.github/actions/prepare
+      - run: bash Tests/run.sh all release
+      - run: bash Tutorials/project/release.sh package release
+      - id: upload
+        uses: actions/upload-artifact@v7
+        with:
+          name: package-arm64
+          path: release
+          if-no-files-found: error
+
+  add-arm64:
+    needs: [publish, arm64]
+    if: needs.arm64.outputs.artifact
+    continue-on-error: true
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+      packages: write
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v8
+        with:
+          pattern: package-*
           merge-multiple: true
-          path: archives
-      - run: bash Tutorials/project/release.sh publish "$GITHUB_REF_NAME" "$IMAGE" archives
+          path: release
+      - run: bash Tutorials/project/release.sh assemble release
+      - if: github.event_name == 'push'
+        run: bash Tutorials/project/release.sh publish release "$IMAGE"
         env:
           GH_TOKEN: ${{ github.token }}

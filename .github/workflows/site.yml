@@ -1,4 +1,4 @@
-# Publishes the book on GitHub Pages. Tutorials/project/contributing.md names the setting that this needs.
+# Publishes the book on GitHub Pages. Tutorials/project/publishing.md names the setting that this needs.
 name: site
 on:
   push:
@@ -11,6 +11,8 @@ permissions:
 concurrency: site
 jobs:
   site:
+    # A new repository or a fork doesn't have Pages enabled yet, which shouldn't fail its pushes.
+    if: github.event.repository.has_pages || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     environment:
       name: github-pages

@@ -1,5 +1,7 @@
-# Runs the tests on Debian 12: CI for every change, the pre-release check when release.yml calls it for a tag, and a nightly soak test.
+# Runs the tests on Debian 12: CI for every change, the pre-release check when release.yml calls it, and a nightly soak test.
 # The containers are privileged, because some tests create network namespaces or run an image.
+# Each job installs git first, because the checkout action would otherwise download the files without a repository. The cache action
+# needs zstd just as early, or it wouldn't find what it saved after the tests had installed zstd.
 name: tests
 on:
   push:
@@ -8,6 +10,9 @@ on:
   schedule:
     - cron: "17 1 * * *"
   workflow_call:
+    inputs:
+      prerelease:
+        type: boolean
 permissions:
   contents: read
 jobs:
@@ -19,9 +24,11 @@ jobs:
       image: debian:12
       options: --privileged --init
     steps:
+      - run: apt-get update && apt-get install -y ca-certificates git zstd
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
       - run: bash Tests/run.sh
+      - run: bash Tests/run.sh debug
       - if: failure()
         uses: actions/upload-artifact@v7
         with:
@@ -40,6 +47,7 @@ jobs:
       image: debian:12
       options: --privileged --init
     steps:
+      - run: apt-get update && apt-get install -y ca-certificates git zstd
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
       - run: bash Tests/run.sh ci
@@ -53,10 +61,11 @@ jobs:
           include-hidden-files: true
 
   prerelease:
-    if: github.ref_type == 'tag'
+    if: inputs.prerelease
     strategy:
       fail-fast: false
       matrix:
+        # release.yml runs the `release` part itself, once per architecture.
         part: [modules, server, tools, book, recipes, platforms, workflow]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
@@ -64,9 +73,7 @@ jobs:
       image: debian:12
       options: --privileged --init
     steps:
-      # Without git, the checkout action only downloads the files, but the fresh systems need a repository to clone.
-      - run: apt-get update
-      - run: apt-get install -y git
+      - run: apt-get update && apt-get install -y ca-certificates git zstd
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
       - run: bash Tests/run.sh all ${{ matrix.part }}
@@ -91,6 +98,7 @@ jobs:
       image: debian:12
       options: --privileged --init
     steps:
+      - run: apt-get update && apt-get install -y ca-certificates git zstd
       - uses: actions/checkout@v6
       - uses: ./.github/actions/prepare
       - run: bash Tests/run.sh night 4 ${{ matrix.parts }}

@@ -5,6 +5,7 @@
     after a failure     the report has the last lines of their logs
     after each file     a process that still runs is killed, and is an error
     own_network         the test runs in a second pytest, in new namespaces
+    at the end          the summary counts the Swift tests, since pytest sees only one test per module
 """
 import contextlib
 import os
@@ -36,6 +37,15 @@ def pytest_configure():
 
 def pytest_report_header():
     return [f"binaries: {servers.BUILT}", f"work directories: {servers.SCRATCH}"]
+
+
+def pytest_terminal_summary(terminalreporter):
+    properties = [dict(report.user_properties) for report in terminalreporter.stats.get("passed", [])]
+    modules = [module for module in properties if "swift_passed" in module]
+    if modules:
+        passed = sum(module["swift_passed"] for module in modules)
+        skipped = sum(module["swift_skipped"] for module in modules)
+        terminalreporter.write_sep("=", f"{passed:,} Swift tests passed in {len(modules)} modules, {skipped:,} skipped")
 
 
 def pytest_collection_modifyitems(items):

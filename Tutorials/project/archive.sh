@@ -1,51 +1,87 @@
 #!/usr/bin/env bash
 # Tutorials/project/archive.sh: packages the binaries and their shared libraries for machines that can't build them.
 #
-#     bash Tutorials/project/archive.sh            writes .build/archive/etcd-vVERSION-linux-ARCH.tar.gz
-#     bash Tutorials/project/archive.sh --class    the classroom version, without the book's answers or the challenges' hints
-#     sha256sum --check SHA256SUMS                 verifies a copy of the archive (copy SHA256SUMS along with it)
+#     bash Tutorials/project/archive.sh            writes .build/archive/etcd-swift-vVERSION-linux-ARCH.tar.gz
+#     bash Tutorials/project/archive.sh --class    writes etcd-swift-class-v..., without the book's answers or the challenges' hints
 #
-# You need a Git clone, Python 3 and a release build (`swift build -c release`). Debug builds are rejected. The archive can be
-# unpacked anywhere:
+# You need a Git clone on Debian or Ubuntu. The script brings the release build up to date, and stamps its copies of the binaries
+# with the commit. The checksums go in SHA256SUMS. An archive can be unpacked anywhere:
 #
-#     etcd-v3.7.1-linux-amd64/
+#     etcd-swift-v0.1.0-linux-amd64/
 #       bin/etcd, ...           wrapper scripts that start the binaries
 #       lib/                    the binaries and all their shared libraries
 #       lib/loader/             symlinks to the dynamic loader, one named after each binary
 #       lib/graphviz/, fonts/   the Graphviz plugins and fonts that the visualizer loads
 #       share/                  completion for bash, zsh and fish: `cp -r share /usr/local/`
 #       etcd.service            a systemd unit file
+#       THIRD-PARTY.txt         the version, source and license of everything in lib/ that isn't ours
 #       Tutorials/              the book, and the labs without their solutions. The labs use the binaries in bin/
 #
 # WHY SCRIPTS? A binary hardcodes the path to the dynamic loader, which is part of the system's C library. On older distributions,
 # that library is too old for our binaries, so the archive ships its own. Each wrapper needs only a shell, and runs the bundled
 # loader with the binary as its argument. Linux names a process after the file that was executed, so the wrapper runs the loader
 # through a symlink named after the binary. Otherwise, `pidof etcd` wouldn't find the server.
+#
+# ENVIRONMENT  ETCD_PROGRAMS=DIR   package the release binaries in another directory. Their commit is unknown, so they won't report one
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+cd -P "$(dirname "${BASH_SOURCE[0]}")/../.."
+PATH=$PWD/.toolchain/usr/bin:$PATH
 case $* in
-    '') handout=(--self-study) ;;
-    --class) handout=() ;;
+    '') edition=etcd-swift handout=(--self-study) ;;
+    --class) edition=etcd-swift-class handout=() ;;
     *) echo 'Usage: archive.sh [--class]' >&2; exit 2 ;;
 esac
+
+fail() {
+    echo "Error: $*" >&2
+    exit 1
+}
+
+# In a container, the checkout often belongs to another user. We're already running its code, so Git can trust it too.
+git() { command git -c safe.directory="$PWD" "$@"; }
+
+commit=
+if [[ $(realpath -m "${ETCD_PROGRAMS:-.build/release}") == "$(realpath -m .build/release)" ]]; then
+    [[ -e .git ]] || fail 'this is not a Git clone. The archive needs Git to name its commit and to keep your own files out.'
+    commit=$(git rev-parse --short=12 HEAD)
+    [[ -z $(git status --porcelain -- Package.swift Sources Visualizer) ]] || commit+=-dirty
+    # Binaries left over from an older commit must not claim this one.
+    swift build -c release >&2
+fi
 programs=$(Tutorials/scripts/programs.sh --optimized)
-version=$("$programs/etcd" --version | sed -n 's/^etcd Version: //p')
 machine=$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')
-name=etcd-v$version-linux-$machine
+name=$edition-$(bash Tutorials/project/release.sh tag)-linux-$machine
 folder=.build/archive/$name
-# Remove older archives too, because the Dockerfile would unpack all of them.
-rm -rf .build/archive
+# Remove older versions too, because a Dockerfile would unpack all of them.
+rm -rf .build/archive/"$edition"-v*
 Tutorials/labs/labs handout "${handout[@]}" "$folder" >/dev/null
 mkdir -p "$folder/bin" "$folder/lib/graphviz" "$folder/lib/fonts" "$folder/lib/loader"
 
-# copy_libraries FILE...: copies these files' shared library dependencies into lib/.
-copy_libraries() { ldd "$@" 2>/dev/null | sed -nE 's|^[^/]*(/.*) \(0x.*|\1|p' | sort -u | xargs -d '\n' -I{} cp -Lu {} "$folder/lib/"; }
+# bundle DIRECTORY FILE...: copies third-party files into the archive, and remembers them for THIRD-PARTY.txt.
+bundled=()
+bundle() {
+    cp -Lu "${@:2}" "$folder/$1/"
+    bundled+=("${@:2}")
+}
+
+# bundle_libraries FILE...: bundles the shared libraries that these files load.
+bundle_libraries() {
+    local libraries
+    mapfile -t libraries < <(ldd "$@" 2>/dev/null | sed -nE 's|^[^/]*(/.*) \(0x.*|\1|p' | sort -u)
+    bundle lib "${libraries[@]}"
+}
+
+# stamp BINARY: writes the commit over the spaces that ProjectVersion.swift reserves for it, which keeps the file's layout intact.
+stamp() {
+    LC_ALL=C sed -i -E "s/(etcd-swift-commit:) {${#commit}}/\1$commit/g" "$1"
+    [[ $("$1" --version) == *"$commit"* ]] || fail "$1 doesn't report its commit. Check the placeholder in ProjectVersion.swift."
+}
 
 for program in etcd etcdctl etcdutl playground visualizer examiner; do
-    [[ -x $programs/$program ]] || continue
     # Symbols take up more than half of the file, and only debuggers need them.
     strip -o "$folder/lib/$program.elf" "$programs/$program"
-    copy_libraries "$programs/$program"
+    stamp "$folder/lib/$program.elf"
+    bundle_libraries "$programs/$program"
     cat >"$folder/bin/$program" <<'SCRIPT'
 #!/bin/sh
 # Runs the binary with the libraries bundled in this archive.
@@ -78,19 +114,19 @@ complete fish fish/vendor_completions.d/TOOL.fish
 # Its config file has a block for each plugin, which starts with the plugin's file name. Both names vary between versions.
 plugins=$(pkg-config --variable=libdir libgvc)/graphviz
 for config in "$plugins"/config[0-9]*; do
-    awk '/^libgvplugin/ { kept = /_(core|dot_layout|neato_layout|pango)\./ } kept' "$config" >"$folder/lib/graphviz/${config##*/}"
+    awk '/^libgvplugin/ { kept = /_(core|neato_layout|pango)\./ } kept' "$config" >"$folder/lib/graphviz/${config##*/}"
 done
-for plugin in $(grep -oh '^libgvplugin[^ ]*' "$folder"/lib/graphviz/config*); do cp -L "$plugins/$plugin" "$folder/lib/graphviz/"; done
-copy_libraries "$folder"/lib/graphviz/*.so.*
-find /usr/share/fonts -name 'LiberationSans-*.ttf' -exec cp {} "$folder/lib/fonts/" ';'
-[[ -e $folder/lib/fonts/LiberationSans-Regular.ttf ]] || { echo 'Install fonts-liberation (apt) or liberation-sans-fonts (dnf) first.' >&2; exit 1; }
+for plugin in $(grep -oh '^libgvplugin[^ ]*' "$folder"/lib/graphviz/config*); do bundle lib/graphviz "$plugins/$plugin"; done
+bundle_libraries "$folder"/lib/graphviz/*.so.*
+bundle lib/fonts /usr/share/fonts/truetype/liberation/LiberationSans-{Regular,Bold}.ttf
 cat >"$folder/lib/fonts/fonts.conf" <<'FONTS'
 <?xml version="1.0"?>
 <!DOCTYPE fontconfig SYSTEM "fonts.dtd">
 <fontconfig><dir prefix="relative">.</dir><cachedir>/tmp/etcd-fonts</cachedir></fontconfig>
 FONTS
 
+Tutorials/scripts/licenses.py "${bundled[@]}" >"$folder/THIRD-PARTY.txt"
 cp LICENSE Tutorials/deploy/{etcd.service,alerts.yml,dashboard.json} "$folder/"
 tar -C .build/archive -czf ".build/archive/$name.tar.gz" "$name"
-(cd .build/archive && sha256sum "$name.tar.gz" >SHA256SUMS)
+(cd .build/archive && sha256sum etcd-swift-*.tar.gz >SHA256SUMS)
 echo ".build/archive/$name.tar.gz"

@@ -1,63 +1,78 @@
 #!/usr/bin/env bash
 # Tutorials/project/release.sh: the release steps that .github/workflows/release.yml runs.
 #
-#     release.sh notes TAG               prints this version's section of changes.md; fails unless it's the newest one
-#     release.sh image TAG IMAGE DIR     builds an image from this architecture's archive in DIR, and pushes it as IMAGE:TAG-amd64 or -arm64
-#     release.sh publish TAG IMAGE DIR   combines all the archives' images into IMAGE:TAG and IMAGE:latest, and creates a GitHub release
+#     release.sh tag                 prints the tag for the version in ProjectVersion.swift
+#     release.sh check [TAG]         fails unless that version matches the changelog and TAG
+#     release.sh package DIR         puts this architecture's two archives and its image in DIR
+#     release.sh assemble DIR        adds the checksums and release notes, and combines the images of all architectures in DIR
+#     release.sh publish DIR IMAGE   pushes the combined image as IMAGE:TAG and IMAGE:latest, and creates or updates the GitHub release
 #
-# IMAGE is a destination in buildah's syntax, such as docker://ghcr.io/OWNER/REPOSITORY. Each image is built on a machine of the same
-# architecture, because the Dockerfile runs a command inside it.
+# Only the last step changes anything outside this machine, so a dry run simply stops before it. To add another architecture to a
+# release, put its files next to the others and repeat the last two steps.
+#
+# IMAGE is a destination in buildah's syntax, such as docker://ghcr.io/OWNER/REPOSITORY.
 #
 # ENVIRONMENT  GH_TOKEN, GITHUB_ACTOR   credentials for GitHub and its container registry
 set -euo pipefail
-here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-step=${1:-} tag=${2:-} image=${3:-} folder=${4:-}
+top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+changelog=$top/Tutorials/project/changes.md
+tag=v$(sed -n 's/.* let number = "\(.*\)"/\1/p' "$top/Sources/Base/ProjectVersion/ProjectVersion.swift")
+combined=localhost/etcd-swift-release
 
-notes() {
-    local version
-    version=$(sed -n 's/^## //p' "$here/changes.md" | head -n 1)
-    if [[ $tag != "v$version" ]]; then
-        echo "The tag is $tag, but the newest version in Tutorials/project/changes.md is $version. Add the changes there, and move the tag." >&2
-        exit 1
-    fi
-    awk '/^## / { part++; next } part == 1' "$here/changes.md"
+fail() {
+    echo "Error: $*" >&2
+    exit 1
 }
 
-log_in() {
-    [[ $image == docker://* ]] || return 0
-    # Image names must be lowercase, but a GitHub repository's name can contain capital letters.
-    image=${image,,}
-    command -v buildah >/dev/null || { sudo apt-get update -qq && sudo apt-get install -y -qq buildah; }
-    buildah login --username "$GITHUB_ACTOR" --password-stdin "$(cut -d/ -f3 <<<"$image")" <<<"$GH_TOKEN"
+check() {
+    local newest
+    newest=$(awk '/^## / { print $2; exit }' "$changelog")
+    [[ v$newest == "$tag" ]] || fail "ProjectVersion.swift says ${tag#v}, but the newest version in changes.md is $newest. Make them agree."
+    [[ ${1:-$tag} == "$tag" ]] || fail "the tag is $1, but ProjectVersion.swift and changes.md say $newest. Update them, and move the tag."
 }
 
-push_image() {
-    local machine
-    machine=$(dpkg --print-architecture)
-    # The Dockerfile unpacks every archive in its build context, so give it only the one for this architecture.
-    cp "$folder"/etcd-*-"$machine".tar.gz "$work"
-    buildah build --layers=false -f "$here/../deploy/Dockerfile" -t etcd "$work"
-    buildah push etcd "$image:$tag-$machine"
+package() {
+    mkdir -p "$1"
+    bash "$top/Tutorials/project/archive.sh"
+    bash "$top/Tutorials/project/archive.sh" --class
+    cp "$top"/.build/archive/etcd-swift-*.tar.gz "$1"
+
+    # The workflow runs this step in a container, where buildah can't count on overlay mounts or a container runtime.
+    export STORAGE_DRIVER=vfs BUILDAH_ISOLATION=chroot
+    buildah build --layers=false -f "$top/Tutorials/deploy/Dockerfile" -t etcd-swift "$top/.build/archive"
+    buildah push etcd-swift "oci:$1/image-$(dpkg --print-architecture)"
+}
+
+assemble() {
+    local image
+    cd "$1"
+    sha256sum etcd-swift-*.tar.gz >SHA256SUMS
+    # The changelog's links are relative to its own directory, so they wouldn't work on the release's page.
+    awk '/^## / { part++; next } part == 1' "$changelog" | sed -zE 's/\[([^]]*)\]\([^):]*\)/\1/g' >notes.md
+
+    buildah manifest rm "$combined" &>/dev/null || true
+    buildah manifest create "$combined"
+    for image in "$PWD"/image-*; do buildah manifest add "$combined" "oci:$image"; done
 }
 
 publish() {
-    local archive machine name
-    notes >"$work/notes.md"
-    buildah manifest create etcd-release
-    for archive in "$folder"/etcd-*.tar.gz; do
-        machine=${archive##*-}
-        buildah manifest add etcd-release "$image:$tag-${machine%.tar.gz}"
-    done
-    for name in "$tag" latest; do buildah manifest push --all etcd-release "$image:$name"; done
-    (cd "$folder" && sha256sum etcd-*.tar.gz >SHA256SUMS)
-    gh release create "$tag" --verify-tag --title "$tag" --notes-file "$work/notes.md" "$folder"/etcd-*.tar.gz "$folder/SHA256SUMS"
+    local name image=$2 files=("$1"/etcd-swift-*.tar.gz "$1/SHA256SUMS")
+    if [[ $image == docker://* ]]; then
+        # Image names must be lowercase, but a GitHub repository's name can contain capital letters.
+        image=${image,,}
+        buildah login --username "$GITHUB_ACTOR" --password-stdin "$(cut -d/ -f3 <<<"$image")" <<<"$GH_TOKEN"
+    fi
+    for name in "$tag" latest; do buildah manifest push --all "$combined" "$image:$name"; done
+
+    if gh release view "$tag" &>/dev/null; then
+        gh release upload "$tag" --clobber "${files[@]}"
+    else
+        gh release create "$tag" --verify-tag --title "$tag" --notes-file "$1/notes.md" "${files[@]}"
+    fi
 }
 
-work=$(mktemp -d)
-trap 'rm -r "$work"' EXIT
-case $#$step in
-    2notes) notes ;;
-    4image) log_in; push_image ;;
-    4publish) log_in; publish ;;
-    *) sed -n 4,6p "${BASH_SOURCE[0]}" >&2; exit 2 ;;
+case $#${1:-} in
+    1tag) echo "$tag" ;;
+    [12]check | 2package | 2assemble | 3publish) "$@" ;;
+    *) sed -n 4,8p "${BASH_SOURCE[0]}" >&2; exit 2 ;;
 esac

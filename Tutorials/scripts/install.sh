@@ -48,7 +48,7 @@ On Linux, you can also use binaries built on another machine:
 
     bash Tutorials/quickstart.sh --archive FILE
 
-FILE is an archive such as etcd-v3.7.1-linux-amd64.tar.gz. In a class, ask your teacher for it. To build one yourself, see
+FILE is an archive such as etcd-swift-v0.1.0-linux-amd64.tar.gz. In a class, ask your teacher for it. To build one yourself, see
 Tutorials/tutorials/01-install.md.
 
 On macOS and Windows, use a container: open this directory in VS Code and choose "Reopen in Container". GitHub Codespaces
@@ -152,6 +152,11 @@ install_toolchain() {
 
 PATH=$PWD/.toolchain/usr/bin:$PATH
 [[ $(uname -s) == Linux ]] || fail "this is $(uname -s), but this server only runs on Linux."
+
+# Some tools drop the executable bit when they unpack a source ZIP, and our scripts run each other.
+if [[ -e Tutorials/scripts/programs.sh && ! -x Tutorials/scripts/programs.sh ]]; then
+    grep -rlIZ '^#!/' Tests Tutorials Visualizer --exclude='*.md' | xargs -0 chmod +x
+fi
 
 try_to_install $(missing 2) "${fonts[@]}"
 [[ -z $(missing 1) ]] || fail "these dependencies are missing: $(missing 1). Install them, then run this command again:

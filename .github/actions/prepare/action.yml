@@ -3,6 +3,16 @@ description: Gets the toolchain and the public conformance scripts for Raft, and
 runs:
   using: composite
   steps:
+    # The workspace belongs to the runner's user, but a container's steps run as root, so Git would refuse to read it.
+    - run: git config --system --add safe.directory '*'
+      shell: bash
+    # Ubuntu's kernel restricts the user namespaces that the grader's sandbox needs, even in a privileged container.
+    # The setting applies to the whole machine, so only change it on a disposable runner.
+    - if: runner.environment == 'github-hosted'
+      run: |
+        setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+        if [[ -w $setting ]]; then echo 0 >$setting; fi
+      shell: bash
     - uses: actions/checkout@v6
       with:
         repository: etcd-io/raft

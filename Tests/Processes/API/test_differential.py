@@ -36,7 +36,7 @@ def chosen_seeds():
     return range(first, first + count)
 
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 def test_hundreds_of_random_calls_have_the_replies_of_etcd():
     compare(Workload, seeds=[0], steps=400)
 

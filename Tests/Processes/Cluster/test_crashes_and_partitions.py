@@ -53,7 +53,7 @@ def counts_late_heartbeats(leader):
     return metric(leader, "etcd_server_heartbeat_send_failures_total") > 0
 
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 @pytest.mark.both_builds
 def test_partitions_lose_no_write():
     """The leader is isolated, cannot send, or cannot receive; a follower loses its connections; all messages are slow."""

@@ -62,7 +62,7 @@ def test_renewed_leases_outlive_killed_and_paused_leaders_and_then_end_in_time(f
         assert 0 <= gone[holder] - ends[holder] <= LATE + ELECTION + extension
 
 
-@pytest.mark.parametrize("first", [pytest.param("ours", marks=pytest.mark.essential), pytest.param("real", marks=pytest.mark.etcd)])
+@pytest.mark.parametrize("first", [pytest.param("ours", marks=pytest.mark.debug_build), pytest.param("real", marks=pytest.mark.etcd)])
 def test_a_lock_has_one_owner_at_a_time_while_leaders_are_killed(first):
     cluster = Cluster([first, "ours", "ours"]).start()
     turns = take_turns(cluster, Worker)
@@ -152,7 +152,7 @@ def memory(member):
         return next(int(line.split()[1]) for line in status if line.startswith("RssAnon"))
 
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 def test_an_election_has_one_leader_at_a_time_and_an_observer_sees_them_in_order():
     """Six candidates compete while leaders of the cluster are killed. Then the second of two candidates leads when the first one
     resigns, and no one when its lease ends."""

@@ -82,6 +82,6 @@ export ETCD_PROGRAMS=$binaries
 bash Tutorials/quickstart.sh
 
 begin test
-(($# > 0)) || set -- -m essential Tests/Processes/{Storage,Cluster,WholeServer}
+(($# > 0)) || set -- -m 'essential or debug_build' Tests/Processes/{Storage,Cluster,WholeServer}
 ETCD_TEST_SLOWER=${ETCD_TEST_SLOWER:-5} .venv/bin/pytest -v -ra --durations=10 "$@"
 begin passed

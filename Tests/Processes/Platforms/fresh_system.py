@@ -1,13 +1,15 @@
-"""fresh_system.py: a newly bootstrapped Debian system with a clone of the last commit, to test what a new user would see.
+"""fresh_system.py: a newly bootstrapped Debian system with a copy of the last commit, to test what a new user would see.
 
-The system starts with little more than apt, sudo and git, so a package that our setup scripts forget will be missing. From the host it
+The system starts with little more than apt and sudo, so a package that our setup scripts forget will be missing. From the host it
 only borrows DNS, the CA certificates and the Swift toolchain, which is mounted where install.sh would have unpacked it.
 Like a default Docker container, it has 64 MB of /dev/shm.
 """
+import io
 import os
 import shutil
 import subprocess
 import tempfile
+import zipfile
 from pathlib import Path
 
 from harness.prerequisites import require, swift_toolchain
@@ -38,18 +40,31 @@ class FreshSystem:
         self.root, self.clone, self.privileged = Path(tempfile.mkdtemp(prefix=f"etcd-{release}-", dir="/var/tmp")), clone, privileged
         if not os.environ.get("ETCD_TEST_KEEP"):
             at_end(shutil.rmtree, self.root)
-        subprocess.run([f"{CHECKOUT}/Tutorials/scripts/bootstrap-debian.sh", release, self.root, "sudo,git,ca-certificates"], check=True)
+        subprocess.run([f"{CHECKOUT}/Tutorials/scripts/bootstrap-debian.sh", release, self.root, "sudo,ca-certificates"], check=True)
         self.root.chmod(0o755)
         for file in "/etc/hosts", "/etc/resolv.conf":
             self.path(file).write_bytes(Path(file).read_bytes())
         shutil.copytree("/usr/local/share/ca-certificates", self.path("/usr/local/share/ca-certificates"), dirs_exist_ok=True)
         self.path("/etc/sudoers.d/student").write_text("student ALL=(ALL) NOPASSWD: ALL\n")
-
-        # Git for Windows converts line endings by default, and a dev container then runs that clone.
-        subprocess.run(["git", "clone", "--quiet", "--no-hardlinks", "--config=core.autocrlf=true", CHECKOUT, self.path(clone)], check=True)
+        subprocess.run(["chroot", self.root, "sh", "-ec", "update-ca-certificates; useradd --create-home student"], check=True)
         self.path(f"{clone}/.toolchain/usr").mkdir(parents=True)
-        setup = "update-ca-certificates; useradd --create-home student; chown -R student: /home/student"
-        subprocess.run(["chroot", self.root, "sh", "-ec", setup], check=True)
+
+    def git_clone(self, *options):
+        """Fills the checkout with a shallow clone, by way of another directory because Git only clones into an empty one."""
+        with tempfile.TemporaryDirectory() as directory:
+            subprocess.run(["git", "clone", "--quiet", "--depth=1", *options, Path(CHECKOUT).as_uri(), f"{directory}/clone"], check=True)
+            shutil.copytree(f"{directory}/clone", self.path(self.clone), dirs_exist_ok=True)
+        self.give_checkout_to_student()
+
+    def unzip_source(self):
+        """Fills the checkout from a source ZIP, which has no .git. Like some graphical tools, Python drops the executable bits."""
+        archive = subprocess.check_output(["git", "archive", "--format=zip", "HEAD"], cwd=CHECKOUT)
+        zipfile.ZipFile(io.BytesIO(archive)).extractall(self.path(self.clone))
+        self.give_checkout_to_student()
+
+    def give_checkout_to_student(self):
+        """This also applies to a privileged system, because GitHub's workspace doesn't belong to the container's root either."""
+        subprocess.run(["chroot", self.root, "chown", "-R", "student:", "/home/student", self.clone], check=True)
 
     def path(self, inside):
         return self.root / inside.lstrip("/")

@@ -98,14 +98,14 @@ def test_scripts_prefer_the_quick_build_unless_they_need_the_optimized_one():
     assert found(chosen="elsewhere") == "elsewhere"
 
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 @pytest.mark.both_builds
 def test_only_a_server_without_the_optimizer_says_so_when_it_starts():
     server = Server("ours").start()
     assert ("built without the optimizer" in Path(server.log).read_text()) == IS_QUICK_BUILD
 
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 @pytest.mark.skipif(not IS_QUICK_BUILD, reason="it needs the quick build")
 @pytest.mark.parametrize("command", [
     pytest.param(["bash", f"{CHECKOUT}/Tutorials/project/archive.sh"], id="archive"),

@@ -10,6 +10,7 @@ import pytest
 
 from harness.members import PATIENCE
 from harness.servers import CHECKOUT, work_directory
+from harness.workflows import WORKFLOWS
 
 
 def second_pytest(source):
@@ -99,4 +100,4 @@ def test_the_parts_of_the_prerelease_check_cover_every_directory():
     top = Path(CHECKOUT, "Tests/Processes")
     covered = {path.partition("/")[0] for path in " ".join(parts.values()).split()}
     assert covered == {file.relative_to(top).parts[0] for file in top.rglob("test_*.py")}
-    assert f"part: [{', '.join(parts)}]" in Path(CHECKOUT, ".github/workflows/tests.yml").read_text()
+    assert {*WORKFLOWS["tests"]["jobs"]["prerelease"]["strategy"]["matrix"]["part"], "release"} == set(parts)

@@ -7,7 +7,7 @@ import pytest
 from harness.servers import IS_QUICK_BUILD, program
 
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 @pytest.mark.skipif(not IS_QUICK_BUILD, reason="the release build has no debug information")
 def test_the_functions_on_the_debugging_page_have_line_numbers():
     symbols = subprocess.check_output(["nm", program("visualizer")], text=True)

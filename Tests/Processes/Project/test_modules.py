@@ -2,6 +2,8 @@
 
 The debug build skips the slowest tests or gives them fewer seeds. `Tests/run.sh all modules` runs them in full with the release build.
 """
+import re
+
 import pytest
 
 from harness.swift_tests import MODULES, run_swift_tests
@@ -10,7 +12,13 @@ pytestmark = [pytest.mark.essential, pytest.mark.benchmark, pytest.mark.slow]
 
 
 @pytest.mark.parametrize("module", MODULES)
-def test_the_swift_tests_pass(module):
+def test_the_swift_tests_pass(module, record_property):
     # The B+tree manages its own memory. With this variable, `free` overwrites a block, so that a later read of it is noticed.
     variables = {"MALLOC_PERTURB_": "165"} if module == "BoltFileTests" else {}
-    run_swift_tests(rf"^{module}\.", **variables)
+    printed = run_swift_tests(rf"^{module}\.", **variables)
+
+    # conftest.py adds these up for the summary. Swift's own total includes the tests that it skipped.
+    total = int(re.search(r"Test run with (\d+) test", printed)[1])
+    skipped = len(re.findall(r'(?m) Test .*[")] skipped(?:\.$|: ")', printed))
+    record_property("swift_passed", total - skipped)
+    record_property("swift_skipped", skipped)

@@ -36,6 +36,16 @@ def test_scripts_run_in_a_clone_made_with_the_windows_defaults(tmp_path):
     run(clone / "Tutorials/labs/labs")
 
 
+def test_setup_restores_the_executable_bits_that_unzipping_may_drop(tmp_path):
+    directories = "Tests", "Tutorials", "Visualizer"
+    for name in directories:
+        shutil.copytree(f"{CHECKOUT}/{name}", tmp_path / name, copy_function=shutil.copyfile, ignore=shutil.ignore_patterns(".build"))
+    shutil.copy(f"{CHECKOUT}/Package.swift", tmp_path)
+    run("bash", tmp_path / "Tutorials/scripts/install.sh")
+    unexecutable = [file.relative_to(tmp_path) for name in directories for file in (tmp_path / name).rglob("*") if not os.access(file, os.X_OK)]
+    assert [file for file in unexecutable if os.access(CHECKOUT / file, os.X_OK)] == []
+
+
 @pytest.mark.namespaces
 def test_a_cluster_test_passes_with_a_containers_small_dev_shm():
     run(*UNSHARE, "sh", "-ec", 'ip link set lo up; mount -t tmpfs -o size=64m shm /dev/shm; exec "$@"', "-",
@@ -44,7 +54,7 @@ def test_a_cluster_test_passes_with_a_containers_small_dev_shm():
 
 @pytest.mark.parametrize("ci, status, outcome", [("", 0, "SKIPPED"), ("true", 1, "ERROR")])
 def test_a_missing_prerequisite_is_a_skip_for_users_and_a_failure_in_ci(ci, status, outcome, tmp_path):
-    printed = run(*PYTEST, "Tests/Processes/API/test_differential.py", "-m", "essential", status=status, CI=ci, ETCD_DEBIAN=str(tmp_path))
+    printed = run(*PYTEST, "Tests/Processes/API/test_differential.py", "-m", "debug_build", status=status, CI=ci, ETCD_DEBIAN=str(tmp_path))
     assert re.search(f"{outcome} .*needs etcd", printed), printed
 
 

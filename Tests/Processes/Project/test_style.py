@@ -10,12 +10,12 @@ from harness.servers import CHECKOUT
 FOLDERS = ["Sources", "Tests", "Tutorials", "Visualizer"]
 
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 def test_the_swift_is_as_swift_format_would_leave_it():
     subprocess.run(["swift", "format", "lint", "--strict", "--parallel", "--recursive", "Package.swift", *FOLDERS], cwd=CHECKOUT, check=True)
 
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 def test_the_python_passes_ruff():
     files = [file for folder in FOLDERS for file in Path(CHECKOUT, folder).rglob("*") if file.is_file()]
     programs = [file for file in files if not file.suffix and file.read_bytes().startswith(b"#!/usr/bin/env python")]

@@ -39,7 +39,7 @@ def test_upgrade(machines):
         return {cluster.run(role, "readlink /proc/$(systemctl show -P MainPID etcd)/exe") for role in MEMBERS.split(",")}
 
     def upgrade_to(name):
-        return {"etcd-v3.7.1-linux-amd64": name}
+        return {"etcd-swift-v0.1.0-linux-amd64": name}
 
     # Start with the version before the one under test.
     previous = {os.path.dirname(PROGRAMS[new]): os.path.dirname(PROGRAMS[old]) for old, new in [("newest", "3.6"), ("3.6", "3.7")] if new in PROGRAMS}

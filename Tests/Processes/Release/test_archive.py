@@ -1,11 +1,8 @@
 """test_archive.py: the archive of Tutorials/project/archive.sh runs on a machine without any library.
 
-Tutorials/deploy/Dockerfile builds an image from the archive. To avoid needing a registry, we replace its base with an image of the
-same name that holds only a static busybox. Podman then runs the `docker` commands from our docs. The archive's labs need Python, so
-one of them runs outside the image, and again in the larger image from Tutorials/labs/Dockerfile.
-
-A release is tried with the scripts that GitHub's workflow calls. A folder takes the place of the registry, a script that of the
-program `gh`, and an empty image that of the one for the other kind of processor. The archive stays in .build/archive.
+We make a release with the scripts that GitHub's workflow calls, and then use its files as a user or a teacher would. Podman runs the
+`docker` commands from our docs. Four things have stand-ins: a bootstrapped Debian for the base image, a directory for the registry,
+a script for GitHub's `gh` command, and empty files for the other architecture.
 """
 import glob
 import json
@@ -22,10 +19,13 @@ from pathlib import Path
 import pytest
 
 from harness.clients.web_server import serve_folder
-from harness.prerequisites import require
+from harness.gradescope import add_autograder, run_in_container
+from harness.prerequisites import require, swift_toolchain
 from harness.servers import BUILT, CHECKOUT, DEBIAN, work_directory
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.namespaces, pytest.mark.programs, pytest.mark.slow]
+
+MACHINE = "arm64" if os.uname().machine == "aarch64" else "amd64"
 
 
 def output(*command, **options):
@@ -53,52 +53,67 @@ class GitHub:
         assert (buildah := shutil.which("buildah")), "buildah is not installed"
         # Without layers of the kernel's, buildah works on every file system.
         self.buildah = [buildah, f"--root={folder}/images", f"--runroot={folder}/run", "--storage-driver=vfs"]
-        self.registry, self.host = Path(folder, "registry"), Path(folder, "host")
+        self.files = Path(folder, "release")
+        self.registry = Path(folder, "registry")
+        self.host = Path(folder, "host")
         self.released = self.host / "owner/repository/releases/latest/download"
 
-    def release(self, step, *arguments):
+    def release(self, *arguments):
         """Runs a step of release.sh."""
-        gh = f'[[ "$1 $2 $3" == "release create {self.tag}" ]] && mkdir -p {self.released} && cp "${{@:8}}" {self.released}'
-        environment = {**with_scripts(buildah=f'exec {shlex.join(self.buildah)} "$@"', gh=gh), "BUILDAH_ISOLATION": "chroot"}
-        return output("bash", "Tutorials/project/release.sh", step, self.tag, *arguments, cwd=CHECKOUT, env=environment)
+        gh = f"""case "$1 $2 $3" in
+            "release view {self.tag}") test -d {self.released} ;;
+            "release create {self.tag}") ! test -d {self.released} && mkdir -p {self.released} && cp "${{@:8}}" {self.released} ;;
+            "release upload {self.tag}") cp "${{@:5}}" {self.released} ;;
+            *) exit 1 ;;
+        esac"""
+        environment = with_scripts(buildah=f'exec {shlex.join(self.buildah)} "$@"', gh=gh)
+        return output("bash", f"{CHECKOUT}/Tutorials/project/release.sh", *arguments, cwd=self.files.parent, env=environment)
+
+    def architectures(self, tag):
+        """The architectures that the registry has under a tag."""
+        tags = {image["annotations"]["org.opencontainers.image.ref.name"]: image["digest"].replace(":", "/")
+                for image in json.loads((self.registry / "index.json").read_text())["manifests"] if "annotations" in image}
+        images = json.loads((self.registry / "blobs" / tags[tag]).read_text())["manifests"]
+        return sorted(image["platform"]["architecture"] for image in images)
 
 
 @pytest.fixture(scope="module")
-def archive():
-    return Path(CHECKOUT, output("nice", "-n2", "bash", "Tutorials/project/archive.sh", cwd=CHECKOUT, env={**os.environ, "ETCD_PROGRAMS": BUILT}))
-
-
-@pytest.fixture
-def unpacked(archive):
-    """The folder that was packed."""
-    return str(archive).removesuffix(".tar.gz")
-
-
-@pytest.fixture(scope="module")
-def github(archive):
-    """It has the image `etcd`, which the Dockerfile describes."""
-    github = GitHub(work_directory())
+def github(tmp_path_factory):
+    """A published release for this machine's architecture."""
+    directory = tmp_path_factory.mktemp("release")
+    github = GitHub(directory)
+    output(f"{CHECKOUT}/Tutorials/scripts/bootstrap-debian.sh", "bookworm", directory / "base.tar", "apt")
     base = output(*github.buildah, "from", "scratch")
-    output(*github.buildah, "add", base, shutil.which("busybox"), "/bin/busybox")
-    output(*github.buildah, "run", "--isolation=chroot", base, "/bin/busybox", "sh", "-c", "busybox --install -s /bin; mkdir /tmp")
-    output(*github.buildah, "commit", "--rm", base, "docker.io/library/busybox:stable")
-    output(*github.buildah, "push", "busybox:stable", f"oci:{github.registry}:base")
-    github.release("image", f"oci:{github.registry}", archive.parent)
-    return github
+    output(*github.buildah, "add", base, directory / "base.tar", "/")
+    output(*github.buildah, "commit", "--rm", base, "docker.io/library/debian:12-slim")
+
+    github.release("package", "release")
+    github.release("assemble", "release")
+    assert not github.registry.exists() and not github.released.exists(), "the steps of a dry run published something"
+    github.release("publish", "release", f"oci:{github.registry}")
+    output(*github.buildah, "push", "debian:12-slim", f"oci:{github.registry}:base")
+    yield github
+    shutil.rmtree(directory)
 
 
 @pytest.fixture(scope="module")
-def published(github, archive):
-    """The same after a release for both processors."""
-    folder = tempfile.mkdtemp(dir=work_directory())
-    own, other = sorted(("amd64", "arm64"), key=lambda machine: machine not in archive.name)
-    shutil.copy(archive, folder)
-    Path(folder, archive.name.replace(own, other)).touch()
-    empty = output(*github.buildah, "from", "scratch")
-    output(*github.buildah, "config", f"--arch={other}", empty)
-    output(*github.buildah, "commit", "--rm", empty, f"oci:{github.registry}:{github.tag}-{other}")
-    github.release("publish", f"oci:{github.registry}", folder)
-    return github
+def archive(github):
+    return github.released / f"etcd-swift-{github.tag}-linux-{MACHINE}.tar.gz"
+
+
+@pytest.fixture(scope="module")
+def class_archive(github):
+    return github.released / f"etcd-swift-class-{github.tag}-linux-{MACHINE}.tar.gz"
+
+
+def unpack(archive, directory):
+    output("tar", "-xzf", archive, "-C", directory)
+    return Path(directory, archive.name.removesuffix(".tar.gz"))
+
+
+@pytest.fixture(scope="module")
+def unpacked(archive, tmp_path_factory):
+    return unpack(archive, tmp_path_factory.mktemp("unpacked"))
 
 
 #: Runs as PID 1 of new namespaces until its stdin closes. All containers, volumes and firewall rules disappear with it.
@@ -111,7 +126,7 @@ ip link set lo up
 echo 'containers = {cgroups = "disabled", default_ulimits = ["nofile=4096:4096", "nproc=4096:4096"]}
 engine = {cgroup_manager = "cgroupfs", events_logger = "file"}
 network = {network_backend = "netavark", network_config_dir = "/run/networks"}' >/run/containers.conf
-for tag; do podman tag $(podman pull --quiet "oci:/run/registry:${tag%=*}") "docker.io/library/${tag#*=}"; done
+podman tag $(podman pull --quiet oci:/run/registry:latest) docker.io/library/etcd
 podman system service --time=0 unix:///run/docker.sock >&2 &
 echo ready
 read
@@ -124,18 +139,22 @@ retry() {{ local end=$((SECONDS + 30)); until "$@"; do ((SECONDS < end)) || {{ p
 
 
 @pytest.fixture
-def shell(github, archive):
+def shell(github):
     """Runs a script in the checkout and returns its output, on a private container host that has the release's image as `etcd`."""
     require(os.geteuid() == 0 and shutil.which("podman"), "root and Podman")
     environment = {"PATH": f"{BUILT}:/usr/sbin:/usr/bin", "HOME": "/run", "TMPDIR": "/run", "CONTAINERS_CONF": "/run/containers.conf",
                    "BUILDAH_ISOLATION": "chroot"}
-    machine = archive.name.removesuffix(".tar.gz").split("-")[-1]
-    command = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child", "bash", "-ec", CONTAINER_HOST, "-",
-               "base=busybox:stable", f"{github.tag}-{machine}=etcd"]
+    command = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child", "bash", "-ec", CONTAINER_HOST]
     with subprocess.Popen(command, cwd=github.registry, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as host:
         assert host.stdout.readline() == b"ready\n"
-        enter = ["nsenter", "--all", "--target", output("pgrep", "-P", str(host.pid)), "env", f"--chdir={CHECKOUT}"]
-        yield lambda script: output(*enter, "bash", "-ec", SHELL_FUNCTIONS + script, env=environment)
+        target = output("pgrep", "-P", str(host.pid))
+
+        def run(script, with_internet=False):
+            namespaces = ["--mount", "--pid"] if with_internet else ["--all"]
+            enter = ["nsenter", *namespaces, "--target", target, "env", f"--chdir={CHECKOUT}"]
+            return output(*enter, "bash", "-ec", SHELL_FUNCTIONS + script, env=environment)
+
+        yield run
 
 
 def documented_commands():
@@ -157,6 +176,9 @@ def test_the_server_and_the_tools_run_in_the_image(shell):
         '/bin/sh -c "export ETCDCTL_API=3 && /usr/local/bin/etcdctl put foo bar"': "^OK$",
         'sh -c "etcdctl get foo"': "^foo\nbar$",
         "/usr/local/bin/etcdutl version": "^etcdutl version: 3",
+        "whoami": "^root$",
+        "cat /THIRD-PARTY.txt": "(?s)busybox-static .*/busybox/.*/glibc/.*GNU GENERAL PUBLIC LICENSE",
+        "visualizer demo leader-dies -o /tmp/a.pdf": "^",
         "visualizer demo leader-dies --format png -o /tmp/a.png": "^",
         "sh -c 'wc -c </tmp/a.png'": "^[0-9]{5,}$",
     }.items():
@@ -165,7 +187,9 @@ def test_the_server_and_the_tools_run_in_the_image(shell):
 
 def test_the_documented_container_stops_cleanly_and_its_volume_keeps_the_data(shell):
     build, run, put = documented_commands()
-    shell(f"docker rmi etcd; {build}; {run}; {put}")
+    shell("docker rmi --all; docker tag $(docker pull --quiet oci:/run/registry:base) docker.io/library/debian:12-slim")
+    shell(build, with_internet=True)
+    shell(f"{run}; {put}")
     # PID 1 ignores SIGTERM unless it has a handler. Podman would kill it after the timeout, with exit code 137.
     shell("docker stop --time=3 etcd")
     assert shell("docker wait etcd") == "0"
@@ -206,19 +230,61 @@ def test_the_compose_containers_find_each_other_by_name_after_their_addresses_ch
         assert shell(f"retry etcdctl --endpoints=127.0.0.1:2379{number} get --prefix key --keys-only").split() == ["key1", "key2", "key3"]
 
 
-def test_a_release_has_the_archives_and_images_for_both_processors(published):
-    tags = {image["annotations"]["org.opencontainers.image.ref.name"]: image["digest"].replace(":", "/")
-            for image in json.loads((published.registry / "index.json").read_text())["manifests"] if "annotations" in image}
-    images = json.loads((published.registry / "blobs" / tags[published.tag]).read_text())["manifests"]
-    assert sorted(image["platform"]["architecture"] for image in images) == ["amd64", "arm64"]
-    assert tags["latest"] == tags[published.tag]
-    assert output("sha256sum", "--check", "SHA256SUMS", cwd=published.released).count(": OK") == 2
-    assert (published.released / "notes.md").read_text().strip() == published.release("notes") != ""
+def test_a_release_is_complete_with_one_architecture_and_can_gain_another(github):
+    assert github.architectures(github.tag) == [MACHINE]
+    assert output("sha256sum", "--check", "SHA256SUMS", cwd=github.released).count(": OK") == 2
+    notes = (github.released / "notes.md").read_text()
+    assert notes.strip() and "](../" not in notes
+
+    other = "arm64" if MACHINE == "amd64" else "amd64"
+    (github.files / f"etcd-swift-{github.tag}-linux-{other}.tar.gz").touch()
+    empty = output(*github.buildah, "from", "scratch")
+    output(*github.buildah, "config", f"--arch={other}", empty)
+    output(*github.buildah, "commit", "--rm", empty, f"oci:{github.files}/image-{other}")
+    github.release("assemble", "release")
+    github.release("publish", "release", f"oci:{github.registry}")
+    assert github.architectures(github.tag) == github.architectures("latest") == ["amd64", "arm64"]
+    assert output("sha256sum", "--check", "SHA256SUMS", cwd=github.released).count(": OK") == 3
 
 
-def test_a_tag_that_the_list_of_changes_lacks_is_refused():
-    refused = subprocess.run(["bash", "Tutorials/project/release.sh", "notes", "v0.0.0"], cwd=CHECKOUT, capture_output=True, text=True)
-    assert refused.returncode == 1 and "changes.md" in refused.stderr, refused
+def test_all_six_binaries_report_the_version_and_the_commit(github, unpacked):
+    commit = output("git", "rev-parse", "--short=12", "HEAD", cwd=CHECKOUT)
+    printed = {binary.name: output(binary, "--version") for binary in unpacked.glob("bin/*")}
+    assert len(printed) == 6 and f"\nGit SHA: {commit}" in printed["etcd"]
+    for text in printed.values():
+        assert re.fullmatch(rf"etcd-swift {github.tag[1:]} \(commit {commit}(-dirty)?\)", text.splitlines()[-1])
+
+
+def test_every_bundled_file_is_listed_with_its_license(unpacked):
+    files = [file for file in unpacked.glob("lib/**/*") if file.is_file() and not file.is_symlink()]
+    bundled = {file.name for file in files if file.suffix not in (".elf", ".conf") and not file.name.startswith("config")}
+    notice = (unpacked / "THIRD-PARTY.txt").read_text()
+    assert {"libc.so.6", "LiberationSans-Regular.ttf"} <= bundled <= set(re.findall(r"(?m)^    File: +(.*)", notice))
+    assert "Runtime Library Exception" in notice, "Swift's license is missing"
+
+
+def test_the_autograder_needs_only_the_downloaded_class_archive(class_archive, tmp_path):
+    course = Path(CHECKOUT, "Tutorials/teaching/build-your-own")
+    shutil.copytree(course / "templates/Python", tmp_path / "submission")
+    shutil.copy(course / "solutions/raft.py", tmp_path / "submission")
+    add_autograder(tmp_path)
+    shutil.copy(class_archive, tmp_path / "source")
+    status, printed = run_in_container(tmp_path, "bash run_autograder", "--tmpfs", swift_toolchain(), "--tmpfs", CHECKOUT)
+    assert status == 0, printed
+    assert json.loads((tmp_path / "results/results.json").read_text())["score"] == 20
+
+
+@pytest.mark.browser
+def test_the_class_archive_can_create_assignments_and_grade_challenges(class_archive, tmp_path):
+    labs = unpack(class_archive, tmp_path) / "Tutorials/labs/labs"
+    options = {"cwd": tmp_path, "env": os.environ | {"ETCD_PROGRAMS": ""}}
+    output("sh", "-ec", "umask 077; openssl rand -hex 32 >seed.txt; echo anna >roster.txt; mkdir -p inbox/anna", **options)
+    output(labs, "assign", "quorum-loss", "roster.txt", "archives", "--seed-file", "seed.txt", **options)
+    assert (tmp_path / "archives/quorum-loss/anna.tar.gz").exists()
+
+    solved = "cluster.html#challenge=majority&do=0:timeout+n1&do=1000:isolate+n1&do=1500:put+x+1+--endpoints%3Dn1&do=2500:timeout+n2"
+    (tmp_path / "inbox/anna/challenges.txt").write_text(solved)
+    assert "anna: 1/" in output(labs, "grade", "inbox", "grades", "--assignment", "challenges", **options)
 
 
 def prepare_container(origin):
@@ -231,8 +297,8 @@ def prepare_container(origin):
     return subprocess.run(["bash", ".devcontainer/prepare.sh"], cwd=clone, env=environment, capture_output=True, text=True)
 
 
-def test_a_development_container_and_its_lessons_use_the_programs_of_the_release(published):
-    prepared, clone = prepare_container(f"{serve_folder(published.host)}/owner/repository.git"), work_directory()
+def test_a_development_container_and_its_lessons_use_the_programs_of_the_release(github):
+    prepared, clone = prepare_container(f"{serve_folder(github.host)}/owner/repository.git"), work_directory()
     assert prepared.returncode == 0, prepared
     script = "unset ETCD_PROGRAMS; source Tutorials/scripts/begin.sh; command -v etcd"
     assert output("bash", "-c", script, cwd=clone, env={**os.environ, "TMPDIR": clone}) == f"{clone}/.build/archived/bin/etcd"
@@ -260,17 +326,14 @@ def test_a_lab_works_with_the_programs_of_the_archive_which_has_no_solutions(unp
     assert "mvcc-and-watch: solved" in output("bash", "-ec", LAB_SESSION, cwd=work_directory(), env=environment)
 
 
-def test_tutorials_and_a_lab_run_in_the_image_for_the_classroom(archive, tmp_path):
-    """The base consists of Debian's essential packages and apt, like the one on the registry. This needs a mirror of Debian."""
-    buildah = GitHub(tmp_path).buildah
-    output("mmdebstrap", "--variant=apt", "bookworm", tmp_path / "base.tar")
-    base = output(*buildah, "from", "scratch")
-    output(*buildah, "add", base, tmp_path / "base.tar", "/")
-    output(*buildah, "commit", "--rm", base, "docker.io/library/debian:12-slim")
-    output(*buildah, "build", "--isolation=chroot", "--pull-never", "-f", f"{CHECKOUT}/Tutorials/labs/Dockerfile", "-t", "etcd-class", archive.parent)
+def test_tutorials_and_a_lab_run_in_the_image_for_the_classroom(github, class_archive, tmp_path):
+    buildah = github.buildah
+    dockerfile = unpack(class_archive, tmp_path) / "Tutorials/labs/Dockerfile"
+    output(*buildah, "build", "--isolation=chroot", "--pull-never", "-f", dockerfile, "-t", "etcd-class", class_archive.parent)
     inside = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", *buildah, "run", "--isolation=chroot",
               f"--volume={LAB_FOLDER}:/mnt:ro", "--env=FOLDER=/mnt", output(*buildah, "from", "--pull-never", "etcd-class"), "--", "bash", "-ec"]
     assert output(*inside, "whoami; find /opt -name 'solution*'") == "student"
+    assert "/package/nano/" in output(*inside, "cat /THIRD-PARTY.txt")
     assert "etcdctl version" in output(*inside, "source Tutorials/scripts/begin.sh; etcdctl version")
     for page in "02-first-keys", "05-tls-certificates", "06-backup-and-restore":
         assert page in output(*inside, f"Tutorials/scripts/run {page}")

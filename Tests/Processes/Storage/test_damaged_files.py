@@ -14,7 +14,7 @@ from harness.api import METHODS, pb
 from harness.members import PATIENCE
 from harness.servers import PROGRAMS, Server, program, work_directory
 
-pytestmark = pytest.mark.essential
+pytestmark = pytest.mark.debug_build
 
 
 def etcdutl(*words):

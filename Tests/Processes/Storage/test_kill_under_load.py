@@ -245,7 +245,7 @@ class Trial:
             assert self.hash() == before, f"K6: {kind} computes another hash"
 
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 @pytest.mark.both_builds
 def test_kill_9_loses_no_acknowledged_write_and_watchers_neither_skip_nor_repeat():
     Trial("ours").go(200 if IS_LONG else 15, float(os.environ.get("ETCD_TEST_SECONDS", "0")))

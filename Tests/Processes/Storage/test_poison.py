@@ -8,7 +8,7 @@ from harness.servers import CHECKOUT, Server, program
 from harness.storage.directories import tool
 
 
-@pytest.mark.essential  # Only the debug build poisons.
+@pytest.mark.debug_build  # Only the debug build poisons.
 def test_no_poison_reaches_the_data_directory_or_a_backup(monkeypatch):
     word = re.search(r"pattern: UInt64 { (\w+) }", Path(CHECKOUT, "Sources/Base/Bytes/Poison.swift").read_text())[1]
     pattern = int(word, 16).to_bytes(8, "little")

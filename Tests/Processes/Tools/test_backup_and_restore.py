@@ -40,7 +40,7 @@ def restore(tool, path, *flags):
     return data
 
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 @pytest.mark.parametrize("kind", ["ours", "real"], ids="started-by-{}".format)
 @pytest.mark.parametrize("tool", TOOLS, ids="restored-by-{}".format)
 @pytest.mark.parametrize("source", ["ours", "real"], ids="saved-from-{}".format)

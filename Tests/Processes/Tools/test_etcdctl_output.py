@@ -42,7 +42,7 @@ def compare(lines, part, *sides):
 
 
 @pytest.mark.parametrize("version, part", [
-    pytest.param("3.5", "keys", marks=pytest.mark.essential), pytest.param("3.5", "users", marks=pytest.mark.prerelease),
+    pytest.param("3.5", "keys", marks=pytest.mark.debug_build), pytest.param("3.5", "users", marks=pytest.mark.prerelease),
     *(pytest.param("3.4", part, marks=[pytest.mark.releases, pytest.mark.prerelease]) for part in ("keys", "users"))])
 def test_the_original_etcdctl_prints_the_same_with_our_server_as_with_etcd(version, part):
     # JSON has all fields of a response, and etcdctl derives the other formats from the same fields.

@@ -52,7 +52,7 @@ def test_each_command_has_help_and_the_tutorials_examples_work(desk):
     assert "acknowledged writes are there" in desk.run("", script=pasted), "the commands of the page should work"
 
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 def test_a_cluster_in_the_background_survives_kills_and_restarts(desk):
     line = desk.run("start --tag class")
     assert len(desk.processes()) == 3, "`start` should leave three processes"

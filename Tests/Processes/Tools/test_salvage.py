@@ -241,7 +241,7 @@ def test_a_free_page_after_the_end_of_the_file_loses_nothing():
 
 # ---- What comes back, and what the report says
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 def test_a_refused_start_and_db_check_lead_to_a_salvage():
     server = filled("ours")
     truth = keys_of(server)

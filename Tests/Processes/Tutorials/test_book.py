@@ -314,7 +314,7 @@ def test_the_workflows_are_valid_and_each_step_is_one_tested_script():
     assert files
     output(tool("actionlint"), "-shellcheck=", "-pyflakes=", *files)
     tested = (r"bash (\.ci/run|Tests/run\.sh|Tutorials/scripts/install\.sh|Tutorials/project/release\.sh)"
-              r"|python3 Tutorials/(scripts/book/build|reference/package/document)|swift test|apt-get")
+              r"|python3 Tutorials/(scripts/book/build|reference/package/document)|swift test|apt-get update && apt-get install")
     for file in files:
         for command in re.findall(r"(?m)^[ -]*run: (.*)", file.read_text()):
             assert re.fullmatch(rf"({tested})[^;&|]*", command), f"{file.name}: no test runs `{command}`"

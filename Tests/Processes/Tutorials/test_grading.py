@@ -20,6 +20,7 @@ from tutorials import TUTORIALS, output, run
 
 from harness.clients.flags import put
 from harness.clients.go import RELEASE
+from harness.gradescope import add_autograder, run_in_container
 from harness.members import wait_for
 from harness.prerequisites import require, swift_toolchain
 from harness.servers import CHECKOUT, Server, program, work_directory
@@ -483,23 +484,15 @@ def test_without_a_sandbox_nothing_is_graded():
 
 def autograder(files):
     """Lays out /autograder with the scripts from grading.md. Unlike a real release archive, this one has the solutions, as bait."""
-    require(os.geteuid() == 0, "root, to run student code as another user")
-    scripts = re.findall(r"(?s)```bash\n(#!.*?)```", (TUTORIALS / "teaching/grading.md").read_text())
-    top = unzipped("autograder", below("submission", files) | {
-        "source/setup.sh": re.sub(r"(?m)^apt-get .*", "", scripts[0]).encode(), "source/seed.txt": SEED.hex().encode(), "results/stdout": b"",
-        "run_autograder": scripts[1].encode(), "submission_metadata.json": metadata("anna@example.edu").read_bytes()})
-    output("tar", "-czf", top / "source/etcd-v0-linux-amd64.tar.gz", "--transform=s,^,etcd/,",
+    top = unzipped("autograder", below("submission", files) | {"source/seed.txt": SEED.hex().encode()})
+    add_autograder(top)
+    output("tar", "-czf", top / "source/etcd-swift-class-v0-linux-amd64.tar.gz", "--transform=s,^,etcd/,",
            "Tutorials/scripts", "Tutorials/labs", "Tutorials/teaching")
     return top
 
 
 def in_container(top, script):
-    """Runs as real root with its own root directory and processes. Here bubblewrap only plays the part of Docker."""
-    system = [path for path in Path("/").iterdir() if path.is_dir() and path.name not in ("proc", "dev", "tmp", "root", "autograder")]
-    return run("bwrap", "--unshare-pid", "--cap-add", "ALL", *(word for path in system for word in ("--ro-bind", path, path)), "--proc", "/proc",
-               "--dev", "/dev", "--perms", "1777", "--tmpfs", "/tmp", "--ro-bind", program("examiner"), "/binaries/examiner",
-               "--die-with-parent", "--bind", top, "/autograder", "--chdir", "/autograder", "bash", "-ec", f"bash source/setup.sh; {script}",
-               PATH="/usr/bin:/bin", ETCD_PROGRAMS="/binaries", TMPDIR="/tmp", HOME="/root", TEACHERS_SECRET="1")
+    return run_in_container(top, script, "--ro-bind", program("examiner"), "/binaries/examiner", "--setenv", "ETCD_PROGRAMS", "/binaries")
 
 
 @sandboxed

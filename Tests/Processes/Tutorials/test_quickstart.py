@@ -8,7 +8,7 @@ from tutorials import output, run
 from harness.servers import BUILT, CHECKOUT, IS_QUICK_BUILD, SANITIZE, program
 
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 @pytest.mark.both_builds
 @pytest.mark.compilers
 def test_the_first_command_kills_a_leader_and_loses_no_write():

@@ -4,9 +4,16 @@ from tutorials import PAGES, check_page
 
 pytestmark = pytest.mark.slow
 
-#: Tutorials that need more than the essential tests install: etcd3gw, promtool and Kubernetes.
+#: Tutorials that need more than `Tests/run.sh debug` installs: etcd3gw, promtool and Kubernetes.
 MARKS = {"12": pytest.mark.programs, "18": pytest.mark.programs, "21": [pytest.mark.kubernetes, pytest.mark.namespaces]}
 NAMES = [page.removeprefix("tutorials/") for page in PAGES if page.startswith("tutorials/")]
+
+
+@pytest.mark.essential
+@pytest.mark.parametrize("name", NAMES[:7])
+def test_a_first_tutorial_works(name):
+    """The diagrams depend on the version of Graphviz, so only the next test compares them."""
+    check_page(f"tutorials/{name}", "--ignore-diagrams")
 
 
 @pytest.mark.parametrize("name", [pytest.param(name, marks=MARKS.get(name[:2], pytest.mark.generated)) for name in NAMES])

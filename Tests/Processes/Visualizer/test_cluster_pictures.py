@@ -12,7 +12,7 @@ from harness.api import pb
 from harness.members import Cluster, retry, wait_for
 from harness.ui.visualizer import VISUALIZER, pictures_folder, printed, visualizer
 
-pytestmark = pytest.mark.essential
+pytestmark = pytest.mark.debug_build
 
 PICTURES = ["election", "replication", "timeline", "write", "read", "mvcc"]
 

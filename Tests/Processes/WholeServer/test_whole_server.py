@@ -39,7 +39,7 @@ def first_run():
     return functools.lru_cache(20)(run)
 
 
-@pytest.mark.essential
+@pytest.mark.debug_build
 @pytest.mark.both_builds
 def test_the_first_seeds_differ_and_violate_no_rule(first_run):
     count = 2 if IS_QUICK_BUILD else 20

@@ -30,6 +30,7 @@ STUDENT_FILES = re.compile(r"""
     | Tutorials/labs/[^/]+/(lab\.py | task\.md | captures/.+)
     | Tutorials/labs/assignments/(deleted-orders | quorum-loss)\.md
     | Visualizer/Pictures/.+
+    | Tests/Processes/harness/ui/browser\.py  # The grader replays challenges with it.
 """, re.VERBOSE)
 #: Matches only the innermost of nested blocks. A Raft stage's "The goal" block is part of its task.
 ANSWER = re.compile(r"(?s)<details\b[^>]*>(?!<summary>The goal:)(?:\s*<summary>(?P<summary>[^\n]*?)</summary>)?(?:(?!<details\b).)*?</details>")
@@ -82,7 +83,7 @@ def write(checkout: Path, directory: Path, self_study: bool = False) -> None:
 def student_files(checkout: Path, *command: str) -> list[str]:
     """Runs a Git command that lists files, and returns those that students may have."""
     # In a container, the checkout often belongs to another user. We're already running its code, so Git can trust it too.
-    git = subprocess.run(["git", "-c", f"safe.directory={checkout}", *command, "-z", "--", "Tutorials", "Visualizer"],
+    git = subprocess.run(["git", "-c", f"safe.directory={checkout}", *command, "-z", "--", "."],
                          cwd=checkout, capture_output=True, encoding="utf-8")
     if git.returncode != 0:
         raise ValueError(f"run this in a Git clone of the project, so that it can tell your own files from the course's.\n{git.stderr.strip()}")

@@ -51,7 +51,8 @@ private let context = Mutex<UInt>(0)
 
 package enum Graphviz {
     /// Renders a graph in the DOT language and appends the diagram to `output`. The graph's attribute `layout` chooses
-    /// the layout engine; the default is `dot`.
+    /// the layout engine; the default is `neato`. Graphviz always loads the default, and this one shares a plugin
+    /// with `nop`, the engine that our diagrams use.
     package static func render(
         _ graph: String, as format: DiagramFormat, into output: inout ByteBuffer
     ) throws(GraphvizError) {
@@ -115,7 +116,7 @@ package enum Graphviz {
         // Sharp on high-resolution screens. This affects only PNG.
         if format == .png { unsafe graphviz_set(graph, "dpi", "144") }
         // SAFETY: graph and context are valid until the end of this function; the layout is freed before the graph.
-        let laid = unsafe graphviz_layout(context, graph, "dot")
+        let laid = unsafe graphviz_layout(context, graph, "neato")
         defer { if laid == 0 { _ = unsafe gvFreeLayout(context, graph) } }
         try check("laying out the graph", failed: laid != 0)
         var data: UnsafeMutablePointer<CChar>?

@@ -75,7 +75,9 @@ final class LivePage: HTTPService {
     }
 
     private init(_ cluster: Cluster, _ publicHost: String?, _ prompt: PagePrompt) throws(DiskError) {
-        (self.cluster, self.publicHost, self.prompt) = (cluster, publicHost, prompt)
+        self.cluster = cluster
+        self.publicHost = publicHost
+        self.prompt = prompt
         reader = try RunReader(cluster.traceFiles(), on: FileSystem(), budget: 0, isBounded: true)
     }
 

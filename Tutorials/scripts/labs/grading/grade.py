@@ -158,8 +158,6 @@ def sandbox_problem(box: sandbox.Sandbox) -> str:
 
 def challenge_names(box: sandbox.Sandbox, page: Path) -> list[str]:
     """This also shows that the browser works, so its failure won't be blamed on the students."""
-    if not scoring.BROWSER.exists():
-        raise ValueError("grading challenges needs a checkout of the repository")
     lines, reason = scoring.replay([], box, page, 10 * labs.TIMEOUT)
     if not lines:
         raise ValueError(f"{page} doesn't open in the sandbox ({reason}). Try `sudo apt-get install chromium`")
