@@ -6,7 +6,7 @@
 // The build doesn't know its commit, because it also has to work from a source ZIP. Instead, every binary contains a
 // placeholder, which Tutorials/project/archive.sh overwrites in the copy that it packages.
 //
-// SHOWN BY  Tests/Processes/Project/test_versions.py
+// SHOWN BY  Tests/Processes/Project/test_project_version.py
 
 package enum ProjectVersion {
     /// Must match the newest heading in Tutorials/project/changes.md.

@@ -201,7 +201,7 @@ final class LivePage: HTTPService {
     }
 
     private func respond(_ exchange: HTTPExchange, _ status: Int, _ text: String, as type: String = "text/plain") {
-        // With `no-referrer`, some browsers would send `Origin: null` for our own page, and we'd reject its commands.
+        // Without a referrer, some browsers would send `Origin: null` for our own page, and we'd reject its commands.
         let fields = [
             ("content-type", type + "; charset=utf-8"), ("x-content-type-options", "nosniff"),
             ("cache-control", "no-store"), ("referrer-policy", "same-origin"), ("x-frame-options", "DENY"),
