@@ -679,6 +679,9 @@ let layers = [
 // Swift's `InlineArray`, and the `span` of an array, need macOS 26.
 let package = Package(name: "etcd", platforms: [.macOS(.v26)], targets: layers.flatMap { $0 })
 
+// ArchitectureTests is our own linter. Like the others, it's for contributors, so a user needn't wait for it to compile.
+if !hasTestPrograms { package.targets.removeAll { $0.name == "ArchitectureTests" } }
+
 // A sanitizer and the simulated kernel both replace `malloc`, so they can't share a binary.
 if isSanitized { package.targets.removeAll { $0.name == "whole-server" } }
 

@@ -80,15 +80,18 @@ esac
 
 case $tier in
     essential)
-        # The essential tests need no helper binaries, but other tests that the arguments select might.
-        (($# > 0)) || unset ETCD_TEST_PROGRAMS
+        # Don't build helper binaries or import other test files, unless the arguments might select tests that need them.
+        if (($# == 0)); then
+            unset ETCD_TEST_PROGRAMS
+            mapfile -t paths < <(grep -rlF pytest.mark.essential Tests/Processes --include='test_*.py')
+        fi
         install
         build debug --build-tests
         POISON_STALE_VIEWS=${POISON_STALE_VIEWS:-1} run_tests essential "$@"
         ;;
     debug)
         install debug
-        build debug
+        build debug --build-tests
         POISON_STALE_VIEWS=${POISON_STALE_VIEWS:-1} run_tests 'debug_build or generated' "$@"
         ;;
     ci)

@@ -8,10 +8,13 @@ import pytest
 
 from harness.swift_tests import MODULES, run_swift_tests
 
-pytestmark = [pytest.mark.essential, pytest.mark.benchmark, pytest.mark.slow]
+pytestmark = [pytest.mark.benchmark, pytest.mark.slow]
+
+#: ArchitectureTests lints the checkout, so it runs with the other linters. A user's stray file shouldn't fail the README's command.
+MARKS = {"ArchitectureTests": pytest.mark.debug_build}
 
 
-@pytest.mark.parametrize("module", MODULES)
+@pytest.mark.parametrize("module", [pytest.param(name, marks=MARKS.get(name, pytest.mark.essential)) for name in MODULES])
 def test_the_swift_tests_pass(module, record_property):
     # The B+tree manages its own memory. With this variable, `free` overwrites a block, so that a later read of it is noticed.
     variables = {"MALLOC_PERTURB_": "165"} if module == "BoltFileTests" else {}
