@@ -239,6 +239,7 @@ OUTPUT = [
     ("", r'"target":"[^"]*"', '"target":"TARGET"', "contains a memory address of etcdctl"),
     ("", r'endpoint://client-[0-9a-f-]+', "endpoint://client-ID", "a random ID of etcdctl"),
     ("", r"\b((?:etcd[cu]tl|API) version: 3)\.[5-7](\.\d+)?", r"\1.N", "each program prints its own version"),
+    ("", r"^etcd-swift .*\n", "", "our tools add a line with this project's version"),
     ("", r"took( = |\"?:\"?)[0-9.]+[mµun]?s", r"took\1DURATION", "how long something took"),
     ("page", r"date: .*", "date: NOW", "the time of day"),
     ("web ", r"date: .*", "date: NOW", "the time of day"),
