@@ -45,7 +45,7 @@ def pytest_terminal_summary(terminalreporter):
     if modules:
         passed = sum(module["swift_passed"] for module in modules)
         skipped = sum(module["swift_skipped"] for module in modules)
-        terminalreporter.write_sep("=", f"{passed:,} Swift tests passed in {len(modules)} modules, {skipped:,} skipped")
+        terminalreporter.write_sep("=", f"{passed:,} Swift tests passed, {skipped:,} skipped")
 
 
 def pytest_collection_modifyitems(items):
