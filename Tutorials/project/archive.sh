@@ -122,7 +122,12 @@ bundle lib/fonts /usr/share/fonts/truetype/liberation/LiberationSans-{Regular,Bo
 cat >"$folder/lib/fonts/fonts.conf" <<'FONTS'
 <?xml version="1.0"?>
 <!DOCTYPE fontconfig SYSTEM "fonts.dtd">
-<fontconfig><dir prefix="relative">.</dir><cachedir>/tmp/etcd-fonts</cachedir></fontconfig>
+<fontconfig>
+  <dir prefix="relative">.</dir>
+  <!-- Each user needs a cache they can write to. The second one is for a container user without a home directory. -->
+  <cachedir prefix="xdg">etcd-fonts</cachedir>
+  <cachedir>/tmp/etcd-fonts</cachedir>
+</fontconfig>
 FONTS
 
 Tutorials/scripts/licenses.py "${bundled[@]}" >"$folder/THIRD-PARTY.txt"

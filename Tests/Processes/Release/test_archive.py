@@ -263,6 +263,12 @@ def test_every_bundled_file_is_listed_with_its_license(unpacked):
     assert "Runtime Library Exception" in notice, "Swift's license is missing"
 
 
+def test_users_who_share_a_machine_do_not_share_a_font_cache(archive, tmp_path):
+    visualizer = unpack(archive, tmp_path) / "bin/visualizer"
+    output(visualizer, "demo", "leader-dies", "-o", tmp_path / "election.png", env={"HOME": str(tmp_path)})
+    assert list(tmp_path.glob(".cache/etcd-fonts/*"))
+
+
 def test_the_autograder_needs_only_the_downloaded_class_archive(class_archive, tmp_path):
     course = Path(CHECKOUT, "Tutorials/teaching/build-your-own")
     shutil.copytree(course / "templates/Python", tmp_path / "submission")
