@@ -74,7 +74,7 @@ public struct MessageName: Hashable, Sendable, BitwiseCopyable {
 /// When an event was recorded, according to the clocks of its machine. Never used to order events.
 @frozen
 public struct TraceTime: Hashable, Sendable, BitwiseCopyable {
-    /// Nanoseconds of a monotonic clock with an arbitrary start, to compute durations.
+    /// Nanoseconds of a monotonic clock with an arbitrary start, to compute durations. It counts time spent suspended.
     public var monotonic: UInt64
     /// Nanoseconds since 1970 in UTC, for display.
     public var wall: Int64

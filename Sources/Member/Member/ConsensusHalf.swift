@@ -84,7 +84,7 @@ struct ConsensusHalf {
     private var raftEvents = Queue<RaftEvent>()
     /// Messages waiting for an fsync, in ticket order. This is etcd's msgsAfterAppend.
     private var messagesAfterAppend: [DeferredMessage] = []
-    private var durableTicket = Raft.Ticket.zero
+    private(set) var durableTicket = Raft.Ticket.zero
     /// The most recent leader we knew of. Unlike Raft's own field, it isn't cleared during an election.
     private var lastLeader = MemberID.none
     /// How many ticks to fast-forward after startup (see `tick`). Nil once used, or if that's turned off.

@@ -70,6 +70,8 @@ package struct Member: ~Copyable {
     var appliedLeasesBeforeJob: AppliedLeases?
     /// Inputs that are queued for the serving half because of a background job.
     var inbox = Inbox()
+    /// Nil unless tracing is on.
+    var symptoms: SymptomMonitor?
 
     /// How many work units the last completed turn spent (Work.swift).
     package private(set) var lastTurnWork = 0
@@ -81,6 +83,7 @@ package struct Member: ~Copyable {
         options = serving.shared.options
         trace = serving.shared.trace
         lessor = Lessor(serving.shared)
+        symptoms = SymptomMonitor(serving.shared.options, serving.shared.trace)
         self.consensus = consensus
         servingIfAvailable = consume serving
     }
@@ -147,6 +150,8 @@ package struct Member: ~Copyable {
         // one. The timer lives here because Raft only measures time in ticks.
         if let due = consensus.nextReadRound, now >= due { operate(.pipelineReads, into: &output) }
 
+        if trace.isOn { checkSymptoms(after: output) }
+
         // This comes last because starting a job takes the serving half off this thread.
         startJobForExpensiveWork(into: &output)
     }
@@ -188,6 +193,7 @@ package struct Member: ~Copyable {
     /// `name` identifies the message in traces.
     package mutating func received(_ message: Message, as name: MessageName? = nil, into output: inout Output) {
         guard !hasFailed else { return }
+        symptoms?.received(message, by: consensus)
         consensus.receive(message, as: name, into: &output)
         reactToRaft(into: &output)
     }
@@ -208,6 +214,7 @@ package struct Member: ~Copyable {
     /// Reports that a peer has connected, or that we've lost every connection to it.
     package mutating func peer(_ peer: MemberID, isConnected: Bool, into output: inout Output) {
         consensus.note(peer, isConnected: isConnected)
+        if !isConnected { symptoms?.disconnected(from: peer) }
 
         // An optimization for faster failover. If the leader's connections have closed, it has probably crashed, so the
         // follower needn't sit out a full election timeout (Raft/Elections.swift).

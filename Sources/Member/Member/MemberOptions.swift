@@ -12,7 +12,7 @@
 //
 // Where a default uses `threshold`, the first argument is the real value. Tests can lower it to reach rare code paths.
 //
-// READ NEXT  MemberInvariants.swift
+// READ NEXT  SymptomMonitor.swift
 
 package import Bytes
 import Leases
@@ -114,6 +114,9 @@ extension Member {
 
         /// The election timeout: how long a follower waits to hear from a leader, before randomization.
         var electionMilliseconds: Int64 { Int64(raft.electionTicks) * tickMilliseconds }
+        /// How long a wait must last to be traced as a symptom. It's less than the election timeout, so that whatever
+        /// causes an election is on record, and it's capped for clusters with a very long timeout.
+        var symptomMilliseconds: Int64 { min(electionMilliseconds, max(2000, 10 * tickMilliseconds)) * 3 / 4 }
         /// The lease configuration. The minimum TTL is one and a half election timeouts, rounded up to a whole second.
         var leases: Leases.Options {
             var leases = Leases.Options()

@@ -87,7 +87,10 @@ extension Member {
     ) throws(StopReason) {
         let setting = options.version ?? (options.flaws.contains(.upgradesUnasked) ? .v3_7 : nil)
         let versions = try reading(Versions(setting: setting, membership, backend, log: persistentState.entries))
-        trace.emit(MemberStarted(name: options.name, cluster: cluster, version: versions.announced.text))
+        trace.emit(
+            MemberStarted(
+                name: options.name, cluster: cluster, version: versions.announced.text,
+                symptomThreshold: Int(options.symptomMilliseconds)))
 
         // The Raft log has to pick up where the database left off. If it starts later, we'd miss the writes in the gap.
         // If it ends earlier, the WAL has lost entries that were committed.

@@ -131,7 +131,7 @@ package final class Peers {
     package var faults: Faults?
     /// Receives the time until a member responded, in nanoseconds, and its reply, every few seconds.
     package var reportRoundTrip: ((MemberID, UInt64, ByteSlice) -> Void)?
-    /// Receives the name of an append that had to wait, when it's finally sent, and the event that was passed to `send`.
+    /// Receives the name of a message that had to wait, when it's finally sent, and the event that was passed to `send`.
     package var reportDeferredSend: ((MessageName, EventSequence) -> Void)?
     private var peers: [MemberID: Peer] = [:]
     private var removed: Set<MemberID> = []
@@ -230,10 +230,13 @@ package final class Peers {
     @discardableResult
     package func send(_ message: Message, reportedBy event: EventSequence = .none) -> MessageName? {
         precondition(message.type != .snap, "a snapshot is sent with its database: use `sendSnapshot`")
-        if faults != nil, isHeld(.to, message.to, then: { _ = $0[message.to]?.send(message, reportedBy: .none) }) {
-            return nil
-        }
+        if faults != nil, isHeld(.to, message.to, then: { $0.sendDelayed(message, reportedBy: event) }) { return nil }
         return peers[message.to]?.send(message, reportedBy: event)
+    }
+
+    /// Sends a message that an injected fault has delayed. Without its name, the trace couldn't match it to its receipt.
+    private func sendDelayed(_ message: Message, reportedBy event: EventSequence) {
+        if let name = peers[message.to]?.send(message, reportedBy: event) { reportDeferredSend?(name, event) }
     }
 
     /// Stops sending the appends and snapshots of earlier terms. A follower that knows the new term would ignore them

@@ -18,10 +18,12 @@ package enum SystemClock {
         return UInt64(truncatingIfNeeded: time.tv_sec) &* 1_000_000_000 &+ UInt64(truncatingIfNeeded: time.tv_nsec)
     }
 
-    /// Milliseconds since the machine booted. Unlike the monotonic clock, this keeps counting while it's suspended.
-    package static var millisecondsSinceBoot: Int64 {
+    package static var millisecondsSinceBoot: Int64 { Int64(nanosecondsSinceBoot / 1_000_000) }
+
+    /// The time since the machine booted. Unlike the monotonic clock, this keeps counting while it's suspended.
+    package static var nanosecondsSinceBoot: UInt64 {
         let time = read(CLOCK_BOOTTIME)
-        return Int64(time.tv_sec) * 1000 + Int64(time.tv_nsec) / 1_000_000
+        return UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec)
     }
 
     /// How long this thread has used a processor, in nanoseconds.

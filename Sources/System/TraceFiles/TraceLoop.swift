@@ -39,7 +39,7 @@ struct TraceLoop<D: Disk>: ~Copyable {
         while hasMore {
             lines.buffer.removeAll()
             // Wall-clock time minus monotonic time.
-            let wallDifference = SystemClock.wallNanoseconds &- Int64(bitPattern: SystemClock.monotonicNanoseconds)
+            let wallDifference = SystemClock.wallNanoseconds &- Int64(bitPattern: SystemClock.nanosecondsSinceBoot)
             var (first, last) = (EventSequence.none, EventSequence.none)
             if let lost { appendGap(lost, TraceTime(now: wallDifference)) }
             hasMore = ring.read(upTo: batchBytes) { kind, monotonic, bytes in
@@ -90,7 +90,7 @@ struct TraceLoop<D: Disk>: ~Copyable {
     mutating func finish() {
         if let lost {
             lines.buffer.removeAll()
-            let wallDifference = SystemClock.wallNanoseconds &- Int64(bitPattern: SystemClock.monotonicNanoseconds)
+            let wallDifference = SystemClock.wallNanoseconds &- Int64(bitPattern: SystemClock.nanosecondsSinceBoot)
             appendGap(lost, TraceTime(now: wallDifference))
             try? writer.write(lines.buffer.view)
         }
@@ -101,7 +101,7 @@ struct TraceLoop<D: Disk>: ~Copyable {
 extension TraceTime {
     /// The current time. `wallDifference` is wall-clock time minus monotonic time.
     fileprivate init(now wallDifference: Int64) {
-        let monotonic = SystemClock.monotonicNanoseconds
+        let monotonic = SystemClock.nanosecondsSinceBoot
         self.init(monotonic: monotonic, wall: Int64(bitPattern: monotonic) &+ wallDifference)
     }
 }

@@ -172,7 +172,7 @@ final class TraceRing: @unchecked Sendable {
     @inline(__always)
     private func writeHeader(_ kind: FrameKind, _ length: Int, at position: Int) {
         memory.write(littleEndian: Self.word(kind, length), at: position)
-        memory.write(littleEndian: SystemClock.monotonicNanoseconds, at: position &+ 8)
+        memory.write(littleEndian: SystemClock.nanosecondsSinceBoot, at: position &+ 8)
     }
 
     @inline(__always)

@@ -14,6 +14,8 @@ package enum Event: Hashable, Sendable {
     case memberStopped(MemberStopped)
     /// An experiment injects a fault into the member, or removes one.
     case faultInjected(FaultInjected)
+    /// The member has noticed a symptom, or its end.
+    case symptomObserved(SymptomObserved)
     /// The member replies to a candidate (Raft, section 5.2).
     case voteDecided(VoteDecided)
     /// Raft starts with the state that it restored from disk.
@@ -60,7 +62,7 @@ package enum Event: Hashable, Sendable {
     case readRoundConfirmed(ReadRoundConfirmed)
     /// A read may proceed as soon as its member has applied the log up to an index.
     case readConfirmed(ReadConfirmed)
-    /// A leadership transfer has started or ended.
+    /// A leadership transfer has started.
     case transferChanged(TransferChanged)
     /// The leader is about to append a membership change to its log.
     case changeProposed(ChangeProposed)
@@ -163,6 +165,7 @@ package enum Event: Hashable, Sendable {
         case .memberStarted: MemberStarted.kind
         case .memberStopped: MemberStopped.kind
         case .faultInjected: FaultInjected.kind
+        case .symptomObserved: SymptomObserved.kind
         case .voteDecided: VoteDecided.kind
         case .raftStarted: RaftStarted.kind
         case .roleChanged: RoleChanged.kind
@@ -245,6 +248,7 @@ package enum Event: Hashable, Sendable {
         case .memberStarted(let payload): payload
         case .memberStopped(let payload): payload
         case .faultInjected(let payload): payload
+        case .symptomObserved(let payload): payload
         case .voteDecided(let payload): payload
         case .raftStarted(let payload): payload
         case .roleChanged(let payload): payload
@@ -325,6 +329,7 @@ package enum Event: Hashable, Sendable {
         EventRow(MemberStarted.self),
         EventRow(MemberStopped.self),
         EventRow(FaultInjected.self),
+        EventRow(SymptomObserved.self),
         EventRow(VoteDecided.self),
         EventRow(RaftStarted.self),
         EventRow(RoleChanged.self),
@@ -430,6 +435,13 @@ extension FaultInjected: EventCase {
     package var asEvent: Event { .faultInjected(self) }
     package static func payload(of event: Event) -> Self? {
         if case .faultInjected(let payload) = event { payload } else { nil }
+    }
+}
+
+extension SymptomObserved: EventCase {
+    package var asEvent: Event { .symptomObserved(self) }
+    package static func payload(of event: Event) -> Self? {
+        if case .symptomObserved(let payload) = event { payload } else { nil }
     }
 }
 

@@ -4,6 +4,43 @@
 
 package import Identifiers
 
+/// A sign of trouble that a member can see for itself.
+package enum TraceSymptom: UInt8, TraceWord {
+    /// `peer` doesn't answer this member's heartbeats, appends or vote requests.
+    case peerSilent
+    /// Nothing arrives from `peer`, the last leader that this member followed.
+    case leaderSilent
+    /// The last connection to `peer` has just closed. This has no duration.
+    case connectionLost
+    /// This member's event loop didn't run. It can only report that afterward.
+    case processStalled
+    /// WAL writes are waiting for an fsync, and none completes.
+    case diskStalled
+    /// This leader has uncommitted entries, and its commit index doesn't advance.
+    case commitsStalled
+    /// This member has committed entries to apply, and its applied index doesn't advance.
+    case applyStalled
+    /// This leader accepts no proposals, because it's still waiting for its successor to take over.
+    case transferStalled
+    /// A NOSPACE alarm is active.
+    case nospaceAlarm
+    /// A CORRUPT alarm is active.
+    case corruptAlarm
+
+    package static let names: [StaticString] = [
+        "peerSilent",
+        "leaderSilent",
+        "connectionLost",
+        "processStalled",
+        "diskStalled",
+        "commitsStalled",
+        "applyStalled",
+        "transferStalled",
+        "nospaceAlarm",
+        "corruptAlarm",
+    ]
+}
+
 /// A fault that an experiment injects into a member.
 package enum TraceFault: UInt8, TraceWord {
     /// The process is killed. This is the last event of the epoch.
@@ -99,22 +136,28 @@ package struct MemberStarted: EventPayload {
     package var cluster: ClusterID = .none
     /// The version of the server.
     package var version: String = ""
+    /// How many milliseconds the member waits for something before it emits `symptom-observed`. It's 0 or missing in a
+    /// trace that doesn't record symptoms.
+    package var symptomThreshold: Int = 0
 
     package init() {}
     package init(
         name: String,
         cluster: ClusterID,
-        version: String
+        version: String,
+        symptomThreshold: Int = 0
     ) {
         self.name = name
         self.cluster = cluster
         self.version = version
+        self.symptomThreshold = symptomThreshold
     }
 
     package mutating func fields(_ visitor: inout some FieldVisitor) {
         visitor.field("name", &name)
         visitor.field("cluster", &cluster)
         visitor.field("version", &version)
+        visitor.field("symptom_threshold", &symptomThreshold)
     }
 }
 
@@ -133,6 +176,40 @@ package struct MemberStopped: EventPayload {
 
     package mutating func fields(_ visitor: inout some FieldVisitor) {
         visitor.field("reason", &reason)
+    }
+}
+
+/// The member has noticed a symptom, or its end. An active symptom is repeated once a minute, in case older trace
+/// files are deleted.
+package struct SymptomObserved: EventPayload {
+    package static var kind: EventKind { EventKind(13, "symptom-observed") }
+    /// The symptom.
+    package var symptom: TraceSymptom = .peerSilent
+    /// The other member that it's about; "0" if there is none.
+    package var peer: MemberID = .none
+    /// Whether it's still going on.
+    package var active: Bool = false
+    /// How long ago it began.
+    package var milliseconds: Int = 0
+
+    package init() {}
+    package init(
+        symptom: TraceSymptom,
+        peer: MemberID,
+        active: Bool,
+        milliseconds: Int
+    ) {
+        self.symptom = symptom
+        self.peer = peer
+        self.active = active
+        self.milliseconds = milliseconds
+    }
+
+    package mutating func fields(_ visitor: inout some FieldVisitor) {
+        visitor.field("symptom", &symptom)
+        visitor.field("peer", &peer)
+        visitor.field("active", &active)
+        visitor.field("milliseconds", &milliseconds)
     }
 }
 

@@ -406,10 +406,10 @@ package struct ReadConfirmed: EventPayload {
     }
 }
 
-/// A leadership transfer has started or ended.
+/// A leadership transfer has started.
 package struct TransferChanged: EventPayload {
     package static var kind: EventKind { EventKind(43, "transfer-changed") }
-    /// The member that is to become leader; "0" if no transfer is in progress.
+    /// The member that is to become leader.
     package var target: MemberID = .none
     /// The leader's term.
     package var term: Term = .zero

@@ -317,11 +317,11 @@ struct Proposals {
         let batch = pending.first(bytes: shared.isLeader ? .max : Self.forwardedBytes)
         let count = batch.count
         let isAccepted = consensus.propose(consume batch, into: &output)
-        if shared.trace.isOn { reportProposed(count, after: last, consensus.status, &shared) }
 
         // Raft can still reject the batch, for example during a leadership transfer or when it has too much uncommitted
         // data. The entries stay pending, and we try again next turn.
         guard isAccepted else { return }
+        if shared.trace.isOn { reportProposed(count, after: last, consensus.status, &shared) }
 
         // Accepted doesn't mean committed. A forwarded batch can get lost, and a new leader can overwrite the entries.
         // But we never propose them again, because the first attempt may have survived and the writes would then be

@@ -2,6 +2,7 @@
 //
 //     GET     /debug/faults       lists the active faults
 //     POST    /debug/faults       begins the fault that the body describes
+//     PUT     /debug/faults/3     replaces fault 3 with a new one, in one step
 //     DELETE  /debug/faults       ends all faults
 //     DELETE  /debug/faults/3     ends fault 3
 //
@@ -34,7 +35,7 @@ internal import Member
 internal import Membership
 internal import Trace
 
-/// GET returns the active faults, POST the new one, and DELETE those that it has ended. If a request is wrong, the
+/// GET returns the active faults, POST and PUT the new one, and DELETE those that it has ended. If a request is wrong, the
 /// response is a sentence that says why.
 final class FaultPage: HTTPService {
     private static let path = "/debug/faults"
@@ -55,21 +56,27 @@ final class FaultPage: HTTPService {
         let number = exchange.path.lossyText.dropFirst(Self.path.count + 1)
         switch exchange.method.lossyText {
         case "GET" where number.isEmpty: respond(exchange, faults.active)
-        case "POST" where number.isEmpty:
-            exchange.receiver = WholeBody(upTo: 64 * 1024) { [unowned self] body in
-                do throws(Mistake) {
-                    let fault = try read(body)
-                    respond(exchange, [begin(fault): fault])
-                } catch { reject(exchange, 400, error.description) }
-            }
+        case "POST" where number.isEmpty: receiveFault(from: exchange, replacing: [])
         case "DELETE" where number.isEmpty: respond(exchange, endAll())
-        case "DELETE":
-            guard let number = Int(number), let fault = end([number]).first else {
+        case "DELETE" where !number.isEmpty, "PUT" where !number.isEmpty:
+            guard let number = Int(number), let fault = faults.active[number] else {
                 return reject(exchange, 404, "there is no active fault \(number): GET \(Self.path) lists them")
             }
+            if exchange.method.equals("PUT") { return receiveFault(from: exchange, replacing: [number]) }
+            end([number])
             respond(exchange, [number: fault])
         default:
-            reject(exchange, 405, "use GET, POST or DELETE with \(Self.path), or DELETE with \(Self.path)/NUMBER")
+            reject(
+                exchange, 405, "use GET, POST or DELETE with \(Self.path), or PUT or DELETE with \(Self.path)/NUMBER")
+        }
+    }
+
+    private func receiveFault(from exchange: HTTPExchange, replacing old: [Int]) {
+        exchange.receiver = WholeBody(upTo: 64 * 1024) { [unowned self] body in
+            do throws(Mistake) {
+                let fault = try read(body)
+                respond(exchange, [begin(fault, replacing: old): fault])
+            } catch { reject(exchange, 400, error.description) }
         }
     }
 
@@ -190,16 +197,19 @@ final class FaultPage: HTTPService {
     var isPaused: Bool { faults.isPaused }
 
     /// Returns the number of the fault.
-    private func begin(_ fault: Fault) -> Int {
+    private func begin(_ fault: Fault, replacing old: [Int]) -> Int {
         let number = faults.begin(fault)
+        let reported = end(old)
         server.log.warn("a client has injected a fault") { $0.text("effect", effect(of: fault)) }
-        server.member.trace.emit(event(fault, hasBegun: true))
+        let event = event(fault, hasBegun: true)
+        if !reported.contains(event) { server.member.trace.emit(event) }
         return number
     }
 
-    /// Ends faults together, and returns those that were active. If two cuts ended one after the other, the trace would
+    /// Ends faults together, and returns the events it emitted. If two cuts ended one after the other, the trace would
     /// report the remaining one as if it were new.
-    private func end(_ numbers: [Int]) -> [Fault] {
+    @discardableResult
+    private func end(_ numbers: [Int]) -> Set<FaultInjected> {
         let ended = numbers.compactMap { faults.end($0) }
         var reported: Set<FaultInjected> = []
         for fault in ended {
@@ -209,19 +219,19 @@ final class FaultPage: HTTPService {
         }
         // Now this turn can end, with all effects since the beginning of the pause.
         if !ended.isEmpty { server.prepareForInput() }
-        return ended
+        return reported
     }
 
     /// Returns the faults that have ended.
     private func endAll() -> [Int: Fault] {
         let active = faults.active
-        _ = end(active.keys.sorted())
+        end(active.keys.sorted())
         return active
     }
 
     /// A member that is paused or whose disk hangs could not shut down. Network faults stay, as a real partition would.
     func prepareForShutdown() {
-        _ = end(faults.active.filter { ![.cut, .drop, .delay].contains($0.value.kind) }.keys.sorted())
+        end(faults.active.filter { ![.cut, .drop, .delay].contains($0.value.kind) }.keys.sorted())
     }
 
     /// What a fault does, in words.
@@ -257,11 +267,17 @@ final class FaultPage: HTTPService {
         case .cut, .drop, .delay:
             return FaultInjected(
                 fault: hasBegun ? .messagesDisturbed : .messagesNormal, what: effect(of: fault), delay: commonDelay)
-        case .pause: return FaultInjected(hasBegun ? .pause : .resume)
-        case .slowDisk where hasBegun: return FaultInjected(.diskSlow, syncTime: fault.amount)
-        case .hangDisk where hasBegun: return FaultInjected(.diskHangs)
+        case .pause: return FaultInjected(faults.isPaused ? .pause : .resume)
         case .failDisk where hasBegun: return FaultInjected(.diskFails)
-        case .slowDisk, .hangDisk, .failDisk: return FaultInjected(.diskNormal)
+        case .slowDisk, .hangDisk, .failDisk: return diskState
         }
+    }
+
+    /// The combined effect of the active disk faults. When one of them ends, another may remain.
+    private var diskState: FaultInjected {
+        let active = faults.active.values
+        if active.contains(where: { $0.kind == .hangDisk }) { return FaultInjected(.diskHangs) }
+        let delay = active.filter { $0.kind == .slowDisk }.reduce(0) { $0 + $1.amount }
+        return FaultInjected(delay > 0 ? .diskSlow : .diskNormal, syncTime: delay)
     }
 }

@@ -80,7 +80,7 @@ final class TracePage: HTTPService {
 extension TracePage: TraceSink {
     func accept(_ record: ByteView, sequence: EventSequence, from origin: TraceOrigin) {
         guard !readers.isEmpty else { return }
-        let monotonic = SystemClock.monotonicNanoseconds
+        let monotonic = SystemClock.nanosecondsSinceBoot
         let time = TraceTime(monotonic: monotonic, wall: SystemClock.wallNanoseconds)
         for reader in readers where reader.exchange.outgoingBytes < Self.limitBytes {
             lines.buffer.removeAll()

@@ -21,7 +21,7 @@ enum CrashReport {
     static func add(to cluster: Cluster, about name: String, killing kill: () -> Void) {
         // A member writes its trace every 20 ms. In a script, the previous command would otherwise be lost with the process.
         _ = wait(upTo: 50_000_000) { false }
-        let time = TraceTime(monotonic: SystemClock.monotonicNanoseconds, wall: SystemClock.wallNanoseconds)
+        let time = TraceTime(monotonic: SystemClock.nanosecondsSinceBoot, wall: SystemClock.wallNanoseconds)
         kill()
         guard let member = id(of: name, in: cluster) else { return }
         let (disk, names) = (FileSystem(), TraceNames(member: member, directory: cluster.traceDirectory))

@@ -75,9 +75,14 @@ extension Session {
     /// The server adds faults up, but a second `delay` should replace the first. `words` are the member and any milliseconds.
     private func replace(_ kinds: [String], with new: String?, _ words: [String]) throws(Problem) {
         let member = try runningMember(words[0])
-        try end(activeFaults(kinds, of: member), at: member)
+        let old = try activeFaults(kinds, of: member)
+        guard let new else { return try end(old, at: member) }
+
+        // If we ended the old fault first, the member would recover for a moment, and the timeline would say so.
         let amount = words.dropFirst().map { #","milliseconds":\#($0)"# }.joined()
-        if let new { try request("POST", #"{"fault":"\#(new)"\#(amount)}"#, of: member) }
+        let body = #"{"fault":"\#(new)"\#(amount)}"#
+        try request(old.isEmpty ? "POST" : "PUT", body, path: old.first.map(path) ?? "", of: member)
+        try end(Array(old.dropFirst()), at: member)
     }
 
     func heal(_ words: [String]) throws(Problem) {
@@ -106,8 +111,10 @@ extension Session {
     }
 
     private func end(_ faults: [JSONValue], at member: Member) throws(Problem) {
-        for fault in faults { try request("DELETE", path: "/\(fault["id"]?.integer(Int.self) ?? 0)", of: member) }
+        for fault in faults { try request("DELETE", path: path(of: fault), of: member) }
     }
+
+    private func path(of fault: JSONValue) -> String { "/\(fault["id"]?.integer(Int.self) ?? 0)" }
 
     @discardableResult
     private func request(_ method: String, _ body: String? = nil, path: String = "", of member: Member) throws(Problem)
