@@ -19,6 +19,7 @@ import pytest
 from harness.api import METHODS, pb
 from harness.clients.flags import metric
 from harness.faults.network import Network
+from harness.faults.preloading import preload
 from harness.members import PATIENCE, Cluster, retry, wait_for
 from harness.servers import JUDGES_TIMES, program, work_directory
 from harness.workloads.load import SOME, cluster_under_load
@@ -130,13 +131,6 @@ def test_a_member_without_a_leader_stops_without_waiting_for_a_write():
         seconds = time.monotonic() - begin
         assert isinstance(put.exception(), grpc.RpcError), "a write succeeded without a quorum"
     assert seconds <= 1 + SLACK
-
-
-def preload(source, member):
-    """Compiles C functions that will replace the C library's in this member."""
-    library = os.path.join(work_directory(), "preloaded.so")
-    subprocess.run(["clang", "-D_GNU_SOURCE", "-shared", "-fPIC", "-x", "c", "-", "-o", library], input=source, text=True, check=True)
-    member.under = ["env", f"LD_PRELOAD={os.environ.get('LD_PRELOAD', '')} {library}"]
 
 
 #: A library that sets the clock of a process back by an hour.

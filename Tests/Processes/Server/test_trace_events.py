@@ -1,6 +1,6 @@
 """test_trace_events.py: compares the trace of our server with what its clients observe.
 
-1. TIMES. The trace uses the machine's monotonic clock, which Python can read as well. A client records when it sends a
+1. TIMES. The trace uses the machine's boot-time clock, which Python can read as well. A client records when it sends a
    request and when it receives the response. All events of the request must be between these times, in the order in which
    a write is processed. The picture of a write divides this time into phases. Their sum must be the time from the first to
    the last event, and must not exceed what the client measured. The rest is spent in sockets and in Python. Rejected
@@ -62,9 +62,9 @@ def write_keys(server):
         put = channel.unary_unary(METHODS["Put"].path)
         for number in range(WRITES):
             message = pb.PutRequest(key=b"key-%d" % (number % 7), value=b"v" * 256).SerializeToString()
-            sent = time.monotonic_ns()
+            sent = time.clock_gettime_ns(time.CLOCK_BOOTTIME)
             reply = pb.PutResponse.FromString(put(message))
-            seen.append((reply.header.revision, sent, time.monotonic_ns()))
+            seen.append((reply.header.revision, sent, time.clock_gettime_ns(time.CLOCK_BOOTTIME)))
     return seen
 
 

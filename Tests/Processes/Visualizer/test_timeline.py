@@ -101,6 +101,16 @@ def test_a_put_just_before_a_kill_is_on_the_timeline(prompt):
     row_of(prompt, "put color red")
 
 
+def test_a_note_says_what_changed_and_a_health_check_is_no_episode(prompt):
+    background(prompt, "n1", "endpoint", "health").wait()
+    for command in ["slow-disk n3 20", "hang-disk n3", "delay n1 5", "delay n1 10", "isolate n2", "mend n1 n2"]:
+        prompt.until(command, "^(?!.*Error)")
+    for note in ["n3's disk hangs", "n1 is delayed by 10 ms", "link (n1-n2|n2-n1) restored"]:
+        row_of(prompt, note)
+    rows = read_rows(prompt.directory)
+    assert not [row for row in rows if re.search("recovers|no longer", row.note) or "health" in row.note and row.episodes]
+
+
 def test_an_orderly_stop_is_not_a_crash(prompt):
     prompt.type("stop n2")
     settle(prompt)
@@ -255,6 +265,7 @@ def test_ordinary_logs_show_a_failover(kind):
         assert len(logged) > 1 and leaders(rows) == logged, text
         assert [name for name, cell in rows[-1].lanes.items() if "█" in cell] == [successor.name], text
         assert rows[-1].lanes[killed.name][0] in "×?", text
+        assert "Outages are lower bounds" in flat(text) and not re.search(r"No leader for (?!at least)", text), text
         assert "Logs don't show requests" in text and "--trace-dir" in text
     eventually(check)
 

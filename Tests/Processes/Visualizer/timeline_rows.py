@@ -16,12 +16,16 @@ from playground_truth import LINK_COMMANDS, Truth, cuts, cuts_after, named
 from harness.members import PATIENCE
 from harness.ui.visualizer import printed
 
-EFFECT = r"committed anyway at \S+ s|never committed|no commit on record"
+EFFECT = r"committed anyway at \S+ s|never committed|no commit on record|stale, missed .+"
 FAILURE = r"failed.*?|client gave up|no reply before the member went down"
 COMMAND = r"(?P<command>(?:put|get|del|txn|lease grant|lease revoke)\b[^:]*?)(?: via n\d)?"
 NOTES = {
     "fault": r"(?P<member>\S+?)(?: |'s )(?P<verb>crashes|stopped|restarts|paused|resumes|disk (?:slows|hangs|recovers))(?: by \d+ ms)?",
     "network": r"network heals|((n\d(, | and )?)+ isolated|partition [n\d |]+|links? [-n\d, ]+ cut|, )+",
+    "restored": r"links? [-n\d, ]+ restored",
+    # A busy machine causes these at any time. test_real_faults.py checks them.
+    "symptom": r"\S+( stalls| runs again| waits for its disk|'s fsync completes| stops applying entries| applies entries again"
+               r"| goes silent| gets no replies| is back in contact)",
     "leader": r"(?P<member>\S+) (?:wins|leads) term (?P<term>\d+)",
     "reply": rf"{COMMAND}: (?P<result>.+?)(?: after [\d.]+ m?s)?(?:; (?P<effect>{EFFECT}))?",
     "arrival": COMMAND,
@@ -53,7 +57,7 @@ def parse(text):
     pitch, rows = heads[1].start() - heads[0].start(), []
     for line in table[2].splitlines():
         lanes = {head[0]: line[head.start() - 1:][:pitch].strip() for head in heads}
-        assert all(re.fullmatch(r"\(?[█│▓░┊×=? ]?[)/]?[~#*]?\d*", cell) for cell in lanes.values()), f"unknown symbol in: {line}"
+        assert all(re.fullmatch(r"\(?[█│▓░┊×=?z -]?[)/]?[~#*]?[-da>]?\d*", cell) for cell in lanes.values()), f"unknown symbol in: {line}"
         numbers, note = re.fullmatch(r"(\[[-\d,]+\]|)[ ┌├│└]*(.*)", line[heads[-1].start() - 1 + pitch:].rstrip()).groups()
         if moment := line[:clock.end()].strip():
             rows.append(Row(moment, line[clock.end() + 1] == "!", lanes, re.findall(r"\d+", numbers), note))
@@ -98,6 +102,9 @@ VERBS = {"kill": "crashes", "stop": "stopped", "start": "restarts", "pause": "pa
 
 
 def changed(state, verb, members):
+    if verb in REPAIRS["disk recovers"]:
+        # A disk fault replaces the previous one.
+        state = changed(state, "disk recovers", members)
     if verb in REPAIRS:
         return state - set(itertools.product(REPAIRS[verb], members))
     return state | {(verb, member) for member in members}
@@ -115,9 +122,6 @@ def typed_states(prompt):
     for command, reply in prompt.transcript:
         verb, before = command.split()[0], state
         is_done, reply = "Error:" not in reply, re.sub(r"(?m)^(Error|load)\b.*\n", "", reply)
-        if verb in ("slow-disk", "hang-disk"):
-            # A disk fault replaces the previous one.
-            state = changed(state, "disk recovers", named(reply))
         if verb in VERBS:
             state = changed(state, VERBS[verb], named(reply))
         elif verb in LINK_COMMANDS and is_done:
@@ -144,7 +148,10 @@ def drawn_states(rows):
             isolated, _, rest = row.note.rpartition(" isolated")
             links = cuts(named(isolated), [name for name, cell in row.lanes.items() if cell]) | cuts(*map(named, rest.split("|")))
             links |= {("cut", *sorted(link)) for link in re.findall(r"(n\d)-(n\d)", rest)}
-            state = visible({fault for fault in state if fault[0] != "cut"} | links)
+            state = visible(state | links) if links else {fault for fault in state if fault[0] != "cut"}
+            yield row.note, state
+        elif row.match("restored"):
+            state = state - {("cut", *sorted(link)) for link in re.findall(r"(n\d)-(n\d)", row.note)}
             yield row.note, state
         # Simultaneous notes share their lanes, so only the last of them has to agree.
         if not following or following.clock != row.clock:
@@ -208,7 +215,7 @@ def leaders(rows):
     """Who led which term. The lanes must agree with the notes."""
     wins = [(row, found) for row in rows if (found := row.match("leader"))]
     for row, found in wins:
-        assert "█" in row.lanes[found["member"]], f"the lane lacks the leader: {row}"
+        assert re.search("[█z]", row.lanes[found["member"]]), f"the lane lacks the leader: {row}"
     return {(found["member"], int(found["term"])) for _, found in wins}
 
 

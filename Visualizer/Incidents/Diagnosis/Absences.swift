@@ -3,7 +3,7 @@
 // Their own logs just end, so the evidence is what the others and the kernel have seen. A member that still answers, but has
 // no leader or applies nothing, shows it in its status.
 //
-// READ NEXT  Connections.swift
+// READ NEXT  TracedFaults.swift
 
 import Catalogue
 import Evidence
@@ -34,7 +34,7 @@ extension Diagnosis {
         }
     }
 
-    private func reportKill(
+    func reportKill(
         of member: String, clues: [[Fact]], reads: [Fact], isProven: Bool, then election: String
     ) {
         let isMemory = isProven || !reads.isEmpty
@@ -75,11 +75,12 @@ extension Diagnosis {
         }
     }
 
-    private func reportAbsence(of member: String, _ facts: [Fact]) {
+    func reportAbsence(of member: String, _ facts: [Fact]) {
+        let since = facts[0].seconds > 0 ? Timestamp(seconds: facts[0].start).clock : facts[0].clock
         report(
             Finding(
                 "\(member) is not responding", about: [member],
-                story: "\(member) has been unreachable since \(facts[0].clock) or earlier. Either it isn't running or "
+                story: "\(member) has been unreachable since \(since) or earlier. Either it isn't running or "
                     + "its network is down. Until it's back, the cluster can tolerate one fewer failure.",
                 clues: [facts], .inferred("Nothing from \(member) itself says why."),
                 steps: ["On its machine:", "$ systemctl status etcd; journalctl -u etcd -n 50"]))

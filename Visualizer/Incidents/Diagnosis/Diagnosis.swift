@@ -8,6 +8,7 @@
 //     a log line or a file states the cause                      `Catalogue` says what it means
 //     members disagree about IDs, certificates, data or time     the checks find the odd one out
 //     a process was killed, or quorum was lost
+//     the traces show a stall, a slow disk or silence            we report the timeline's intervals
 //     a disk, a request or a CPU is slow                         etcd's warnings often blame the wrong one
 //     a member was partitioned, or the leader changed
 //     only symptoms are left                                     `Catalogue` lists their common causes
@@ -49,10 +50,11 @@ package final class Diagnosis {
             findInjectedFaults, findLastCopy, findCopiedDirectory, findDemotedVoters, findDifferentData,
             findBadCertificates, findFailedStarts, findOtherCluster, findSeveralClusters, findRestore, findFullDatabase,
             findRefusedAddition, findLaggingLearner, findClockDrift, findStatedCauses, findLostQuorum,
-            findKilledProcesses, findSlowWatchers, findLeakedLeases, findSlowDisks, findBlockingMaintenance,
+            findKilledProcesses, findTracedFaults, findSlowWatchers, findLeakedLeases, findSlowDisks,
+            findBlockingMaintenance,
             findHeavyRequests, findStalledLeaders, findIsolatedMembers, findSlowNetwork,
             findLeaderChanges, findExpiredLeases, findAbsentMembers, findHints, findFailingElections,
-            findStuckMembers, findSymptoms,
+            findStuckMembers, findSymptoms, findUnexplainedOutages,
         ]
         for check in checks { check() }
     }
@@ -74,7 +76,9 @@ package final class Diagnosis {
             roster.unseen.contains(name) && !evidence.stores.contains { $0.member == name }
         }
         if finding.missing.isEmpty, !unseen.isEmpty { finding.missing = ["logs from \(unseen.listed)"] }
-        if !roster.gaps.isEmpty || finding.sureness == .possible { finding.innocent = "" }
+        if !roster.gaps.isEmpty || finding.sureness == .possible || evidence.areTracesComplete == false {
+            finding.innocent = ""
+        }
         if let index = findings.firstIndex(where: { $0.joined(with: finding) != nil }) {
             findings[index] = findings[index].joined(with: finding) ?? finding
         } else {

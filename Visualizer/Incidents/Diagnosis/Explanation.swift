@@ -120,6 +120,7 @@ extension Diagnosis {
         for (index, finding) in findings.enumerated() {
             page.heading(index == 0 ? "WHAT HAPPENED: " + title : "ALSO FOUND: " + finding.title)
             page.paragraph(finding.story)
+            if index == 0, let outageSummary { page.paragraph(outageSummary) }
             for sign in finding.signs.prefix(5) { page.paragraph("Same root cause: \(sign).") }
             if finding.signs.count > 5 { page.paragraph("And \(finding.signs.count - 5) more like these.") }
             // A rule calls things innocent without knowing of other faults.
@@ -191,6 +192,7 @@ extension Diagnosis {
         ]
         return (roster.unseen.isEmpty ? [] : ["There are no logs from \(roster.unseen.listed)."])
             + (roster.isListed ? [] : ["No source has the member list, which etcd logs at startup."])
+            + (evidence.areTracesComplete == false ? ["Some traces are missing or lack symptoms, such as stalls."] : [])
             + absent.filter(\.0).map { "The sources contain no \($0.1)." } + evidence.unread.map { $0 + "." }
     }
 }

@@ -103,6 +103,8 @@ func only(_ fact: Fact?) -> [Fact] { fact.map { [$0] } ?? [] }
 func counted(_ count: Int, _ noun: String) -> String { "\(count) \(noun)\(count == 1 ? "" : "s")" }
 
 extension Fact {
+    /// When the operation or interval that it reports began.
+    var start: Double { time - seconds }
     var clock: String { time > 0 ? Timestamp(seconds: time).clock : "an unknown time" }
 }
 

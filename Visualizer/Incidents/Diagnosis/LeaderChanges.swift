@@ -8,7 +8,8 @@
 //     the leader wrote nothing, and noticed seconds later  the leader was paused
 //     a member returned with a higher term                 it was cut off, and pre-vote is off
 //
-// Slow disks, busy processors and killed processes were ruled out before.
+// Slow disks, busy processors and killed processes were ruled out before. With complete traces there's no need to
+// guess, and TracedFaults.swift takes over.
 //
 // READ NEXT  KeyStory.swift
 
@@ -82,6 +83,8 @@ struct Election {
 
 extension Diagnosis {
     func findIsolatedMembers() {
+        if areTracesComplete { return }
+
         // Without any sign of a leader, the others may as well be down.
         guard !elections.isEmpty else { return }
         let alone = leaderlessIntervals.filter { $0.hadLeader && !isPlanned($0.start) && isAlone($0) }
@@ -114,6 +117,10 @@ extension Diagnosis {
         else {
             return false
         }
+        // If a leader is cut off for this long, the others replace it. If they didn't, the trouble may be theirs.
+        let wasLeader = elections.last { $0.fact.time < interval.start }?.new == interval.member
+        let isReplaced = elections.contains { interval.start <= $0.fact.time && $0.fact.time < interval.end - 0.5 }
+        if wasLeader, !isReplaced, interval.hasLasted, roster.unseen.isEmpty { return false }
         return [interval.start + 1, interval.start + interval.seconds / 2].contains { time in
             leadership.allSatisfy {
                 $0.key == interval.member || [.leaderSeen, nil].contains($0.value.last(before: time)?.kind)
@@ -165,13 +172,19 @@ extension Diagnosis {
                 innocent: "The other members, the disks, and the requests that failed meanwhile.",
                 clues: [resigned, facts, lost, forced, changes.map(\.fact)],
                 .inferred("It kept running, and was the only member without a leader."), missing: roster.gaps,
-                steps: [
-                    "Check the link, switch, firewall and routes for \(member). Give clients every endpoint.",
-                    "$ ip -s link; mtr HOST",
-                ] + (raisesTerm ? ["Start all members with --pre-vote=true, which is the default since 3.5."] : [])))
+                steps: networkAdvice(for: member)
+                    + (raisesTerm ? ["Start all members with --pre-vote=true, which is the default since 3.5."] : [])))
+    }
+
+    func networkAdvice(for member: String) -> [String] {
+        [
+            "Check the link, switch, firewall and routes for \(member). Give clients every endpoint.",
+            "$ ip -s link; mtr HOST",
+        ]
     }
 
     func findLeaderChanges() {
+        if areTracesComplete { return }
         var unclear: [Election] = []
         for election in elections {
             let time = election.fact.time

@@ -59,7 +59,8 @@ extension Evidence {
                 ? "Times are in UTC if the logs have a time zone, starting on \(Timestamp(seconds: start).day)."
                 : "The sources have no timestamps.",
             "Logs don't show requests, leases or keys, and can't tell a crash from a pause or a partition. "
-                + "An outage begins before the members notice it. For all that, run this project's server with --trace-dir.",
+                + "Outages are lower bounds: members log nothing until an election timeout has passed, and each has its own clock. "
+                + "For the full picture, run this project's server with --trace-dir.",
         ]
         return timeline
     }
@@ -76,11 +77,10 @@ extension Evidence {
         for change in changes.sorted(by: { $0.time < $1.time }) where change.time <= end {
             current.members[change.member] = change.state
             var phase = current
-            // A follower can still believe in a leader that we know has stopped or stepped down.
-            let followed = phase.members.values.compactMap { phase.members[$0.leader] }
-            phase.isOutage =
-                phase.members.values.contains(where: \.isUp)
-                && !followed.contains { $0.leads || $0.presence == .unknown }
+            // Each log has its own machine's clock, so we don't use one to overrule another. Requiring that no member
+            // knows a leader keeps the outage a lower bound, however far apart the clocks are.
+            let running = phase.members.values.filter(\.isUp)
+            if !running.isEmpty, running.allSatisfy({ $0.leader == .none }) { phase.outage = .noQuorum }
             phase.inferLeader(among: Array(silent))
             if change.time <= start { phases.removeAll() } else { phases[phases.count - 1].end = moment(change.time) }
             phases.append(Interval(moment(max(start, change.time)), moment(end), phase))

@@ -38,10 +38,16 @@ extension Diagnosis {
 
     // MARK: Disks
 
+    static let diskAdvice = [
+        "Find out what else is using this disk, and give etcd a fast, dedicated one:", "$ iostat -x 1; pidstat -d 1",
+    ]
+
     func findSlowDisks() {
+        // One member's slow disk doesn't explain another's, so we collect them all before reporting any.
+        let slowSyncs = unexplained(evidence[.slowSync])
         let name = "etcd_disk_wal_fsync_duration_seconds"
         for member in evidence.members {
-            let syncs = unexplained(evidence[.slowSync].of(member))
+            let syncs = slowSyncs.of(member)
             let late = evidence[.lateHeartbeat].of(member).delays.lasting(0.05)
             let page = recentMetrics(of: member)
             let (count, sum) = (page?[name + "_count"] ?? 0, page?[name + "_sum"] ?? 0)
@@ -77,10 +83,7 @@ extension Diagnosis {
                     ],
                     .stated("The member times every fsync."), against: isEnough ? [] : late,
                     missing: syncs.count == 1 && !isMeasured ? ["a second slow fsync, or metrics"] : [],
-                    steps: [
-                        "Find out what else is using this disk, and give etcd a fast, dedicated one:",
-                        "$ iostat -x 1; pidstat -d 1",
-                    ]
+                    steps: Self.diskAdvice
                         + (late.isEmpty || !clue.isEmpty
                             ? [] : ["Until then:", "$ etcdctl \(endpoint(member)) move-leader ID"])))
         }
@@ -168,10 +171,14 @@ extension Diagnosis {
                 innocent: "The disk and the network, since nothing was slow before or after.", clues: [clue, [end]],
                 .inferred(
                     "A partitioned member would have kept logging, but a single hung fsync also looks like a pause."),
-                steps: [
-                    "Look for a VM migration, a VM snapshot or swapping around that time:",
-                    "$ journalctl -k --since @\(Int(end.time - seconds) - 60)",
-                ]))
+                steps: pauseAdvice(at: end.time - seconds)))
+    }
+
+    func pauseAdvice(at time: Double) -> [String] {
+        [
+            "Look for a VM migration, a VM snapshot or swapping around that time:",
+            "$ journalctl -k --since @\(Int(time) - 60)",
+        ]
     }
 
     // MARK: Networks

@@ -16,6 +16,7 @@
 // READ NEXT  Fact.swift
 
 import Catalogue
+import Trace
 
 /// One process of one member.
 package final class Run {
@@ -70,6 +71,13 @@ package struct Evidence {
     package internal(set) var clientURLs: [String: String] = [:]
     /// The warnings and errors of all sources, sorted by time.
     package internal(set) var complaints: [Fact] = []
+    /// Whether every member's trace records symptoms, and none has gaps. Nil if there are no traces.
+    package internal(set) var areTracesComplete: Bool?
+    var traceFiles: [String] = []
+    /// One process can write many trace files, which all add to the same run.
+    var tracedRuns: [TraceOrigin: Run] = [:]
+    /// Where archives were unpacked. They're removed once everything has been read.
+    var temporaryDirectories: [String] = []
     /// What clients and kernels reported. It belongs to no run.
     var outside: [Fact] = []
     var names: [String: String] = [:]

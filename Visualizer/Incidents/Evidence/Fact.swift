@@ -31,6 +31,8 @@ package final class Fact {
             keyChanged
         /// A fault that a test or the simulator caused on purpose.
         case injected
+        /// An interval from the timeline of the traces (TraceFacts.swift).
+        case outage, crashed, vanished, stalled, silent, diskWait, applyWait
         /// A line that an operator typed, and a line that a client or the kernel printed.
         case command, output
         /// The reply of a live member to a status request.
@@ -64,7 +66,7 @@ package final class Fact {
     /// The member that wrote the line, or the machine of a terminal.
     package internal(set) var member = ""
     /// How long the reported operation took, or by how much it was late. It ended at `time`.
-    package private(set) var seconds = 0.0
+    package internal(set) var seconds = 0.0
     /// What the catalogue knows about the line.
     package internal(set) var entry: KnownMessage?
     package internal(set) var context = Context.known

@@ -27,6 +27,7 @@ extension Evidence {
     package init(paths: [String], endpoints: [String]) throws(EvidenceError) {
         self.init()
         self.paths = paths
+        defer { for directory in temporaryDirectories { try? Self.disk.removeTree(directory) } }
         for path in paths {
             if path == "-" {
                 var text = ByteBuffer()
@@ -37,6 +38,7 @@ extension Evidence {
             guard Self.exists(path) else { throw EvidenceError(description: "\(path): no such file or directory") }
             read(path, shownAs: path, depth: 0)
         }
+        do { try addTimeline(on: Self.disk) } catch { unread.append("\(error)") }
         do { if !endpoints.isEmpty { try ask(endpoints) } } catch { throw EvidenceError(description: "\(error)") }
         finish()
     }
@@ -85,7 +87,15 @@ extension Evidence {
         let temporary = ThisProcess.environment.first { $0.name == "TMPDIR" }?.value ?? "/tmp"
         let directoryPath = joinPath(temporary, "explain-\(ThisProcess.id)-\(SystemClock.monotonicNanoseconds)")
         try Self.disk.createDirectory(directoryPath, permissions: .privateDirectory)
-        defer { try? Self.disk.removeTree(directoryPath) }
+        let earlierTraces = traceFiles.count
+        defer {
+            // Traces are read a second time, together with those from the other sources.
+            if traceFiles.count > earlierTraces {
+                temporaryDirectories.append(directoryPath)
+            } else {
+                try? Self.disk.removeTree(directoryPath)
+            }
+        }
         let target = name.isEmpty ? directoryPath : joinPath(directoryPath, name)
         guard ChildProcess.wait(for: try ChildProcess.start(["sh", "-c", script, path, target], adding: [:])) == 0
         else {
@@ -98,7 +108,10 @@ extension Evidence {
         if path.hasSuffix(".ndjson") {
             var loader = HistoryLoader()
             try loader.load(path, on: Self.disk)
-            if loader.count > 0 { return add(loader.finish(), file: file) }
+            if loader.count > 0 {
+                traceFiles.append(path)
+                return add(loader.finish(), file: file)
+            }
         }
         var head = ByteBuffer()
         _ = try Self.disk.open(path, .reading).read(20, at: 0, into: &head)

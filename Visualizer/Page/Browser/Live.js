@@ -121,7 +121,7 @@ class LiveFilm extends Film {
       `Earlier, at ${clock(before.start)}: ${before.texts[0]}`,
       leader && !isObvious && `${leader.member} is the leader in term ${leader.number}`,
       this.during("outage", time)
-        ? "No leader has a quorum, so writes are unavailable"
+        ? "Writes are unavailable"
         : this.during("load", time) && "The cluster is under load",
     ];
     return note && { words: note.texts[0], opening: "", reason: context.filter(Boolean).join(". ") };

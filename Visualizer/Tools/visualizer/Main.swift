@@ -86,14 +86,9 @@ enum Visualizer {
                 files += try HistoryLoader.files(
                     at: source == playground ? joinPath(source, "trace") : source, on: disk)
             }
-            let areFromMembers = files.allSatisfy { $0.contains(/[0-9a-f]-\d{6}-\d{6}\.ndjson$/) }
-            if outlinesLongTraces, areFromMembers, case let reader = try RunReader(files, on: disk), reader.isLong {
-                history = try reader.overview()
-            } else {
-                var loader = HistoryLoader()
-                for file in files { try loader.load(file, on: disk) }
-                history = loader.finish()
-            }
+            history =
+                try outlinesLongTraces
+                ? HistoryLoader.overview(of: files, on: disk) : HistoryLoader.everything(in: files, on: disk)
         } catch { throw Failure(reason: "\(error)") }
         guard history.count > 0 else {
             let first = history.problems.list.first.map { " The first problem: \($0)." } ?? ""

@@ -64,6 +64,7 @@ struct ReadSteps {
         self.read = read
         diagram = StepDiagram(
             answer: Self.answer(read, words), heads: figure.heads, claims: read.claims)
+        let missed = read.missed
         arrive()
         diagram.steps[0].rows.insert(contentsOf: figure.opening.tiles.isEmpty ? [] : [figure.opening], at: 0)
         if !read.isAbandoned {
@@ -81,7 +82,7 @@ struct ReadSteps {
                 "copy of the data", or: "state machine" + (read.range.map { ", at revision \($0.revision)" } ?? ""))
             diagram.step(
                 "\(words.names[asked]) answered from its own \(source). A read adds nothing to the log.",
-                RequestFigure.response("result"))
+                RequestFigure.response(missed == nil ? "result" : "stale result"))
         } else {
             let isUnsure =
                 path.queued != nil && (path.known == nil || read.isAbandoned) && read.client.reply != .success
@@ -93,11 +94,20 @@ struct ReadSteps {
             diagram.summary = isUnsure ? [reason] : []
             diagram.end(with: read.client.reply, isRecorded: read.client.isReplyRecorded)
         }
+        if let missed { diagram.summary = staleness(missed) }
         if let warning = words.warning { diagram.summary = [warning] }
         diagram.summary += figure.troubles
         guard words.level == .details else { return }
         diagram.notes.append("This is request \(read.client.number) on \(words.names[asked]).")
         diagram.waterfall = Waterfall(path, in: words.history)
+    }
+
+    private func staleness(_ missed: MissedWrite) -> [String] {
+        let write = "`\(PlainWords.command(missed.change))` (revision \(missed.change.main))"
+        return [
+            "The result was stale. It missed \(write), which \(words.names[missed.member]) had already acknowledged.",
+            path.request.serializable ? "That's allowed for a serializable read." : "That violates linearizability.",
+        ]
     }
 
     private mutating func arrive() {

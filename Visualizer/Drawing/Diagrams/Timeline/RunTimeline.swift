@@ -14,8 +14,10 @@ extension Timeline {
         try request.requireKeys()
         let run = RunSummary(request.history)
         let words = PlainWords(request)
-        try self.init(run.phases, request.names, request.filter)
-        for (event, content) in run.remarks { addRemark(content, at: event, run.history) }
+        let hasUntracedLeader = run.phases.contains { $0.value.leader.map(run.history.isInferred) == true }
+        let hasSymptoms = run.history.membersWithoutSymptoms.isEmpty && !hasUntracedLeader
+        try self.init(run.phases, request.names, request.filter, hasSymptoms: hasSymptoms)
+        for event in run.remarks { addRemark(at: event, run.history) }
         for election in run.elections { addTransfers(of: election, run.history) }
         var numbers: [Int: Int] = [:]
         for episode in run.episodes {
@@ -25,10 +27,11 @@ extension Timeline {
             case .write, .read: numbers[episode.firstEvent(in: run.history) ?? -1] = episode.number
             }
         }
-        let shown = run.requests.single.filter { one in
+        let isShown = { [range] (one: Interval<RunRequest>) in
             one.clipped(to: range) != nil
                 && one.value.received.map { request.filter.allows($0.key, upTo: $0.rangeEnd) } != false
         }
+        let shown = run.requests.single.filter(isShown)
         for one in shown { add(one, number: one.value.arrival.flatMap { numbers[$0] }, run) }
         add(run.requests.load.filter { range.contains($0.start) })
         for lease in newest(3, of: run.data.leases, "lease") { add(lease, run) }
@@ -37,6 +40,7 @@ extension Timeline {
         addKeys(of: run.data, request.filter)
 
         addFailureCount(shown.map(\.value))
+        addStaleReads(run.requests.stale.filter(isShown), among: shown, run)
         finishTexts(for: request)
     }
 
@@ -49,6 +53,22 @@ extension Timeline {
         if count > 0 { title += load.isEmpty ? " \(requests) failed." : " The members saw \(requests) fail." }
     }
 
+    private mutating func addStaleReads(
+        _ stale: [Interval<RunRequest>], among shown: [Interval<RunRequest>], _ run: RunSummary
+    ) {
+        let count = { (number: Int, kind: String) in
+            " \(Lettering.counted(number, kind + " read")) \(number == 1 ? "was" : "were") stale"
+        }
+        let allowed = stale.count { $0.value.received?.serializable == true }
+        if allowed > 0 { title += count(allowed, "serializable") + ", which is allowed." }
+        if allowed < stale.count { title += count(stale.count - allowed, "linearizable") + ", which is a violation." }
+
+        // The reads of a load have no bars of their own, so we show the first stale one as an example.
+        if let example = stale.first, !shown.contains(where: { $0.value.missed != nil }) {
+            add(example, number: nil, run)
+        }
+    }
+
     private mutating func finishTexts(for request: DiagramRequest) {
         let words = PlainWords(request)
         if let own = request.title { (title, summary) = (own, title) }
@@ -57,6 +77,12 @@ extension Timeline {
         let untraced = words.list(members.filter(request.history.isInferred))
         if !untraced.isEmpty {
             footnotes.append("\(untraced) recorded no trace: roles are inferred, and requests are missing.")
+        }
+        let old = words.list(request.history.membersWithoutSymptoms)
+        if !old.isEmpty {
+            footnotes.append(
+                "\(old) recorded no symptoms, so outages from stalls, lost messages or slow disks may be missing or too short, "
+                    + "and a freeze can look like a crash.")
         }
         if let number = notes.filter({ range.contains($0.time) }).flatMap(\.numbers).max() {
             footnotes.append(
@@ -75,14 +101,9 @@ extension Timeline {
         return shown.suffix(limit)
     }
 
-    private mutating func addRemark(_ content: Event, at event: Int, _ history: CausalHistory) {
+    private mutating func addRemark(at event: Int, _ history: CausalHistory) {
         let member = history.member(at: event)
-        let text =
-            switch content {
-            case .alarmChanged(let change):
-                "\(change.alarm == .corrupt ? "CORRUPT" : "NOSPACE") alarm \(change.active ? "raised" : "cleared")"
-            default: names[member] + " " + EventWords(names: names).sentence(at: event, in: history).words
-            }
+        let text = names[member] + " " + EventWords(names: names).sentence(at: event, in: history).words
         notes.append(
             Note(time: history.moment(of: event), text: Lettering.printable(text), rank: .flag, members: [member]))
     }
@@ -110,7 +131,8 @@ extension Timeline {
 
     /// Puts an episode's number on the closest note about a member, or on a new note if there's none.
     private mutating func mark(
-        _ episode: Episode, _ caption: String, about member: MemberID, at time: Int64, else text: String
+        _ episode: Episode, _ caption: String, topic: String? = nil, about member: MemberID, at time: Int64,
+        else text: String
     ) {
         let distance = { (note: Note) in (abs(note.time - time), note.rank == .flag ? 0 : 1) }
         let near = notes.indices.filter {
@@ -122,7 +144,7 @@ extension Timeline {
         notes[index].numbers.append(episode.number)
         notes[index].rank = .flag
         if range.contains(notes[index].time), !caption.isEmpty {
-            captions.append((episode.number, episode.kind.rawValue, caption))
+            captions.append((episode.number, topic ?? episode.kind.rawValue, caption))
         }
     }
 
@@ -135,7 +157,7 @@ extension Timeline {
             step.isDisturbance
             ? String(drawing.sentence(ofDisturbance: step).prefix { $0 != "." }) : "\(names[member]) campaigns"
         mark(
-            episode, election.isShutdown ? "" : drawing.answer, about: member,
+            episode, election.isShutdown ? "" : drawing.answer, topic: election.topic, about: member,
             at: run.history.moment(of: step.events[0]), else: text)
     }
 
@@ -161,28 +183,28 @@ extension Timeline {
 
     private mutating func add(_ interval: Interval<RunRequest>, number: Int?, _ run: RunSummary) {
         let request = interval.value
-        let isRoutine = request.outcome == .success && interval.length < 100_000_000
+        let isRoutine = request.outcome == .success && request.missed == nil && interval.length < 100_000_000
         let endpoint = request.arrival.map { names[run.history.member(at: $0)] } ?? request.typed?.endpoints
         let via = isRoutine ? "" : endpoint.map { " via " + $0 } ?? ""
         let (command, result) = (request.command, request.result(run.data, at: interval.end))
-        let color = request.hasFailed ? Palette.fault : request.outcome == .success ? Palette.successInk : Palette.quiet
         let isObvious = request.outcome == .success && request.received?.method == .put
-        let label = command + via + (isObvious ? "" : ": " + result)
+        let label = command + via + (isObvious ? "" : ": " + result) + (request.missed == nil ? "" : ", stale")
         let look = request.hasFailed ? Palette.faulty : request.outcome == .success ? Palette.current : Palette.removed
         let labels = [PlainWords.beginning(of: label, limit: 60), PlainWords.beginning(of: command, limit: 16), ""]
         requests.append(
-            Interval(interval.start, interval.end, Bar(labels: labels, look: look, color: color, number: number)))
-        let texts = [command, result, Self.duration(interval.length)]
+            Interval(
+                interval.start, interval.end, Bar(labels: labels, look: look, color: request.color, number: number)))
+        let texts = [command, result + (request.missed == nil ? "" : " (stale)"), Self.duration(interval.length)]
         let style = request.hasFailed ? "failed" : request.outcome == .success ? "ok" : "open"
         calls.append(
             TimelineStrip.Item(.call, interval, member: endpoint ?? "", texts, style: style, number: number ?? 0))
 
-        let ink: TextInk = request.hasFailed ? .failure : .plain
+        let ink: TextInk = request.hasFailed ? .failure : request.missed == nil ? .plain : .vote
         let numbers = number.map { [$0] } ?? []
         let outcome =
             result + (interval.length < 100_000_000 ? "" : " after \(Self.duration(interval.length))")
             + effect(of: request)
-        if let number, request.outcome != .success, let kind = request.episode?.kind {
+        if let number, request.outcome != .success || request.missed != nil, let kind = request.episode?.kind {
             captions.append((number, kind.rawValue, "`\(command)`\(via): \(outcome)."))
         }
         if interval.length < 100_000_000 {
@@ -196,8 +218,11 @@ extension Timeline {
         notes.append(Note(time: interval.end, text: "\(command): \(outcome)", ink: ink, brackets: bracket))
     }
 
-    /// What became of a write that wasn't acknowledged.
+    /// What became of a write that wasn't acknowledged, or what a stale read missed.
     private func effect(of request: RunRequest) -> String {
+        if let missed = request.missed?.change {
+            return "; stale, missed \(PlainWords.command(missed)) (revision \(missed.main))"
+        }
         guard request.outcome != .success, request.isProposed else { return "" }
         guard let entry = request.entry else {
             return request.isDiscarded ? "; never committed" : "; no commit on record"
@@ -335,6 +360,19 @@ extension Timeline {
     }
 }
 
+extension ElectionEpisode {
+    /// What to call the episode. Many faults and membership changes pass without an election.
+    fileprivate var topic: String {
+        if steps.contains(where: { $0.isElection || $0.isCampaign }) { return "election" }
+        switch steps.first(where: \.isDisturbance)?.kind {
+        case .newMembers: return "membership"
+        case .transfer: return "transfer"
+        case nil: return "no leader"
+        default: return "fault"
+        }
+    }
+}
+
 extension LeaseID {
     /// The last four digits of the ID that etcdctl prints.
     fileprivate var short: String { "…" + String(rawValue, radix: 16).suffix(4) }
@@ -342,6 +380,12 @@ extension LeaseID {
 
 extension RunRequest {
     fileprivate var hasFailed: Bool { ![.success, .pending, .notRecorded].contains(outcome) }
+
+    fileprivate var color: Color {
+        if hasFailed { return Palette.fault }
+        if missed != nil { return Palette.voteInk }
+        return outcome == .success ? Palette.successInk : Palette.quiet
+    }
 
     fileprivate var command: String {
         if let granted = entry?.granted { return "lease grant \(granted.ttl)" }

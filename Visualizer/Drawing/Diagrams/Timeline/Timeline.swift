@@ -6,14 +6,12 @@
 //                                 +--> Timeline --+--TimelineStrip.swift-> the scrubber of the web pages
 //     logs ----LogTimeline.swift--'               '--TimelineSlide.swift-> lanes, with time running right
 //
-// Everything about the members comes from their phases (MemberIntervals.swift), including notes such as "n1 crashes": we get
-// those by comparing each phase with the one before, so the words can't disagree with the lanes.
+// Everything about the members and the outages comes from the run's phases (MemberIntervals.swift).
 //
 // SHOWN BY   TimelineTests, test_timeline.py
-// READ NEXT  RunTimeline.swift
+// READ NEXT  TimelineNotes.swift
 
 import Identifiers
-import Trace
 package import TraceModel
 
 package struct Timeline {
@@ -54,11 +52,14 @@ package struct Timeline {
     let names: MemberNames
     private(set) var members: [MemberID]
     let phases: [Interval<Phase>]
+    let outages: [Interval<Outage>]
     /// The part that is drawn, and the moment that the axis calls 0.
     let range: ClosedRange<Int64>
     let origin: Int64
     /// Logs have the time of day on their axis, and support weaker claims about availability than traces.
     let isFromLogs: Bool
+    /// Whether the sources may have missed part of an outage.
+    let isLowerBound: Bool
     var notes: [Note] = []
     var requests: [Interval<Bar>] = []
     var calls: [TimelineStrip.Item] = []
@@ -66,8 +67,12 @@ package struct Timeline {
     var lanes: [Lane] = []
     var captions: [(number: Int, kind: String, text: String)] = []
 
-    /// `midnight` is only given for logs. It's the start of their first day.
-    package init(_ all: [Interval<Phase>], _ names: MemberNames, _ filter: Filter, midnight: Int64? = nil)
+    /// `midnight` is only given for logs. It's the start of their first day. `hasSymptoms` is false if some of the
+    /// sources can't show stalls or silence.
+    package init(
+        _ all: [Interval<Phase>], _ names: MemberNames, _ filter: Filter, midnight: Int64? = nil,
+        hasSymptoms: Bool = false
+    )
         throws(DiagramError)
     {
         let whole = (all.first?.start ?? 0)...(all.last?.end ?? 0)
@@ -76,6 +81,8 @@ package struct Timeline {
         (self.names, self.origin, isFromLogs) = (names.short, origin, midnight != nil)
         range = wanted.clamped(to: whole)
         phases = all.compactMap { $0.clipped(to: wanted) }
+        outages = all.outages.compactMap { $0.clipped(to: wanted) }
+        isLowerBound = !hasSymptoms || phases.contains(where: \.value.hasUnknown)
         members = try filter.chosenMembers(names)
         guard wanted.overlaps(whole) else {
             throw DiagramError(
@@ -129,7 +136,7 @@ package struct Timeline {
         return "\(seconds).\(padded((time - origin) / 1_000_000 % 1000, 3).prefix(digits)) s"
     }
 
-    static func duration(_ nanoseconds: Int64) -> String {
+    package static func duration(_ nanoseconds: Int64) -> String {
         let minutes = (nanoseconds + 30_000_000_000) / 60_000_000_000
         return minutes < 3 ? PlainWords.duration(nanoseconds) : minutes < 180 ? "\(minutes) min" : "\(minutes / 60) h"
     }
@@ -138,18 +145,7 @@ package struct Timeline {
 
     private var hasUnknown: Bool { phases.contains(where: \.value.hasUnknown) }
 
-    /// Waiting for the very first leader doesn't count, and neither does shutting the whole cluster down at the end.
-    var outages: [Interval<Bool>] {
-        let first = phases.firstIndex { $0.value.members.values.contains(where: \.leads) } ?? 0
-        let all = Array(phases.dropFirst(range.lowerBound == origin || isFromLogs ? first : 0)).joined {
-            $0.isOutage ? true : nil
-        }
-        let final = phases.last?.value.members.values.map(\.presence) ?? []
-        let isShutdown = final.contains(.stopped) && !final.contains(.running)
-        return all.filter { !(isShutdown && range.upperBound - $0.start < 1_000_000_000) }
-    }
-
-    var outageMeaning: String { isFromLogs ? "no leader in the logs" : "no leader with a quorum" }
+    var outageMeaning: String { isFromLogs ? "no leader in the logs" : "writes unavailable" }
 
     private var headline: String {
         // A member that wins twice in a row is named once.
@@ -167,103 +163,13 @@ package struct Timeline {
             default: "\(leaders.count - 1) leader changes in \(length)."
             }
         guard let last = outages.last, !isFromLogs else { return sentence }
-        let total = (hasUnknown ? "at least " : "") + Self.duration(outages.reduce(0) { $0 + $1.length })
+        let total = (isLowerBound ? "at least " : "") + Self.duration(outages.reduce(0) { $0 + $1.length })
         return sentence
             + (last.end == range.upperBound
                 ? " Writes are unavailable at the end." : " Writes were unavailable for \(total).")
     }
 
-    // MARK: Notes about members
-
-    private mutating func addNotes(about all: [Interval<Phase>]) {
-        var hasStarted = false
-        // Both ends of a link report a cut, one after the other. We keep revising one note until they're done.
-        var network: (note: Int, isCutting: Bool)?
-        for (old, new) in zip([Phase()] + all.map(\.value), all) {
-            for member in names.members {
-                guard let state = new.value.members[member] else { continue }
-                for (text, ink, rank) in Self.changes(from: old.members[member], to: state, hasStarted: hasStarted) {
-                    notes.append(
-                        Note(time: new.start, text: names[member] + text, ink: ink, rank: rank, members: [member]))
-                }
-            }
-            hasStarted = hasStarted || new.value.members.values.contains(where: \.leads)
-
-            // Links also vanish from the record when a member goes down or is removed, which heals nothing.
-            let steady = names.members.filter { member in
-                let presences = [old, new.value].map { $0.members[member]?.presence }
-                return presences[0] == presences[1]
-                    || presences.allSatisfy { $0 == .running || $0 == .paused || $0 == .unknown }
-            }
-            let cuts = { (phase: Phase) in steady.map { (phase.members[$0]?.unreachable ?? []).filter(steady.contains) }
-            }
-            guard cuts(old) != cuts(new.value) else { continue }
-            let isCutting = cuts(new.value).joined().count >= cuts(old).joined().count
-            if network.map({ $0.isCutting != isCutting || new.start - notes[$0.note].time > 200_000_000 }) ?? true {
-                network = (notes.count, isCutting)
-                notes.append(
-                    Note(
-                        time: new.start, text: "", ink: isCutting ? .failure : .plain, rank: .flag,
-                        members: names.members))
-            }
-            if let network { notes[network.note].text = topology(of: new.value) }
-        }
-    }
-
-    /// Logs don't record faults, so a member that lacks a leader may be the only sign of trouble.
-    private mutating func addLeaderlessIntervals() {
-        for member in members {
-            let leaderlessIntervals = phases.joined { phase in
-                phase.members[member].map { $0.isUp && $0.leader == .none }
-            }
-            for interval in leaderlessIntervals where interval.value && interval.length > 2_000_000_000 {
-                notes.append(
-                    Note(
-                        time: interval.start,
-                        text: "\(names[member]) has no leader "
-                            + (interval.end == range.upperBound
-                                ? "from here on" : "for \(Self.duration(interval.length))")))
-            }
-        }
-    }
-
-    /// What happened to a member between two phases. Each text continues the member's name.
-    private static func changes(from old: MemberState?, to new: MemberState, hasStarted: Bool) -> [(
-        String, TextInk, Note.Rank
-    )] {
-        var found: [(String, TextInk, Note.Rank)] = []
-        switch (old?.presence, new.presence) {
-        case (new.presence, _): break
-        case (nil, .notStarted), (nil, .unknown):
-            if hasStarted { found.append((new.isLearner ? " added as a learner" : " added", .plain, .flag)) }
-        case (nil, .running), (.notStarted, .running),
-            (.unknown, .running) where new.term == .zero:
-            if hasStarted { found.append((" starts", .plain, .flag)) }
-        case (.unknown, .running):
-            if hasStarted, !new.isInferred { found.append(("'s state is known again", .quiet, .major)) }
-        case (.paused, .running): found.append((" resumes", .plain, .flag))
-        case (_, .running): found.append((" restarts", .plain, .flag))
-        case (_, .paused): found.append((" paused", .failure, .flag))
-        case (_, .crashed): found.append((" crashes", .failure, .flag))
-        case (_, .stopped): found.append((" stopped", .failure, .flag))
-        case (_, .removed): found.append((" removed", .plain, .flag))
-        case (_, .unknown): found.append(("'s state is unknown from here", .quiet, .major))
-        case (_, .notStarted): break
-        }
-        guard new.isUp else { return found }
-        if new.leads, old?.leads != true || old?.term != new.term {
-            found.append((" \(old?.isUp == true ? "wins" : "leads") term \(new.term)", .success, .major))
-        }
-        if old?.leads == true, !new.leads { found.append((" steps down", .plain, .major)) }
-        if old?.isLearner == true, !new.isLearner { found.append((" promoted to voter", .plain, .flag)) }
-        switch new.disk {
-        case old?.disk: break
-        case .slowDisk(let milliseconds): found.append(("'s disk slows by \(milliseconds) ms", .failure, .flag))
-        case .hangingDisk: found.append(("'s disk hangs", .failure, .flag))
-        default: found.append(("'s disk recovers", .plain, .flag))
-        }
-        return found
-    }
+    // MARK: Lanes
 
     /// A member's role, with any faults added to its labels.
     func bar(of member: MemberID, in phase: Phase) -> Bar? {
@@ -282,29 +188,11 @@ package struct Timeline {
             phase.isIsolated(member)
             ? "isolated" : phase.isInMinority(member) ? "in a minority" : peers.isEmpty ? nil : "no link to \(peers)"
         let delay = state.delay > 0 ? "delay \(state.delay) ms" : nil
-        let all = [network, delay, state.disk.map { $0 == .hangingDisk ? "disk hangs" : "slow disk" }].compactMap(
-            \.self)
+        let disk = state.disk.map { $0 == .hangingDisk ? "disk hangs" : "slow disk" }
+        // A stall replaces the role's bar instead.
+        let observed = state.impairment == .stalled ? nil : state.impairment?.label
+        let all = [network, delay, disk, observed].compactMap(\.self)
         return all.isEmpty ? nil : all.joined(separator: ", ")
-    }
-
-    /// The network in a few words: `n1 isolated`, `partition n1 n2 | n3 n4 n5` or `link n1-n2 cut`.
-    private func topology(of phase: Phase) -> String {
-        let all = names.members.filter { phase.members[$0].map { $0.isUp || !$0.unreachable.isEmpty } == true }
-        let isCut = { (one: MemberID, other: MemberID) in phase.members[one]?.unreachable.contains(other) == true }
-        let isolated = names.members.filter(phase.isIsolated)
-        let rest = all.filter { !isolated.contains($0) }
-        let links = rest.indices.flatMap { index in
-            rest[index...].filter { isCut(rest[index], $0) }.map { "\(names[rest[index]])-\(names[$0])" }
-        }
-        // It's a clean partition if the sets of reachable members don't overlap.
-        let sides = Set(rest.map { member in rest.filter { !isCut(member, $0) } })
-        var parts = isolated.isEmpty ? [] : [PlainWords.list(isolated.map { names[$0] }) + " isolated"]
-        if links.count > 1, sides.joined().count == rest.count {
-            parts.append("partition " + sides.map(names.list).sorted().joined(separator: " | "))
-        } else if !links.isEmpty {
-            parts.append("link\(links.count > 1 ? "s" : "") \(links.joined(separator: ", ")) cut")
-        }
-        return parts.isEmpty ? "network heals" : parts.joined(separator: ", ")
     }
 }
 

@@ -45,7 +45,8 @@ struct TimelineSlide {
         (self.timeline, self.size) = (timeline, size)
         let labels = timeline.members.map { timeline.names[$0] } + timeline.lanes.map(\.label) + ["requests"]
         left = 12 + min(90, labels.map { Lettering.width($0, size: size + 1, isBold: true) }.max() ?? 0)
-        let events = timeline.notes.map(\.time) + timeline.lanes.flatMap(\.bars).flatMap { [$0.start, $0.end] }
+        var events = timeline.notes.map(\.time) + timeline.outages.flatMap { [$0.start, $0.end] }
+        events += timeline.lanes.flatMap(\.bars).flatMap { [$0.start, $0.end] }
         // Bars that are still open run a little past the end, so that a state which has just begun is visible.
         axis = TimeAxis(
             timeline.range, events: events, busy: timeline.load.map(\.start), left: left, width: Slide.width - 26 - left
@@ -333,7 +334,7 @@ struct TimelineSlide {
         for caption in timeline.captions.suffix(count) {
             label([caption.number], "", 4, y + 1 + size * 0.6, badge: Palette.text, ink: Palette.text)
             write(caption.kind, indent, y + 1 + size * 0.6, Palette.faint)
-            paragraph(caption.text, size: size, Palette.text, x: indent + (caption.kind.isEmpty ? 0 : size * 6))
+            paragraph(caption.text, size: size, Palette.text, x: indent + (caption.kind.isEmpty ? 0 : size * 6.5))
         }
         y += 2
         let omitted =
@@ -360,6 +361,9 @@ extension MemberState {
         case .unknown: bar("?", .quiet, Palette.paper, Palette.faint, "unknown", "?")
         case .crashed, .stopped: bar("×", .failure, Palette.shade, Palette.fault, "down", "×")
         case .paused: bar("=", .failure, Palette.rule, Palette.text, leads ? "paused leader" : "paused", "paused")
+        case .silent: bar("-", .failure, Palette.shade, Palette.fault, "silent, and its trace has ended", "silent")
+        case _ where impairment == .stalled:
+            bar("z", .failure, Palette.rule, Palette.text, leads ? "stalled leader" : "stalled", "stalled")
         case _ where leads: bar("█", .success, dark, Palette.paper, "LEADER, term \(term)", "LEADER", "t\(term)")
         case _ where role == .candidate:
             bar("▓", .vote, Palette.disk, Palette.text, "candidate, term \(term)", "candidate")

@@ -73,7 +73,7 @@ package struct TimelineStrip: Sendable {
                 return nil
             }
             let style =
-                state.presence != .running
+                state.presence != .running || state.impairment == .stalled
                 ? "away" : state.leads ? "leader" : state.leader == .none ? "leaderless" : "follower"
             return Role(labels: labels, style: style, term: state.term)
         }

@@ -95,20 +95,25 @@ extension Timeline {
         return page
     }
 
+    /// One sentence for each kind of outage.
     private var outageList: String {
-        let times = outages.map { outage in
-            let isOpen = outage.end == range.upperBound
-            return (isOpen ? "" : "for \(Self.duration(outage.length)) ")
-                + "from \(clock(outage.start))\(isOpen ? " on" : "")"
+        let sentences = Outage.allCases.compactMap { reason -> String? in
+            let times = outages.filter { $0.value == reason }.map { outage in
+                if outage.end == range.upperBound { return "from \(clock(outage.start)) on" }
+                return
+                    "for \(isLowerBound ? "at least " : "")\(Self.duration(outage.length)) from \(clock(outage.start))"
+            }
+            if times.isEmpty { return nil }
+            let list = times.count > 5 ? "\(times.count) times" : PlainWords.list(times)
+            return "\(isFromLogs ? "No leader" : reason.label) \(list)."
         }
-        let list = times.count > 5 ? "\(times.count) times" : PlainWords.list(times)
-        return times.isEmpty ? "" : "N\(outageMeaning.dropFirst()) \(list)."
+        return sentences.joined(separator: " ")
     }
 
     private func addLegend(for signs: Set<Character>, to page: inout TextPage) {
         let meanings = [
             "█ leader", "│ follower", "▓ candidate", "░ knows no leader", "┊ learner", "× down", "= paused",
-            "? unknown",
+            "? unknown", "z stalled", "- silent", "> gets no replies", "d waiting for disk", "a not applying",
             "( ) can't reach a quorum", "/ link cut", "~ slow disk", "# hung disk", "* inferred",
             "! " + outageMeaning,
         ]
@@ -128,6 +133,7 @@ extension Timeline {
         var text = (isApart ? "(" : " ") + String(look?.sign ?? " ")
         text += isApart ? ")" : phase.lostLinks(of: member).isEmpty ? "" : "/"
         text += state.disk == .hangingDisk ? "#" : state.disk != nil ? "~" : state.isInferred ? "*" : ""
+        text += state.impairment?.sign ?? ""
         if state.term > .zero, state.term != previous.members[member]?.term, "\(text)\(state.term)".count <= pitch {
             text += "\(state.term)"
         }
@@ -170,5 +176,18 @@ extension Timeline {
             }
         }
         return grid.map { String($0.prefix(packer.rows.isEmpty ? 0 : packer.rows.count + 1)) }
+    }
+}
+
+extension Impairment {
+    /// Follows the role's sign in a cell. A stall replaces that sign instead.
+    fileprivate var sign: String {
+        switch self {
+        case .stalled: ""
+        case .waitingForDisk: "d"
+        case .notApplying: "a"
+        case .silent: "-"
+        case .unanswered: ">"
+        }
     }
 }

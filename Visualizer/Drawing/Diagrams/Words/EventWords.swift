@@ -64,6 +64,7 @@ struct EventWords: Sendable {
             Sentence(.start, "starts" + (started.version.isEmpty ? "" : " (\(started.version))"), .quiet)
         case .memberStopped(let stopped): Sentence(.failure, "stops: \(stopped.reason)", .failure)
         case .faultInjected(let injected): fault(injected)
+        case .symptomObserved(let report): .minor(symptom(report))
         case .raftStarted(let started):
             Sentence(
                 .start, "restores term \(started.term), log up to \(started.last), commit \(started.commit)", .quiet)
@@ -116,6 +117,24 @@ struct EventWords: Sendable {
             }
         return Sentence(
             fault.fault.isEnd ? .start : .failure, words, fault.fault.isEnd ? .success : .failure)
+    }
+
+    private func symptom(_ report: SymptomObserved) -> String {
+        let time = "\(report.milliseconds) ms"
+        let waited = report.active ? "has been waiting \(time) for" : "stops waiting, after \(time), for"
+        let sees = report.active ? "sees" : "no longer sees"
+        return switch report.symptom {
+        case .peerSilent: "\(waited) a reply from \(names[report.peer])"
+        case .leaderSilent: "\(waited) a heartbeat from \(names[report.peer])"
+        case .connectionLost: "has lost its connections to \(names[report.peer])"
+        case .processStalled: "didn't run for \(time)"
+        case .diskStalled: "\(waited) an fsync"
+        case .commitsStalled: "\(waited) an entry to commit"
+        case .applyStalled: "\(waited) an entry to be applied"
+        case .transferStalled: "\(waited) its successor"
+        case .nospaceAlarm: "\(sees) a NOSPACE alarm"
+        case .corruptAlarm: "\(sees) a CORRUPT alarm"
+        }
     }
 
     private func role(_ changed: RoleChanged) -> Sentence {

@@ -159,7 +159,7 @@ struct ElectionSteps {
             let isOver = last.kind == .repair || last.kind == .newMembers && [.fault, .cut].contains(step.kind)
             let now = history.moment(of: step.events[0])
             let previous = history.moment(of: (episode.last(where: \.isDisturbance) ?? last).lastEvent)
-            let hasCoped = now - previous > 1_000_000_000 && history.phase(at: now - 1).leader != nil
+            let hasCoped = now - previous > 1_000_000_000 && !history.phase(at: now - 1).isOutage
             return election != nil || hasCoped
                 || isOver && last.faults.isEmpty && last.after.values.leader != nil
         case .campaign(let term): return election.map { $0.kind != .elected(term) } ?? false

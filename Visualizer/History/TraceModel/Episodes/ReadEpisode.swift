@@ -63,6 +63,12 @@ package struct ReadEpisode {
         }
     }
 
+    /// If the result was stale, the write that it missed.
+    package var missed: MissedWrite? {
+        guard client.reply == .success, let range else { return nil }
+        return StaleReads(history).missedWrite(of: path.received, range)
+    }
+
     package var round: ReadRoundStarted? { history.payload(ReadRoundStarted.self, at: path.roundStarted) }
     package var readIndex: ReadIndexKnown? { history.payload(ReadIndexKnown.self, at: path.known) }
     package var range: RangeEvaluated? { history.payload(RangeEvaluated.self, at: path.evaluated) }

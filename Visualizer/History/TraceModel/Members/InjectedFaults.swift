@@ -155,8 +155,8 @@ extension CausalHistory {
         switch injected.fault {
         case .pause: return before + [.process]
         case .resume: return before.filter { $0 != .process }
-        case .diskSlow: return before + [.slowDisk(injected.syncTime)]
-        case .diskHangs: return before + [.hangingDisk]
+        case .diskSlow: return before.filter { !$0.isDisk } + [.slowDisk(injected.syncTime)]
+        case .diskHangs: return before.filter { !$0.isDisk } + [.hangingDisk]
         case .diskNormal: return before.filter { !$0.isDisk }
         case .linksCut, .linksHealed:
             return before.filter { $0 == .process || $0.isDisk } + injected.unreachable.map { .link(to: $0) }

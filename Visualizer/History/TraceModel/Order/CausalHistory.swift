@@ -100,6 +100,11 @@ package struct CausalHistory: Sendable {
     let unsent: Set<TraceMessage>
     /// When each event happened (DisplayOrder.swift).
     var moments: [Int64] = []
+    /// How each lane's clock relates to those moments. Empty without times.
+    var clocks: [LaneClock] = []
+    /// What the members observed, oldest first, and since when some of them have been silent for good (Symptoms.swift).
+    var symptoms: [Interval<Symptom>] = []
+    var silentSince: [MemberID: Int64] = [:]
     /// What paused processes did that never continued.
     var suspended: [Range<Int>] = []
     /// What experiments did to the members, oldest first (InjectedFaults.swift).

@@ -13,7 +13,8 @@
 //     moment of an event = the later of   the moment of the member's previous event + the time between the two
 //                                         the moment at which the message that it receives was sent
 //
-// An effect is therefore never earlier than its cause, whatever the clocks say.
+// An effect is therefore never earlier than its cause, whatever the clocks say. A process's first event has no
+// previous one, so it gets its wall-clock time plus an estimated offset (ClockOffsets.swift).
 //
 // A PAUSED process works on nothing, but a server whose pause is injected still records what it receives meanwhile.
 // Since its messages and disk writes leave when the pause ends, these events move there, where the other members can
@@ -22,7 +23,7 @@
 // WITHOUT TIMES, the moment is the length of the longest chain of causes (`lamport`), and a restart is shown where the
 // member next sends or receives a message.
 //
-// READ NEXT  Claims.swift
+// READ NEXT  ClockOffsets.swift
 
 package import Identifiers
 import Trace
@@ -71,7 +72,13 @@ extension CausalHistory {
 
     /// Computes the moments, and moves what happened during pauses.
     mutating func arrange(sharesClock: Bool) {
-        moments = hasTimes ? correctedTimes(sharesClock: sharesClock) : steps()
+        if hasTimes {
+            let local = sharesClock ? times.compactMap { $0?.wall } : localTimes()
+            clocks = sharesClock ? lanes.map { _ in LaneClock(error: 0) } : ClockOffsets(self, times: local).clocks
+            moments = corrected(local, sharesClock: sharesClock)
+        } else {
+            moments = steps()
+        }
         let newest = moments.max() ?? 0
         for (during, resume) in pauses() where !during.isEmpty {
             let moved = order.filter { during.contains(Int($0)) }
@@ -107,22 +114,30 @@ extension CausalHistory {
         return found
     }
 
-    private func correctedTimes(sharesClock: Bool) -> [Int64] {
-        let times = times.compactMap(\.self)
-        var moments = times.map(\.wall)
+    /// Each event's time by its own process's clock. We read the wall clock only at the start, because it can jump.
+    private func localTimes() -> [Int64] {
+        var local = times.compactMap { $0?.wall }
+        for lane in lanes {
+            for event in lane.events.dropFirst() {
+                local[event] = local[event - 1] &+ max(0, elapsed(from: event - 1, to: event) ?? 0)
+            }
+        }
+        return local
+    }
+
+    private func corrected(_ local: [Int64], sharesClock: Bool) -> [Int64] {
+        var moments = local
         for slot in order {
             let event = Int(slot)
             let cause = Int(arrows[event])
-            let lane = lanes[self.lane(of: event)]
-            if sharesClock {
+            let lane = lane(of: event)
+            if event == lanes[lane].events.lowerBound {
+                moments[event] &+= clocks[lane].offset
+            } else if sharesClock {
                 // The corrections below add up, and depend on which messages were read. Two excerpts of a run would drift apart.
-                if event > lane.events.lowerBound { moments[event] = max(moments[event], moments[event - 1]) }
-            } else if event > lane.events.lowerBound {
-                let elapsed = Int64(bitPattern: times[event].monotonic &- times[event - 1].monotonic)
-                moments[event] = moments[event - 1] &+ max(0, elapsed)
-            } else if cause >= 0, lanes[self.lane(of: cause)].member == lane.member {
-                // The monotonic clock may have started again with the machine.
-                moments[event] = moments[cause] &+ max(0, times[event].wall &- times[cause].wall)
+                moments[event] = max(moments[event], moments[event - 1])
+            } else {
+                moments[event] = moments[event - 1] &+ (local[event] &- local[event - 1])
             }
             if cause >= 0 { moments[event] = max(moments[event], moments[cause]) }
         }

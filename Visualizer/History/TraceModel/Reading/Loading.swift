@@ -154,27 +154,11 @@ package struct HistoryLoader: ~Copyable {
         return build()
     }
 
-    /// A member that is killed cannot record its own crash. Adds this event to each run that ends without a reason, if
-    /// the member was started again, or if the others recorded events for much longer. Returns whether there are any.
+    /// A member that is killed can't record its own crash. Adds that event to each run that the evidence shows has
+    /// crashed, and returns whether there were any.
     private mutating func addCrashes(in history: CausalHistory) -> Bool {
-        var ends: [(last: Int, isRestarted: Bool)] = []
-        for (position, lane) in history.lanes.enumerated() {
-            guard let first = lane.events.first, let last = lane.events.last, !history.isAny(of: Self.endings, last),
-                history.ending(ofLane: position) == nil, history.firstHeard(afterLane: position) == nil,
-                let name = history.payload(MemberStarted.self, at: first)?.name
-            else { continue }
-            let next = position + 1 < history.lanes.count ? history.lanes[position + 1].member : .none
-            if next == lane.member || !running.contains(name) { ends.append((last, next == lane.member)) }
-        }
-        let now = history.moments.max() ?? 0
-        ends.removeAll { end in
-            // A member may have started just after we looked, so we give it a second.
-            if let observed, history.moments[end.last] < observed - 1_000_000_000 { return false }
-            return !end.isRestarted
-                && !(!isComplete && history.hasTimes
-                    && Self.isTooLong(now &- history.moments[end.last], after: end.last, in: history))
-        }
-        for (last, _) in ends {
+        let ends = openEnds(in: history).filter { hasCrashed(after: $0, in: history) }
+        for last in ends {
             var record = history.record(at: last)
             record.sequence = EventSequence(rawValue: record.sequence.rawValue &+ 1)
             (record.causes, record.message) = ([], nil)
@@ -182,6 +166,49 @@ package struct HistoryLoader: ~Copyable {
             add(record)
         }
         return !ends.isEmpty
+    }
+
+    /// The last event of each run that ends without a reason, and that no peer heard from afterward.
+    private func openEnds(in history: CausalHistory) -> [Int] {
+        history.lanes.enumerated().compactMap { position, lane in
+            guard let last = lane.events.last, !history.isAny(of: Self.endings, last),
+                history.payload(MemberStarted.self, at: lane.events.first) != nil,
+                history.ending(ofLane: position) == nil, history.firstHeard(afterLane: position) == nil
+            else { return nil }
+            return last
+        }
+    }
+
+    private func isRunning(_ lane: Lane, in history: CausalHistory) -> Bool {
+        history.payload(MemberStarted.self, at: lane.events.first).map { running.contains($0.name) } ?? false
+    }
+
+    private func hasCrashed(after last: Int, in history: CausalHistory) -> Bool {
+        let position = history.lane(of: last)
+        let lane = history.lanes[position]
+        if history.nextStart(afterLane: position) < .max { return true }
+        if isRunning(lane, in: history) { return false }
+
+        // A member may have started just after we looked, so we give it a second.
+        if let observed, history.moments[last] < observed - 1_000_000_000 { return true }
+        guard !isComplete, history.hasTimes else { return false }
+
+        // Without symptoms, we can't tell a dead process from a frozen one.
+        if history.symptomThreshold(of: lane) == 0 { return Self.isQuietForTooLong(after: last, in: history) }
+        return history.didConnectionsClose(after: last)
+    }
+
+    /// A member whose trace ends early without a crash is silent if its peers say so, and otherwise unknown.
+    private func markOpenEnds(in history: inout CausalHistory) {
+        guard !isComplete, history.hasTimes else { return }
+        for last in openEnds(in: history) where history.ownFaults(after: last).allSatisfy(\.target.isDisk) {
+            let lane = history.lanes[history.lane(of: last)]
+            if history.didStaySilent(after: last) {
+                history.silentSince[lane.member] = history.moments[last]
+            } else if !isRunning(lane, in: history), Self.isQuietForTooLong(after: last, in: history) {
+                history.gaps[lane.member, default: []].append(history.moments[last] ..< .max)
+            }
+        }
     }
 
     /// If the oldest part of a trace is missing, it does not show which role its member had. The first message does.
@@ -203,10 +230,11 @@ package struct HistoryLoader: ~Copyable {
 
     private static let endings = EventKinds(MemberStopped.kind, FaultInjected.kind)
 
-    /// Whether a member that is running would have recorded another event in this time, in nanoseconds. If it has no
+    /// Whether a member that is running would have recorded another event by the end of the traces. If it has no
     /// connections, it records only its election timeouts, which can be long. But then it was silent for as long
     /// before.
-    private static func isTooLong(_ silence: Int64, after last: Int, in history: CausalHistory) -> Bool {
+    private static func isQuietForTooLong(after last: Int, in history: CausalHistory) -> Bool {
+        let silence = history.span.upperBound &- history.moments[last]
         guard silence > 3_000_000_000 else { return false }
         let events = history.lanes[history.lane(of: last)].events
         let neighbors = zip(events, events.dropFirst()).lazy.filter {
@@ -255,6 +283,8 @@ package struct HistoryLoader: ~Copyable {
         (history.faults, history.watchers) = (history.findFaults(), history.findWatchers())
         history.removals = history.findRemovals()
         (history.roles, history.gaps) = (history.findRoles(), history.findGaps())
+        history.symptoms = history.findSymptoms()
+        markOpenEnds(in: &history)
         let newest = history.moments.max() ?? 0
         for (member, own) in Dictionary(grouping: lanes.indices, by: { lanes[$0].member }) {
             history.coverage[member] = Coverage(own, in: history, newest: newest, isComplete: isComplete)

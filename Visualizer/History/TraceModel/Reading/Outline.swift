@@ -8,7 +8,8 @@
 // file continues the previous one, and insert a `gap` event where it doesn't.
 //
 // The live page updates its outlines twice a second for hours, whatever the clients do. So an outline continues where it left off,
-// and a bounded one keeps only samples of a load and the latest few hundred requests. It never forgets a role or a fault.
+// and a bounded one keeps only samples of a load and the latest few hundred requests. It never forgets a role, a
+// symptom or a fault.
 //
 // READ NEXT  LongTrace.swift
 
@@ -36,7 +37,7 @@ struct Outline: Sendable {
         ]
         + [
             "member-", "raft-started", "leader-known", "vote-", "timeout-fired", "quorum-lost", "disk-overdue",
-            "transfer-",
+            "transfer-", "symptom-",
             "configuration-", "fault-", "entries-truncated", "snapshot-restored", "store-restored", "range-",
             "comparison-",
             "txn-", "compaction-", "lease-", "watcher-", "watch-events", "alarm-", "gap",

@@ -88,10 +88,9 @@ package struct RunReader<D: Disk> {
         var history = loader.finish()
         for outline in outlines {
             // The load's times need the same correction as the member's other events (DisplayOrder.swift).
-            guard let last = history.lanes.last(where: { $0.member == outline.records.first?.member })?.events.last,
-                let wall = history.time(of: last)?.wall
-            else { continue }
-            let (skew, span) = (history.recordedMoment(of: last) - wall, history.span)
+            guard let member = outline.records.first?.member else { continue }
+            let span = history.span
+            let skew = history.clockOffset(of: member, at: span.upperBound)
             history.skippedLoad += outline.load.map { Interval($0.start &+ skew, $0.end &+ skew, $0.value) }
                 .filter { $0.start >= span.lowerBound && $0.end <= span.upperBound }
         }
@@ -183,6 +182,21 @@ package struct RunReader<D: Disk> {
 }
 
 extension HistoryLoader {
+    /// The whole run in any trace files. Long ones are outlined, if they still have the names that members gave them.
+    package static func overview(of files: [String], on disk: some Disk) throws(DiskError) -> CausalHistory {
+        let areFromMembers = files.allSatisfy { $0.contains(/[0-9a-f]-\d{6}-\d{6}\.ndjson$/) }
+        if areFromMembers, case let reader = try RunReader(files, on: disk), reader.isLong {
+            return try reader.overview()
+        }
+        return try everything(in: files, on: disk)
+    }
+
+    package static func everything(in files: [String], on disk: some Disk) throws(DiskError) -> CausalHistory {
+        var loader = HistoryLoader()
+        for file in files { try loader.load(file, on: disk) }
+        return loader.finish()
+    }
+
     fileprivate mutating func load(_ span: Range<Int>, of trace: LongTrace, on disk: some Disk) throws(DiskError) {
         for file in trace.files where file.bytes.overlaps(span) {
             // A running member may have deleted or thinned the file since it was listed.

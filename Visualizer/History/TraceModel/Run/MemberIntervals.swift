@@ -5,13 +5,14 @@
 //
 //     roles    |---- leader, term 2 ----------|---- follower, term 3 ----|         `roles`, in this file
 //     faults               |---- paused ------|      |-- slow disk --|             InjectedFaults.swift
+//     symptoms             |---- stalled -----|        |- fsync -|               Symptoms.swift
 //     gaps                                                               |-- ? --| `gaps`, in this file
 //     phases   |           |                  |      |               |   |       |
 //
 // A phase is a stretch in which nothing changes for any member. That makes it the right unit for questions about the whole
 // cluster, such as whether a leader had a quorum.
 //
-// READ NEXT  Run.swift
+// READ NEXT  Symptoms.swift
 
 package import Identifiers
 package import Trace
@@ -27,6 +28,8 @@ package struct Interval<Value> {
     }
 
     package var length: Int64 { end - start }
+
+    package func contains(_ moment: Int64) -> Bool { start <= moment && moment < end }
 }
 
 extension Interval: Sendable where Value: Sendable {}
@@ -51,6 +54,8 @@ extension Array {
 package struct MemberState: Hashable, Sendable {
     package enum Presence: Sendable {
         case running, paused, crashed, stopped, removed, notStarted
+        /// Its trace has ended and it doesn't answer. It may be frozen, or its machine may be gone.
+        case silent
         /// Nothing was recorded, or the record has been deleted.
         case unknown
     }
@@ -63,6 +68,10 @@ package struct MemberState: Hashable, Sendable {
     package var isLearner = false
     /// Whether we deduced this state instead of reading it in the member's own trace or log.
     package var isInferred = false
+    /// What the members observed, unless one of the injected faults below explains it.
+    package var impairment: Impairment?
+    /// Whether the previous phase's impairment is known to be over. It may also have lost its witness.
+    package var hasRecovered = false
     package var unreachable: [MemberID] = []
     package var disk: Fault.Target?
     /// Injected network latency, in milliseconds each way.
@@ -72,25 +81,34 @@ package struct MemberState: Hashable, Sendable {
 
     package var isUp: Bool { presence == .running || presence == .paused }
     package var leads: Bool { isUp && role == .leader }
+    var isTraced: Bool { isUp && !isInferred }
 }
 
 /// The whole cluster during a stretch in which no member changes.
 package struct Phase: Hashable, Sendable {
     package var members: [MemberID: MemberState] = [:]
-    /// Whether the evidence shows that no write could commit. If a member's state is unknown, we assume it was healthy.
-    package var isOutage = false
-    /// The leader that could reach a quorum.
+    /// Why no write could succeed, if the evidence shows that none could.
+    package var outage: Outage?
+    /// The leader that was in contact with a quorum.
     package var leader: MemberID?
+    /// The active alarms. Nil while there's no quorum to ask.
+    package var alarms: [TraceAlarm]?
 
     package init() {}
+
+    package var isOutage: Bool { outage != nil }
 
     private var size: Int { members.values.count { $0.presence != .removed } }
 
     package func isIsolated(_ member: MemberID) -> Bool { size > 1 && members[member]?.unreachable.count == size - 1 }
 
-    /// Whether the network keeps a member from reaching a majority.
+    /// Whether cut links keep a member out of every possible quorum. It doesn't have to reach a majority itself, as long
+    /// as it can follow a voter that does.
     package func isInMinority(_ member: MemberID) -> Bool {
-        2 * (members[member]?.unreachable.count ?? 0) >= max(1, size)
+        guard members[member]?.unreachable.isEmpty == false else { return false }
+        let voters = members.filter { $0.value.presence != .removed && !$0.value.isLearner }
+        let reachable = { (one: MemberID) in voters.filter { !$0.value.unreachable.contains(one) }.keys }
+        return !reachable(member).contains { 2 * reachable($0).count > voters.count }
     }
 
     /// A cut link has two ends. If the other end is in a minority, we count it as that member's problem.
@@ -109,17 +127,6 @@ package struct Phase: Hashable, Sendable {
         (state.role, state.term, state.leader, state.isInferred) = (.leader, follower.term, follower.leader, true)
         state.unreachable = members[follower.leader]?.unreachable ?? []
         members[follower.leader] = state
-    }
-
-    /// Whether `leader` could get an entry onto a majority of these voters' disks.
-    fileprivate func hasQuorum(_ leader: MemberID, among voters: [MemberID]) -> Bool {
-        let helpers = voters.compactMap { members[$0] }.count { voter in
-            // A voter that has seen a later term rejects this leader's appends (§5.1).
-            let accepts = members[leader].map { $0.presence == .unknown || voter.term <= $0.term } == true
-            return [.running, .unknown].contains(voter.presence) && voter.disk != .hangingDisk && accepts
-                && !voter.unreachable.contains(leader)
-        }
-        return voters.isEmpty || 2 * helpers > voters.count
     }
 }
 
@@ -141,14 +148,17 @@ extension CausalHistory {
     }
 
     /// Consecutive phases from the first event until `end`.
-    func phases(until end: Int64) -> [Interval<Phase>] {
+    package func phases(until end: Int64) -> [Interval<Phase>] {
         let start = moments.min() ?? end
         var changes = [start] + roles.map { moments[$0.event] } + faults.map(\.since)
         changes += gaps.values.joined().flatMap { [$0.lowerBound, $0.upperBound] }
+        changes += symptoms.flatMap { [$0.start, $0.end] } + Array(silentSince.values)
         let starts = Set(changes).filter { start <= $0 && $0 <= end }.sorted()
-        return zip(starts, starts.dropFirst() + [end]).map { Interval($0, $1, phase(at: $0)) }.joined { $0 }
+        let phases = zip(starts, starts.dropFirst() + [end]).map { Interval($0, $1, phase(at: $0)) }
+        return ImpairmentFinder(phases, symptoms).phases.joined { $0 }
     }
 
+    /// The cluster at one moment. It lacks the impairments, which depend on what came before and after.
     func phase(at moment: Int64) -> Phase {
         let replicas = roles(at: moment)
         let configuration = replicas.values.configuration
@@ -162,20 +172,23 @@ extension CausalHistory {
         }
         phase.inferLeader(among: phase.members.keys.filter { isInferred($0) || !members.contains($0) })
 
-        // Believing you're the leader isn't enough: an isolated leader keeps its role for a while but can't commit anything.
-        // During a joint configuration, it needs a quorum of the old voters and one of the new.
-        let able = phase.members.filter { member, state in
-            (state.presence == .unknown || state.presence == .running && state.leads)
-                && [voters, configuration.outgoing].allSatisfy { phase.hasQuorum(member, among: $0) }
+        let availability = Availability(
+            members: phase.members, voterLists: [voters, configuration.outgoing],
+            symptoms: Set(symptoms.filter { $0.contains(moment) }.map(\.value)))
+        guard let leader = availability.leader else {
+            phase.outage = .noQuorum
+            return phase
         }
-        phase.isOutage = able.isEmpty
-        phase.leader = able.filter(\.value.leads).max { ($0.value.term, $0.key) < ($1.value.term, $1.key) }?.key
+        phase.leader = phase.members[leader]?.leads == true ? leader : nil
+        phase.outage = availability.outage(under: leader)
+        phase.alarms = availability.alarms(under: leader)
         return phase
     }
 
     private func state(of member: MemberID, _ replica: Replica?, at moment: Int64, _ faults: [Fault]) -> MemberState {
         if isRemoved(member, at: moment) || replica?.isRemoved == true { return MemberState(.removed) }
         if gaps[member]?.contains(where: { $0.contains(moment) }) == true { return MemberState(.unknown) }
+        if let since = silentSince[member], since <= moment { return MemberState(.silent) }
         guard let replica else { return MemberState(members.contains(member) ? .notStarted : .unknown) }
         let own = faults.filter { $0.member == member }
         var state = MemberState(own.contains(where: isPause) ? .paused : .running)
@@ -282,7 +295,7 @@ extension CausalHistory {
     /// The crash or stop that ended a process. A few events can still follow a stop, while the connections close.
     func ending(ofLane lane: Int) -> Int? { lanes[lane].events.suffix(50).last(where: isEnding) }
 
-    private func nextStart(afterLane lane: Int) -> Int64 {
+    func nextStart(afterLane lane: Int) -> Int64 {
         lanes.dropFirst(lane + 1).first.flatMap {
             $0.member == lanes[lane].member ? moments[$0.events.lowerBound] : nil
         } ?? .max

@@ -7,15 +7,15 @@
 // An episode is a part of the run that has a diagram of its own:
 //
 //     election      a fault, transfer or membership change, and who led afterwards
-//     replication   a member comes back after missing entries, joins, or has to discard entries
-//     write, read   one request, unless it's part of a load or a lock
+//     replication   a member comes back after missing writes, joins, or has to discard entries
+//     write, read   one request, unless it's a health check or part of a load or a lock
 //
 // Episodes are numbered in the order they began, so a number stays valid while the cluster keeps running.
 //
 // READ NEXT  RunRequests.swift
 
 package import Identifiers
-package import Trace
+import Trace
 
 package struct Episode: Sendable {
     package enum Kind: String, Sendable { case election, replication, write, read }
@@ -78,27 +78,31 @@ package struct RunSummary {
         for index in episodes.indices { episodes[index].number = index + 1 }
     }
 
-    /// Events that change no member's state but explain what follows: alarms, and faults that aren't intervals.
-    package var remarks: [(event: Int, content: Event)] {
-        var alarms: Set<TraceAlarm> = []
-        let events = Chronicle(history, only: EventKinds(AlarmChanged.kind, FaultInjected.kind))
-            .remainingEvents
-        return events.map { (event: $0, content: history.record(at: $0).event) }.filter { remark in
-            switch remark.content {
-            // Every member reports an alarm, and only the first report is news.
-            case .alarmChanged(let change):
-                change.active ? alarms.insert(change.alarm).inserted : alarms.remove(change.alarm) != nil
-            case .faultInjected(let report): [.messagesDisturbed, .messagesNormal, .diskFails].contains(report.fault)
+    /// The injected faults that aren't intervals, such as packet loss.
+    package var remarks: [Int] {
+        Chronicle(history, only: EventKinds(FaultInjected.kind)).remainingEvents.filter { event in
+            switch history.payload(FaultInjected.self, at: event)?.fault {
+            case .messagesDisturbed, .diskFails: true
+            case .messagesNormal: !isReplacedDelay(event)
             default: false
             }
         }
+    }
+
+    /// Whether a delay only ended because another took its place.
+    private func isReplacedDelay(_ end: Int) -> Bool {
+        guard let next = history.payload(FaultInjected.self, at: history.events(after: end, limit: 1).first) else {
+            return false
+        }
+        return next.fault == .messagesDisturbed && next.delay > 0
+            && next.delay == history.payload(FaultInjected.self, at: end)?.delay
     }
 
     private mutating func findCatchUps() -> [Episode] {
         let ofLoad = requests.load.filter { $0.value.isWrite && $0.value.reply == .success }.map(\.end)
         var found: [Episode] = []
         for member in history.members {
-            // Being unavailable only matters if another member's log grew in the meantime.
+            // Being unavailable only matters if it missed a write in the meantime.
             let growth = data.growth.filter { $0.leader != member }.map(\.moment) + ofLoad
             for interval in unavailableIntervals(of: member)
             where growth.contains(where: { interval.start <= $0 && $0 <= interval.end }) {

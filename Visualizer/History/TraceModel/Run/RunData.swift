@@ -56,7 +56,7 @@ package struct RunData {
     package private(set) var leases: [Interval<Lease>] = []
     package private(set) var contenders: [Interval<Contender>] = []
     package private(set) var watches: [Interval<Watch>] = []
-    /// The moments at which an entry was proposed or first applied, or the membership changed. A proposal names its leader.
+    /// The moments at which a write was proposed or first applied, or the membership changed. A proposal names its leader.
     private(set) var growth: [(moment: Int64, leader: MemberID)] = []
 
     private var entries: [Entry] = []
@@ -87,6 +87,7 @@ package struct RunData {
 
         // A member reports an entry's effects first and `entry-applied` last, so we collect them per process.
         var pending = [Entry](repeating: Entry(), count: history.lanes.count)
+        var proposals: [(moment: Int64, leader: MemberID, content: RequestProposed)] = []
         for event in Chronicle(history, only: Self.kinds).remainingEvents {
             let (lane, moment) = (history.lane(of: event), history.moment(of: event))
             switch history.record(at: event).event {
@@ -100,7 +101,10 @@ package struct RunData {
                 pending[lane] = Entry()
             case .requestProposed(let proposal):
                 isRequested[proposal.id] = proposal.request != .none
-                if proposal.index != .zero { growth.append((moment, history.member(at: event))) }
+                let method = history.event(proposal.request, inLane: lane).flatMap(history.request(at:))?.method
+                if proposal.index != .zero, method?.changesData == true {
+                    proposals.append((moment, history.member(at: event), proposal))
+                }
             case .leaseRenewed(let renewed):
                 if let index = leaseIndexes[renewed.lease] { leases[index].value.renewals.append(moment) }
             case .configurationChanged(let change):
@@ -108,6 +112,7 @@ package struct RunData {
             default: addWatchEvent(event, history)
             }
         }
+        growth += proposals.filter { !isDiscarded($0.content) }.map { ($0.moment, $0.leader) }
         watches = watches.filter { !lockKeys.contains($0.value.created.key.slice) }
         leases = leases.filter { !lockLeases.contains($0.value.granted.lease) || $0.value.end == .expired }
     }
@@ -121,7 +126,7 @@ package struct RunData {
         let moment = entry.moment
         entryIndexes[entry.applied.id] = entries.count
         entries.append(entry)
-        growth.append((moment, .none))
+        if entry.applied.method.changesData { growth.append((moment, .none)) }
         if let granted = entry.granted {
             leaseIndexes[granted.lease] = leases.count
             leases.append(open(Lease(granted: granted), at: moment))
@@ -215,4 +220,9 @@ package struct RunData {
         else { return nil }
         return horizons.contains { version.start <= $0 && $0 < moment } ? nil : version.value
     }
+}
+
+extension TraceMethod {
+    /// False for the entries that an idle cluster writes too, after an election, a restart or a health check.
+    fileprivate var changesData: Bool { [.put, .deleteRange, .txn, .compact, .lease, .auth].contains(self) }
 }

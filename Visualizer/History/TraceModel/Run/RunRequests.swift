@@ -6,7 +6,7 @@
 // Nobody wants to see 6,000 bars. Requests from the `load` command, and any burst of more than 30 requests without a pause of
 // half a second, count as load and are only drawn as a rate.
 //
-// READ NEXT  RunData.swift
+// READ NEXT  StaleReads.swift
 
 import Bytes
 import Identifiers
@@ -45,6 +45,8 @@ package struct RunRequest {
     package var range: RangeEvaluated?
     /// Whether the timeline numbers it.
     package var isEpisode = false
+    /// For a stale read, what it should have seen.
+    package var missed: MissedWrite?
 }
 
 package struct RunRequests {
@@ -54,7 +56,10 @@ package struct RunRequests {
     /// The requests that are drawn one by one, oldest first.
     package private(set) var single: [Interval<RunRequest>] = []
     package private(set) var load: [Interval<LoadRequest>]
+    /// The stale reads, including those that are part of a load.
+    package private(set) var stale: [Interval<RunRequest>] = []
     private let history: CausalHistory
+    private let staleReads: StaleReads
     /// For each arrival, the request's last event and its proposal.
     private var ends: [Int: Int] = [:]
     private var proposals: [Int: RequestProposed] = [:]
@@ -62,15 +67,20 @@ package struct RunRequests {
     init(_ history: CausalHistory, _ data: RunData, end: Int64) {
         self.history = history
         load = history.skippedLoad
+        staleReads = StaleReads(history)
         var bursts: [[Interval<RunRequest>]] = []
         var matched: Set<TypedRequest> = []
         let prefix = ByteSlice(utf8: LoadRequest.prefix)
         for (arrival, received) in findArrivals() {
             let request = follow(received, from: arrival, data, until: end)
             if let typed = request.value.typed { matched.insert(typed) }
+            if request.value.missed != nil { stale.append(request) }
             let key = received.key.slice
             if key.view.starts(with: prefix.view) {
                 addToLoad(request)
+            } else if isHealthCheck(request.value, data) {
+                // Monitoring sends these all the time, and only a failure is news.
+                if request.value.outcome != .success { single.append(request) }
             } else if data.isPartOfLock(key, request.value.entry, at: request.start)
                 || received.method == .lease && !request.value.isProposed
             {
@@ -100,6 +110,16 @@ package struct RunRequests {
         }
         single.sort { $0.start < $1.start }
         load.sort { $0.start < $1.start }
+    }
+
+    /// Whether it's the read behind `/health`, or behind `etcdctl endpoint health`, which gets the key "health". That
+    /// could also be somebody's real key.
+    private func isHealthCheck(_ request: RunRequest, _ data: RunData) -> Bool {
+        guard let received = request.received, received.method == .range, received.rangeEnd.isEmpty else {
+            return false
+        }
+        let key = received.key.slice
+        return (key == "health" || key == [0]) && request.typed == nil && data.keys[key] == nil
     }
 
     private mutating func addToLoad(_ request: Interval<RunRequest>) {
@@ -153,6 +173,9 @@ package struct RunRequests {
         } else if let last = ends[arrival] {
             request.range =
                 history.earlier(than: last, within: 1).compactMap { history.payload(RangeEvaluated.self, at: $0) }.first
+        }
+        if let range = request.range, request.outcome == .success {
+            request.missed = staleReads.missedWrite(of: arrival, range)
         }
         let episode = Episode(
             received.method == .range ? .read : .write, of: [history.member(at: arrival)], at: arrival,

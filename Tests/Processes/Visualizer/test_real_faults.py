@@ -1,0 +1,272 @@
+"""test_real_faults.py: the timeline and `explain` report faults that nobody told them about.
+
+The members run without fault injection. We break them with signals, a proxy and a preloaded library, while a client puts to every member
+every 50 ms. That client is the ground truth: an outage is a period in which none of its puts succeeds.
+
+A busy machine adds stalls of its own, to the members and to the client. So only ETCD_BENCH=1 checks the tolerance of 20% or 0.4 s, and
+that no other member is marked. SymptomTests checks both in the simulator. ETCD_PICTURES names a directory to keep the traces in.
+"""
+import itertools
+import math
+import re
+import threading
+import time
+from pathlib import Path
+
+import grpc
+import pytest
+from explanations import HEALTHY, explain
+from piped_prompt import flat
+from timeline_rows import eventually
+
+from harness.api import METHODS, pb
+from harness.faults import injection
+from harness.faults.network import Network
+from harness.faults.preloading import preload
+from harness.members import STEADY, Cluster, retry, wait_for
+from harness.servers import JUDGES_TIMES, work_directory
+from harness.ui.visualizer import pictures_folder, printed
+
+FAULT_SECONDS = 6
+
+#: Blocks every fsync while a file exists, and moves the wall clock.
+MACHINE = """
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+static void wait_for_disk(void) { while (access(STALL, F_OK) == 0) usleep(5000); }
+int fsync(int file) { wait_for_disk(); return syscall(SYS_fsync, file); }
+int fdatasync(int file) { wait_for_disk(); return syscall(SYS_fdatasync, file); }
+int clock_gettime(clockid_t clock, struct timespec *time) {
+    int result = syscall(SYS_clock_gettime, clock, time);
+    if (clock == CLOCK_REALTIME) time->tv_sec += OFFSET;
+    return result;
+}
+"""
+
+
+class Probe:
+    """Puts to every member every 50 ms without waiting for the replies, and remembers when a put succeeded."""
+
+    def __init__(self, members):
+        self.channels = [member.direct_channel() for member in members]
+        self.successes = []
+        self.is_done = threading.Event()
+        self.thread = threading.Thread(target=self.run, daemon=True)
+
+    def __enter__(self):
+        self.thread.start()
+        self.wait_for_successes()
+        return self
+
+    def __exit__(self, *error):
+        self.is_done.set()
+        self.thread.join()
+        for channel in self.channels:
+            channel.close()
+
+    def run(self):
+        request = pb.PutRequest(key=b"probe", value=b"1").SerializeToString()
+        while not self.is_done.wait(0.05):
+            for channel in self.channels:
+                channel.unary_unary(METHODS["Put"].path).future(request, timeout=1).add_done_callback(self.note)
+
+    def note(self, call):
+        if call.code() == grpc.StatusCode.OK:
+            self.successes.append(time.monotonic())
+
+    def wait_for_successes(self):
+        wanted = len(self.successes) + 100
+        wait_for(lambda: len(self.successes) > wanted, "successful puts")
+
+    @property
+    def outage(self):
+        return sum(end - start for start, end in itertools.pairwise(sorted(self.successes)) if end - start > 0.25)
+
+
+class Lab:
+    """A traced cluster. Each fault takes the members to break, and `repair` ends them all."""
+
+    def __init__(self, name, size=3, flags=("--election-timeout=2000",), clock_step=0):
+        self.traces = Path(pictures_folder(), re.sub(r"\W+", "-", name))
+        self.network = Network()
+        self.cluster = Cluster(["ours"] * size, [f"--trace-dir={self.traces}", *flags], self.network)
+        self.stalls = {member: Path(work_directory(), f"stall-{member.name}") for member in self.cluster.members}
+        for number, (member, stall) in enumerate(self.stalls.items()):
+            preload(f'#define STALL "{stall}"\n#define OFFSET {number * clock_step}\n{MACHINE}', member)
+        self.cluster.start()
+
+    def others(self, members):
+        return [member for member in self.cluster.members if member not in members]
+
+    def leader_first(self):
+        leader = self.cluster.leader()
+        return [leader, *self.others([leader])]
+
+    def freeze(self, members):
+        for member in members:
+            member.pause()
+
+    def kill(self, members):
+        for member in members:
+            member.kill()
+
+    def drop_incoming(self, members):
+        self.network.delay(math.inf, self.others(members), members)
+
+    def drop_outgoing(self, members):
+        self.network.delay(math.inf, members, self.others(members))
+
+    def partition(self, members):
+        self.drop_incoming(members)
+        self.drop_outgoing(members)
+
+    def reset_connections(self, members):
+        self.network.close_links(members, self.others(members))
+
+    def stall_disks(self, members):
+        for member in members:
+            self.stalls[member].touch()
+
+    def raise_alarm(self, _):
+        self.cluster.ask("Alarm", pb.AlarmRequest(action="ACTIVATE", memberID=1, alarm="NOSPACE"))
+
+    def repair(self):
+        self.network.heal()
+        for member, stall in self.stalls.items():
+            stall.unlink(missing_ok=True)
+            if member.paused:
+                member.resume()
+            elif not member.is_running:
+                member.spawn()
+        self.cluster.ask("Alarm", pb.AlarmRequest(action="DEACTIVATE", memberID=1, alarm="NOSPACE"))
+
+    def draw(self, *words):
+        return printed(*words, "--from", self.traces, "--width", 400)
+
+    def drawn(self, kind, pattern):
+        """Waits until a diagram matches, and returns it."""
+        def draw():
+            text = self.draw(kind)
+            assert re.search(pattern, flat(text)), text
+            return text
+        return eventually(draw)
+
+
+def outage_in(text):
+    found = re.search(r"Writes were unavailable for ([\d.]+) (m?s)", flat(text))
+    return float(found[1]) / (1000 if found[2] == "ms" else 1) if found else 0
+
+
+STALLS, SILENT, DISK, CRASHES = "stalls", "goes silent|gets no replies", "waits for its disk", "crashes"
+FINDINGS = {STALLS: "paused or stalled", SILENT: "partitioned", DISK: "is slow", CRASHES: "killed or crashed", None: "Space exceeded"}
+HARMLESS = {"kill the leader", "reset the leader's connections", "partition a follower", "stall the leader's disk"}
+
+
+def case(name, fault, victims, note, *, is_in_ci=False, **options):
+    """`victims` are positions in a list that starts with the leader."""
+    return pytest.param(name, fault, victims, note, options, id=name, marks=[] if is_in_ci else [pytest.mark.prerelease])
+
+
+@pytest.mark.parametrize(("name", "fault", "victims", "note", "options"), [
+    case("freeze the leader", Lab.freeze, [0], STALLS, is_in_ci=True),
+    case("freeze two followers", Lab.freeze, [1, 2], STALLS),
+    case("partition the leader", Lab.partition, [0], SILENT),
+    case("drop the leader's incoming traffic", Lab.drop_incoming, [0], SILENT, is_in_ci=True),
+    case("stall two disks", Lab.stall_disks, [1, 2], DISK, is_in_ci=True),
+    case("raise NOSPACE", Lab.raise_alarm, [], None, is_in_ci=True),
+    case("kill the leader", Lab.kill, [0], CRASHES),
+    case("drop the leader's outgoing traffic", Lab.drop_outgoing, [0], SILENT),
+    case("reset the leader's connections", Lab.reset_connections, [0], SILENT),
+    case("partition a follower", Lab.partition, [1], SILENT),
+    case("freeze everyone", Lab.freeze, [0, 1, 2], STALLS),
+    case("stall the leader's disk", Lab.stall_disks, [0], DISK),
+    case("freeze the only member", Lab.freeze, [0], STALLS, size=1),
+    case("freeze the leader with offset clocks", Lab.freeze, [0], STALLS, clock_step=-80),
+    case("partition two of five", Lab.partition, [0, 1], SILENT, size=5),
+    case("freeze three of five", Lab.freeze, [2, 3, 4], STALLS, size=5),
+    case("stall three disks of five", Lab.stall_disks, [0, 1, 2], DISK, size=5),
+    case("restart three of five with offset clocks", Lab.kill, [0, 1, 2], CRASHES, size=5, clock_step=40),
+])
+def test_the_outage_is_what_a_client_measured(name, fault, victims, note, options):
+    lab = Lab(name, **options)
+    with Probe(lab.cluster.members) as probe:
+        members = lab.leader_first()
+        broken = [members[position] for position in victims]
+        fault(lab, broken)
+        time.sleep(FAULT_SECONDS)
+        lab.repair()
+        probe.wait_for_successes()
+
+    # Freezing everyone keeps the traces as they are, so both tools read the same events.
+    time.sleep(0.3)
+    lab.freeze(members)
+    timeline, explanation = lab.draw("timeline"), flat(explain(str(lab.traces)))
+    outage = outage_in(timeline)
+    print(f"\n{name}: the client measured {probe.outage:.2f} s, and the timeline says {outage:.2f} s")
+
+    names = {member.name for member in broken}
+    assert names <= set(re.findall(rf"(\S+) (?:{note})", timeline)), timeline
+    assert FINDINGS[note] in explanation and all(one in explanation for one in names), explanation
+    if "unavailable at the end" not in timeline:
+        assert outage_in(explanation) == outage, timeline + explanation
+        # Losing the leader or the quorum costs about an election timeout, unless the others see its connections close.
+        assert outage > 1 or name in HARMLESS, timeline
+    if JUDGES_TIMES:
+        assert abs(outage - probe.outage) <= max(0.4, 0.2 * probe.outage), timeline
+        assert set(re.findall(rf"(\S+) (?:{STALLS}|{SILENT}|{DISK}|{CRASHES})", timeline)) == names, timeline
+        assert "ALSO FOUND" not in explanation, explanation
+
+
+@pytest.mark.parametrize(("fault", "note", "finding"), [(Lab.kill, "crashes", "was killed or crashed"), (Lab.freeze, "goes silent", "is not responding")])
+def test_a_leader_that_never_returns_has_only_crashed_if_its_connections_closed(fault, note, finding):
+    lab = Lab(f"a leader {note}")
+    leader = lab.cluster.leader()
+    lab.drawn("timeline", f"{leader.name} wins")
+    fault(lab, [leader])
+
+    def check():
+        explanation = explain(str(lab.traces))
+        assert f"{leader.name} {finding}" in flat(explanation), explanation
+    eventually(check)
+    timeline = lab.drawn("timeline", f"{leader.name} {note}")
+    assert ("crashes" in timeline) == (note == "crashes"), timeline
+
+
+@pytest.mark.prerelease
+def test_an_idle_cluster_is_healthy_and_thinned_traces_keep_a_later_outage():
+    lab = Lab("idle", flags=["--election-timeout=2000", "--trace-thin-idle", "--trace-file-bytes=65536"])
+
+    def wait_for_thinning():
+        newest = max(lab.traces.glob("*.ndjson"))
+        wait_for(lambda: any("idle-removed" in file.read_text() for file in sorted(lab.traces.glob("*.ndjson"))[-3:] if file > newest), "thinning", 300)
+    wait_for_thinning()
+    if JUDGES_TIMES:
+        assert "unavailable" not in lab.draw("timeline").partition("\n")[0] and HEALTHY in explain(str(lab.traces))
+    lab.freeze(lab.leader_first()[1:])
+    time.sleep(FAULT_SECONDS)
+    lab.repair()
+    wait_for_thinning()
+    assert outage_in(lab.draw("timeline")) >= FAULT_SECONDS - 0.2
+
+
+def test_a_stale_read_names_the_write_that_it_missed():
+    lab = Lab("stale", flags=STEADY, clock_step=80)
+    follower = lab.leader_first()[1]
+    retry(lambda: follower.ask("Put", pb.PutRequest(key=b"color", value=b"blue")), "a put")
+    lab.partition([follower])
+    lab.cluster.ask("Put", pb.PutRequest(key=b"color", value=b"red"))
+    time.sleep(1)
+    for key in (b"other", b"color"):
+        follower.ask("Range", pb.RangeRequest(key=key, serializable=True), timeout=60)
+    lab.drawn("timeline", r"1 serializable read was stale, which is allowed\..*: blue.*; stale, missed put color red")
+    lab.drawn("read", r"The result was stale\. It missed `put color red`.*That's allowed")
+
+
+def test_delayed_messages_keep_their_identity():
+    lab = Lab("delayed", flags=[*STEADY, "--enable-fault-injection"])
+    leader = lab.cluster.leader()
+    injection.begin(leader, "delay", milliseconds=50)
+    retry(lambda: leader.ask("Range", pb.RangeRequest(key=b"color")), "a read")
+    injection.heal(leader)
+    lab.drawn("read", "^(?!.*incomplete).*The result is up to date")

@@ -1,0 +1,133 @@
+// Symptoms.swift: the trouble that members observed, as intervals.
+//
+// A member records a symptom once it has lasted a while, and again when it ends (SymptomMonitor.swift). Each of those
+// events says how long ago the symptom began, so either one is enough to find its start:
+//
+//     events                      active, 750 ms         over, 2000 ms
+//     interval    |===============^======================^
+//
+// Symptoms also tell us what it means when a trace just ends. If a process dies, its kernel closes its connections at
+// once. If it freezes or its machine disappears, the connections stay open and the peers only notice silence.
+//
+// READ NEXT  Availability.swift
+
+package import Identifiers
+import Trace
+
+struct Symptom: Hashable, Sendable {
+    let observer: MemberID
+    let kind: TraceSymptom
+    var peer = MemberID.none
+
+    var isSilence: Bool { kind == .peerSilent || kind == .leaderSilent }
+}
+
+extension CausalHistory {
+    /// If a symptom returns within this many nanoseconds, we treat it as one. A very slow disk stalls on every fsync.
+    private static let shortestRecovery: Int64 = 20_000_000
+    /// Peers close a connection that has been silent for a little longer than this.
+    private static let connectionTimeout: Int64 = 3_000_000_000
+    /// How far one running member's trace file may trail the others'.
+    private static let traceLag: Int64 = 300_000_000
+
+    /// The members whose traces can't show symptoms, because an earlier version or a bare Raft node wrote them.
+    package var membersWithoutSymptoms: [MemberID] {
+        let old = lanes.filter { payload(MemberStarted.self, at: $0.events.first)?.symptomThreshold == 0 }
+        return Set(old.map(\.member)).sorted()
+    }
+
+    /// In nanoseconds. It's 0 if the process recorded no symptoms.
+    func symptomThreshold(of lane: Lane) -> Int64 {
+        Self.nanoseconds(payload(MemberStarted.self, at: lane.events.first)?.symptomThreshold ?? 0)
+    }
+
+    /// Limited to about 35 years, so a corrupt trace can't cause an overflow.
+    private static func nanoseconds(_ milliseconds: Int) -> Int64 {
+        min(max(0, Int64(milliseconds)), 1 << 40) * 1_000_000
+    }
+
+    // MARK: Pairing the events
+
+    /// All symptoms, oldest first. One that is still active when the traces end lasts until `Int64.max`.
+    func findSymptoms() -> [Interval<Symptom>] {
+        guard hasTimes else { return [] }
+        return (lanes.indices.flatMap(findSymptoms) + longPauses).sorted { $0.start < $1.start }
+    }
+
+    private func findSymptoms(inLane number: Int) -> [Interval<Symptom>] {
+        let lane = lanes[number]
+        let isOld = symptomThreshold(of: lane) == 0
+        var found: [Interval<Symptom>] = []
+        var latest: [Symptom: Int] = [:]
+        func endAll(at moment: Int64) {
+            for index in latest.values { found[index].end = max(found[index].start, min(found[index].end, moment)) }
+        }
+
+        for event in lane.events {
+            // A symptom may have ended among lost events. If it didn't, its next report will cover the gap.
+            if !latest.isEmpty, losses.contains(event) { endAll(at: moments[event - 1]) }
+            guard let report = payload(SymptomObserved.self, at: event) ?? (isOld ? alarm(at: event) : nil) else {
+                continue
+            }
+
+            let symptom = Symptom(observer: lane.member, kind: report.symptom, peer: report.peer)
+            let start = max(moments[lane.events.lowerBound], moments[event] - Self.nanoseconds(report.milliseconds))
+            let end = report.active ? .max : moments[event]
+            if let index = latest[symptom], start - Self.shortestRecovery <= found[index].end {
+                found[index].end = max(found[index].start, end)
+            } else {
+                latest[symptom] = found.count
+                found.append(Interval(start, end, symptom))
+            }
+        }
+        endAll(at: ending(ofLane: number).map(moment) ?? nextStart(afterLane: number))
+        return found
+    }
+
+    /// Even a trace without symptoms shows when an alarm was raised or cleared.
+    private func alarm(at event: Int) -> SymptomObserved? {
+        guard let change = payload(AlarmChanged.self, at: event) else { return nil }
+        let symptom: TraceSymptom = change.alarm == .corrupt ? .corruptAlarm : .nospaceAlarm
+        return SymptomObserved(symptom: symptom, peer: .none, active: change.active, milliseconds: 0)
+    }
+
+    /// A paused member can't report its stall until it resumes, which may be never. So we report it on its behalf.
+    private var longPauses: [Interval<Symptom>] {
+        let newest = span.upperBound
+        return faults.filter(isPause).compactMap { pause in
+            let end = pause.end.map(moment)
+            guard (end ?? newest) - pause.since >= symptomThreshold(of: lanes[lane(of: pause.begin)]) else {
+                return nil
+            }
+            return Interval(pause.since, end ?? .max, Symptom(observer: pause.member, kind: .processStalled))
+        }
+    }
+
+    // MARK: Traces that just end
+
+    /// Whether a peer's connections to a member closed right after its last event, which means the process died.
+    func didConnectionsClose(after last: Int) -> Bool {
+        guard span.upperBound - moments[last] > Self.traceLag else { return false }
+        let reports = symptoms.filter { $0.value.peer == member(at: last) }
+        let threshold = symptomThreshold(of: lanes[lane(of: last)])
+        return reports.contains { loss in
+            let delay = loss.start - moments[last]
+            guard loss.value.kind == .connectionLost, -Self.shortestRecovery < delay, delay < Self.connectionTimeout
+            else {
+                return false
+            }
+            // A member that had already gone silent may have been frozen first and killed later.
+            return delay < threshold || !reports.contains { $0.contains(loss.start - threshold) }
+        }
+    }
+
+    /// Whether the others found a member silent for a long time after its last event.
+    func didStaySilent(after last: Int) -> Bool {
+        // An isolated member records only its campaigns, which are up to two election timeouts apart.
+        let longestRest = max(Self.connectionTimeout, 3 * symptomThreshold(of: lanes[lane(of: last)]))
+        guard span.upperBound - moments[last] > longestRest else { return false }
+        return symptoms.contains {
+            $0.value.isSilence && $0.value.peer == member(at: last) && $0.end > moments[last] + Self.traceLag
+        }
+    }
+}
