@@ -43,8 +43,7 @@ struct SymptomMonitor {
 
     private let trace: Tracer
     private let threshold: Int64
-    /// The threshold during a leader change. Clients are already waiting then, so a short delay extends an outage.
-    private let failoverThreshold: Int64
+    private let heartbeatInterval: Int64
     private var waits: [Wait] = []
     private var now: Int64 = 0
     private var lastTurn: Int64?
@@ -55,7 +54,7 @@ struct SymptomMonitor {
         guard trace.isOn else { return nil }
         self.trace = trace
         threshold = options.symptomMilliseconds
-        failoverThreshold = 2 * options.tickMilliseconds
+        heartbeatInterval = options.tickMilliseconds
     }
 
     /// Ends the sender's silence. Call it before Raft gets the message.
@@ -132,7 +131,12 @@ struct SymptomMonitor {
             // Followers don't talk to each other, so only the leader's silence means anything.
             endWaits { $0.peer != .none && $0.peer != raft.leader }
             if !waits.contains(where: { $0.symptom == .leaderSilent }) {
-                waits.append(Wait(symptom: .leaderSilent, peer: raft.leader, since: now, threshold: threshold))
+                // The leader isn't silent until its next heartbeat is due.
+                let due = now + heartbeatInterval
+                waits.append(
+                    Wait(
+                        symptom: .leaderSilent, peer: raft.leader, since: due, threshold: threshold - heartbeatInterval)
+                )
             }
         }
     }
@@ -142,6 +146,9 @@ struct SymptomMonitor {
         let status = consensus.status
         let durable = consensus.durableTicket
         let applied = consensus.raft.log.applied
+
+        // During a leader change, clients are already waiting, so even a short delay extends an outage.
+        let failoverThreshold = 2 * heartbeatInterval
         track(.transferStalled, while: consensus.isTransferringLeadership, threshold: failoverThreshold)
         track(.diskStalled, while: durable < awaitedTicket, at: durable.rawValue, threshold: threshold)
         track(

@@ -100,6 +100,11 @@ package final class Faults: Sendable {
     /// Returns nil if no such fault is active.
     package func end(_ number: Int) -> Fault? { table.withLock { $0.active.removeValue(forKey: number) } }
 
+    /// Gives an active fault's number to a new one. Returns the old fault, or nil if it has already ended.
+    package func replace(_ number: Int, with fault: Fault) -> Fault? {
+        table.withLock { $0.active.updateValue(fault, forKey: number) }
+    }
+
     // MARK: Checks
 
     /// Whether a `pause` fault is active.

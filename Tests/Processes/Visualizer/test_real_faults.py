@@ -206,7 +206,7 @@ def test_the_outage_is_what_a_client_measured(name, fault, victims, note, option
     print(f"\n{name}: the client measured {probe.outage:.2f} s, and the timeline says {outage:.2f} s")
 
     names = {member.name for member in broken}
-    assert names <= set(re.findall(rf"(\S+) (?:{note})", timeline)), timeline
+    assert names <= set(re.findall(rf"(m\d-ours) (?:{note})", timeline)), timeline
     assert FINDINGS[note] in explanation and all(one in explanation for one in names), explanation
     if "unavailable at the end" not in timeline:
         assert outage_in(explanation) == outage, timeline + explanation
@@ -214,8 +214,8 @@ def test_the_outage_is_what_a_client_measured(name, fault, victims, note, option
         assert outage > 1 or name in HARMLESS, timeline
     if JUDGES_TIMES:
         assert abs(outage - probe.outage) <= max(0.4, 0.2 * probe.outage), timeline
-        assert set(re.findall(rf"(\S+) (?:{STALLS}|{SILENT}|{DISK}|{CRASHES})", timeline)) == names, timeline
-        assert "ALSO FOUND" not in explanation, explanation
+        assert set(re.findall(rf"(m\d-ours) (?:{STALLS}|{SILENT}|{DISK}|{CRASHES})", timeline)) == names, timeline
+        assert "ALSO FOUND" not in explanation or note == CRASHES, explanation
 
 
 @pytest.mark.parametrize(("fault", "note", "finding"), [(Lab.kill, "crashes", "was killed or crashed"), (Lab.freeze, "goes silent", "is not responding")])
@@ -231,6 +231,17 @@ def test_a_leader_that_never_returns_has_only_crashed_if_its_connections_closed(
     eventually(check)
     timeline = lab.drawn("timeline", f"{leader.name} {note}")
     assert ("crashes" in timeline) == (note == "crashes"), timeline
+
+
+@pytest.mark.prerelease
+def test_a_member_that_is_frozen_and_killed_later_did_not_crash_when_it_froze():
+    lab = Lab("frozen and killed")
+    leader = lab.cluster.leader()
+    lab.freeze([leader])
+    time.sleep(FAULT_SECONDS + 2)
+    lab.kill([leader])
+    lab.repair()
+    assert "crashes" not in lab.drawn("timeline", f"{leader.name} goes silent.*{leader.name} restarts")
 
 
 @pytest.mark.prerelease

@@ -59,7 +59,7 @@ extension Evidence {
                 ? "Times are in UTC if the logs have a time zone, starting on \(Timestamp(seconds: start).day)."
                 : "The sources have no timestamps.",
             "Logs don't show requests, leases or keys, and can't tell a crash from a pause or a partition. "
-                + "Outages are lower bounds: members log nothing until an election timeout has passed, and each has its own clock. "
+                + "Outages are lower bounds: they can begin an election timeout or more before a member logs anything. "
                 + "For the full picture, run this project's server with --trace-dir.",
         ]
         return timeline
@@ -77,10 +77,13 @@ extension Evidence {
         for change in changes.sorted(by: { $0.time < $1.time }) where change.time <= end {
             current.members[change.member] = change.state
             var phase = current
-            // Each log has its own machine's clock, so we don't use one to overrule another. Requiring that no member
-            // knows a leader keeps the outage a lower bound, however far apart the clocks are.
+            // Each log has its own machine's clock, so we don't use one to overrule another. We only count the time in
+            // which a majority, or everyone we can see, says itself that it has no leader.
             let running = phase.members.values.filter(\.isUp)
-            if !running.isEmpty, running.allSatisfy({ $0.leader == .none }) { phase.outage = .noQuorum }
+            let leaderless = running.count { $0.leader == .none }
+            if leaderless > 0, leaderless == running.count || 2 * leaderless > phase.members.count {
+                phase.outage = .noQuorum
+            }
             phase.inferLeader(among: Array(silent))
             if change.time <= start { phases.removeAll() } else { phases[phases.count - 1].end = moment(change.time) }
             phases.append(Interval(moment(max(start, change.time)), moment(end), phase))

@@ -17,11 +17,12 @@ extension Diagnosis {
         // A busy machine stalls briefly now and then, so the longest fault goes first.
         for (member, facts) in groups.sorted(by: { $0.facts.totalSeconds > $1.facts.totalSeconds }) {
             let start = facts[0].start
-            let (election, clue) = succession(of: member, during: [facts[0]], since: start)
+            let clue = succession(of: member, during: [facts[0]], since: start).clue
+            let election = clue.map { " The members elected \(peer(of: $0)) at \($0.clock)." }.joined()
             switch facts[0].kind {
             case .crashed where evidence[.injected].of(member).isEmpty && failures.of(member).isEmpty:
                 reportKill(of: member, clues: [facts, clue], reads: [], isProven: false, then: election)
-            case .vanished: reportAbsence(of: member, facts)
+            case .vanished where facts[facts.count - 1]["is-open"] != nil: reportAbsence(of: member, facts.suffix(1))
             case .stalled: reportStall(of: member, facts, then: election)
             case .diskWait: reportDiskWait(of: member, facts)
             case .silent: reportSilence(of: member, facts, then: election)
@@ -74,11 +75,13 @@ extension Diagnosis {
         let outages = evidence[.outage]
         guard let last = outages.last else { return nil }
         let bound =
-            areTracesComplete ? "" : " That's a lower bound, because the traces are incomplete or lack symptoms."
+            areTracesComplete
+            ? "" : " The duration is a lower bound, because the traces are incomplete or lack symptoms."
         let ending =
             last["is-open"] == nil
             ? "They were available again at \(last.clock)." : "They still are when the traces end."
-        return "Writes were unavailable \(outages.extent).\(bound) \(ending)"
+        return
+            "Writes were unavailable \(outages.extent)\(findings.count > 1 ? ", from all causes" : ""). \(ending)\(bound)"
     }
 
     var areTracesComplete: Bool { evidence.areTracesComplete == true }

@@ -76,7 +76,8 @@ extension Evidence {
         if let member = [joinPath(path, "member"), path].first(where: isMember) {
             return stores.append(try StoredData(database: joinPath(member, "snap/db"), member: member, file: file))
         }
-        for name in try Self.disk.list(path).sorted() where !name.hasPrefix(".") && !name.hasSuffix(".md") {
+        for name in try Self.disk.list(path).sorted()
+        where !name.hasPrefix(".") && ![".md", ".epoch"].contains(where: name.hasSuffix) {
             read(joinPath(path, name), shownAs: joinPath(file, name), depth: depth + 1)
         }
     }

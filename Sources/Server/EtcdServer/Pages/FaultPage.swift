@@ -56,13 +56,13 @@ final class FaultPage: HTTPService {
         let number = exchange.path.lossyText.dropFirst(Self.path.count + 1)
         switch exchange.method.lossyText {
         case "GET" where number.isEmpty: respond(exchange, faults.active)
-        case "POST" where number.isEmpty: receiveFault(from: exchange, replacing: [])
+        case "POST" where number.isEmpty: receiveFault(from: exchange, replacing: nil)
         case "DELETE" where number.isEmpty: respond(exchange, endAll())
         case "DELETE" where !number.isEmpty, "PUT" where !number.isEmpty:
             guard let number = Int(number), let fault = faults.active[number] else {
                 return reject(exchange, 404, "there is no active fault \(number): GET \(Self.path) lists them")
             }
-            if exchange.method.equals("PUT") { return receiveFault(from: exchange, replacing: [number]) }
+            if exchange.method.equals("PUT") { return receiveFault(from: exchange, replacing: number) }
             end([number])
             respond(exchange, [number: fault])
         default:
@@ -71,7 +71,7 @@ final class FaultPage: HTTPService {
         }
     }
 
-    private func receiveFault(from exchange: HTTPExchange, replacing old: [Int]) {
+    private func receiveFault(from exchange: HTTPExchange, replacing old: Int?) {
         exchange.receiver = WholeBody(upTo: 64 * 1024) { [unowned self] body in
             do throws(Mistake) {
                 let fault = try read(body)
@@ -197,20 +197,21 @@ final class FaultPage: HTTPService {
     var isPaused: Bool { faults.isPaused }
 
     /// Returns the number of the fault.
-    private func begin(_ fault: Fault, replacing old: [Int]) -> Int {
-        let number = faults.begin(fault)
-        let reported = end(old)
+    private func begin(_ fault: Fault, replacing old: Int?) -> Int {
+        let number = old ?? faults.begin(fault)
+        let replaced = old.flatMap { faults.replace($0, with: fault) }
+        let reported = replaced.map { report(ended: [$0]) } ?? []
         server.log.warn("a client has injected a fault") { $0.text("effect", effect(of: fault)) }
         let event = event(fault, hasBegun: true)
         if !reported.contains(event) { server.member.trace.emit(event) }
         return number
     }
 
-    /// Ends faults together, and returns the events it emitted. If two cuts ended one after the other, the trace would
-    /// report the remaining one as if it were new.
-    @discardableResult
-    private func end(_ numbers: [Int]) -> Set<FaultInjected> {
-        let ended = numbers.compactMap { faults.end($0) }
+    /// Ends faults together. If two cuts ended one after the other, the trace would report the remaining one as new.
+    private func end(_ numbers: [Int]) { _ = report(ended: numbers.compactMap { faults.end($0) }) }
+
+    /// Returns the events that it emitted.
+    private func report(ended: [Fault]) -> Set<FaultInjected> {
         var reported: Set<FaultInjected> = []
         for fault in ended {
             server.log.info("an injected fault has ended") { $0.text("effect", effect(of: fault)) }

@@ -122,8 +122,7 @@ struct SymptomTests {
     // MARK: Random runs
 
     @Test(
-        "without the injected faults, a random run has the outages that its client saw", .needsOptimizer,
-        arguments: 1...40)
+        "without the injected faults, a random run has the outages that its client saw", arguments: 1...(isOptimized ? 40 : 1))
     func randomOutages(seed: Int) throws {
         let records = Self.randomRun(seed: UInt64(seed), putsEvery: 50)
         let replies = records.filter { RequestCompleted.payload(of: $0.event)?.code == 0 }.compactMap { $0.time?.wall }
@@ -141,7 +140,7 @@ struct SymptomTests {
             request.level = .plain
             let kind = number == 0 ? .timeline : try request.choose(episode: number, as: .timeline)
             let text = try kind.draw(request, width: 400).text.plain
-            #expect(!text.contains(/violat|incomplete|is missing|traces do not show|stale/), "\(text)")
+            #expect(!text.contains(/violat|incomplete|is missing|do not show that|stale/), "\(text)")
         }
     }
 

@@ -71,11 +71,14 @@ extension Timeline {
                     time + (row[0].ink == .failure ? 50_000_000 : 300_000_000),
                     (rows.dropFirst(index + 1).first?[0].time ?? time) - 1))
             let phase = phases.last { $0.start <= settled }?.value ?? previous
+            // An outage can begin just before the fault that caused it, with a message that was still in flight.
+            let isOutage =
+                phase.isOutage && (row[0].ink == .failure || phases.last { $0.start <= time }?.value.isOutage == true)
             let space = max(
                 16, page.width - clockWidth - 2 - pitch * members.count - numberWidth - brackets[index].count)
             for (line, piece) in TextPage.wrapped(Self.words(row, space: space), width: space).enumerated() {
                 let cells =
-                    [TextSpan(phase.isOutage ? " !" : "  ", .failure)]
+                    [TextSpan(isOutage ? " !" : "  ", .failure)]
                     + members.map { cell($0, phase, after: previous, pitch) }
                 let bracket =
                     line == 0 ? brackets[index] : String(brackets[index].map { "┌├│".contains($0) ? "│" : " " })

@@ -51,7 +51,14 @@ extension CausalHistory {
     /// All symptoms, oldest first. One that is still active when the traces end lasts until `Int64.max`.
     func findSymptoms() -> [Interval<Symptom>] {
         guard hasTimes else { return [] }
-        return (lanes.indices.flatMap(findSymptoms) + longPauses).sorted { $0.start < $1.start }
+
+        // An idle member only knows to within a tick when it stalled. For an injected pause, we have the exact time.
+        let pauses = longPauses
+        let observed = lanes.indices.flatMap(findSymptoms).map { symptom in
+            let pause = pauses.first { $0.value == symptom.value && symptom.contains($0.start) }
+            return Interval(pause?.start ?? symptom.start, symptom.end, symptom.value)
+        }
+        return (observed + pauses).sorted { $0.start < $1.start }
     }
 
     private func findSymptoms(inLane number: Int) -> [Interval<Symptom>] {
@@ -105,29 +112,31 @@ extension CausalHistory {
 
     // MARK: Traces that just end
 
-    /// Whether a peer's connections to a member closed right after its last event, which means the process died.
-    func didConnectionsClose(after last: Int) -> Bool {
-        guard span.upperBound - moments[last] > Self.traceLag else { return false }
+    /// If a member's connections closed soon after its last event, its process died. Returns how many nanoseconds after
+    /// that event to put the crash, or nil if no peer saw them close.
+    func timeUntilCrash(after last: Int) -> Int64? {
         let reports = symptoms.filter { $0.value.peer == member(at: last) }
+        let window = (moments[last] - Self.shortestRecovery)..<(moments[last] + Self.connectionTimeout)
+        guard let loss = reports.first(where: { $0.value.kind == .connectionLost && window.contains($0.start) }),
+            span.upperBound - loss.start > Self.traceLag
+        else { return nil }
+
+        // The crash is normally right after the last event. But a member that had already gone silent may have been
+        // frozen first and killed later.
         let threshold = symptomThreshold(of: lanes[lane(of: last)])
-        return reports.contains { loss in
-            let delay = loss.start - moments[last]
-            guard loss.value.kind == .connectionLost, -Self.shortestRecovery < delay, delay < Self.connectionTimeout
-            else {
-                return false
-            }
-            // A member that had already gone silent may have been frozen first and killed later.
-            return delay < threshold || !reports.contains { $0.contains(loss.start - threshold) }
-        }
+        let wasSilent = reports.contains { $0.contains(loss.start - threshold) }
+        return wasSilent ? max(0, loss.start - moments[last]) : 0
     }
 
     /// Whether the others found a member silent for a long time after its last event.
     func didStaySilent(after last: Int) -> Bool {
         // An isolated member records only its campaigns, which are up to two election timeouts apart.
         let longestRest = max(Self.connectionTimeout, 3 * symptomThreshold(of: lanes[lane(of: last)]))
-        guard span.upperBound - moments[last] > longestRest else { return false }
+        let end = min(span.upperBound, nextStart(afterLane: lane(of: last)))
+        guard end - moments[last] > longestRest else { return false }
         return symptoms.contains {
-            $0.value.isSilence && $0.value.peer == member(at: last) && $0.end > moments[last] + Self.traceLag
+            $0.value.isSilence && $0.value.peer == member(at: last) && $0.start < end
+                && $0.end > moments[last] + Self.traceLag
         }
     }
 }

@@ -102,9 +102,9 @@ package struct CausalHistory: Sendable {
     var moments: [Int64] = []
     /// How each lane's clock relates to those moments. Empty without times.
     var clocks: [LaneClock] = []
-    /// What the members observed, oldest first, and since when some of them have been silent for good (Symptoms.swift).
+    /// What the members observed, oldest first, and when a silent member recorded nothing (Symptoms.swift).
     var symptoms: [Interval<Symptom>] = []
-    var silentSince: [MemberID: Int64] = [:]
+    var disappearances: [Interval<MemberID>] = []
     /// What paused processes did that never continued.
     var suspended: [Range<Int>] = []
     /// What experiments did to the members, oldest first (InjectedFaults.swift).

@@ -62,6 +62,9 @@ package struct HistoryLoader: ~Copyable {
     private var transmissions: [(event: Int32, name: MessageName, sent: EventSequence)] = []
     private var tickets: [(event: Int32, ticket: UInt64)] = []
 
+    /// The processes that went silent and were later restarted. They must have died, but we don't know when.
+    private var undatedCrashes: Set<TraceOrigin> = []
+
     package init() {}
 
     package var count: Int { kinds.count }
@@ -163,6 +166,12 @@ package struct HistoryLoader: ~Copyable {
             record.sequence = EventSequence(rawValue: record.sequence.rawValue &+ 1)
             (record.causes, record.message) = ([], nil)
             record.event = .faultInjected(FaultInjected(fault: .crash))
+            if let delay = history.timeUntilCrash(after: last) {
+                record.time?.wall += delay
+                record.time?.monotonic &+= UInt64(delay)
+            } else if observed == nil, history.didStaySilent(after: last) {
+                undatedCrashes.insert(TraceOrigin(member: record.member, epoch: record.epoch))
+            }
             add(record)
         }
         return !ends.isEmpty
@@ -195,16 +204,24 @@ package struct HistoryLoader: ~Copyable {
 
         // Without symptoms, we can't tell a dead process from a frozen one.
         if history.symptomThreshold(of: lane) == 0 { return Self.isQuietForTooLong(after: last, in: history) }
-        return history.didConnectionsClose(after: last)
+        return history.timeUntilCrash(after: last) != nil
     }
 
     /// A member whose trace ends early without a crash is silent if its peers say so, and otherwise unknown.
     private func markOpenEnds(in history: inout CausalHistory) {
         guard !isComplete, history.hasTimes else { return }
+        for lane in history.lanes where undatedCrashes.contains(TraceOrigin(member: lane.member, epoch: lane.epoch)) {
+            let start = history.moments[lane.events.upperBound - 1]
+            let restart = history.roles.first {
+                $0.event >= lane.events.upperBound && history.member(at: $0.event) == lane.member
+            }
+            history.disappearances.append(
+                Interval(start, restart.map { history.moments[$0.event] } ?? .max, lane.member))
+        }
         for last in openEnds(in: history) where history.ownFaults(after: last).allSatisfy(\.target.isDisk) {
             let lane = history.lanes[history.lane(of: last)]
             if history.didStaySilent(after: last) {
-                history.silentSince[lane.member] = history.moments[last]
+                history.disappearances.append(Interval(history.moments[last], .max, lane.member))
             } else if !isRunning(lane, in: history), Self.isQuietForTooLong(after: last, in: history) {
                 history.gaps[lane.member, default: []].append(history.moments[last] ..< .max)
             }

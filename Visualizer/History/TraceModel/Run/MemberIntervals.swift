@@ -152,7 +152,7 @@ extension CausalHistory {
         let start = moments.min() ?? end
         var changes = [start] + roles.map { moments[$0.event] } + faults.map(\.since)
         changes += gaps.values.joined().flatMap { [$0.lowerBound, $0.upperBound] }
-        changes += symptoms.flatMap { [$0.start, $0.end] } + Array(silentSince.values)
+        changes += symptoms.flatMap { [$0.start, $0.end] } + disappearances.map(\.start)
         let starts = Set(changes).filter { start <= $0 && $0 <= end }.sorted()
         let phases = zip(starts, starts.dropFirst() + [end]).map { Interval($0, $1, phase(at: $0)) }
         return ImpairmentFinder(phases, symptoms).phases.joined { $0 }
@@ -188,7 +188,7 @@ extension CausalHistory {
     private func state(of member: MemberID, _ replica: Replica?, at moment: Int64, _ faults: [Fault]) -> MemberState {
         if isRemoved(member, at: moment) || replica?.isRemoved == true { return MemberState(.removed) }
         if gaps[member]?.contains(where: { $0.contains(moment) }) == true { return MemberState(.unknown) }
-        if let since = silentSince[member], since <= moment { return MemberState(.silent) }
+        if disappearances.contains(where: { $0.value == member && $0.contains(moment) }) { return MemberState(.silent) }
         guard let replica else { return MemberState(members.contains(member) ? .notStarted : .unknown) }
         let own = faults.filter { $0.member == member }
         var state = MemberState(own.contains(where: isPause) ? .paused : .running)
