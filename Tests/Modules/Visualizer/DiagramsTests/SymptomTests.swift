@@ -122,7 +122,8 @@ struct SymptomTests {
     // MARK: Random runs
 
     @Test(
-        "without the injected faults, a random run has the outages that its client saw", arguments: 1...(isOptimized ? 40 : 1))
+        "without the injected faults, a random run has the outages that its client saw", .needsOptimizer,
+        arguments: 1...40)
     func randomOutages(seed: Int) throws {
         let records = Self.randomRun(seed: UInt64(seed), putsEvery: 50)
         let replies = records.filter { RequestCompleted.payload(of: $0.event)?.code == 0 }.compactMap { $0.time?.wall }

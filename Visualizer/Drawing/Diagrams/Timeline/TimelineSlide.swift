@@ -273,8 +273,9 @@ struct TimelineSlide {
             let seconds = max(1e-3, Double(axis.time(at: x + 4) - axis.time(at: x)) / 1e9)
             return (x: x, succeeded: counts.succeeded / seconds, all: (counts.succeeded + counts.failed) / seconds)
         }
-        // After an outage, all waiting requests finish at once. Scaling to the median keeps that spike from flattening the rest.
-        let typical = columns.map(\.all).sorted()[columns.count / 2]
+        // After an outage, all waiting requests finish at once. Ignoring the extremes keeps that spike from flattening the rest.
+        let usual = columns.map(\.all).sorted().dropFirst(columns.count / 10).dropLast(columns.count / 10)
+        let typical = usual.reduce(0, +) / Double(usual.count)
         let height = size * 2.4
         write("load\n\(Int(typical.rounded()))/s", 4, y + height / 2)
         y += height
