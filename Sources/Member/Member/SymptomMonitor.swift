@@ -43,6 +43,8 @@ struct SymptomMonitor {
 
     private let trace: Tracer
     private let threshold: Int64
+    /// A lower threshold for the member's own process and disk, so a cause is on record whenever its effects are.
+    private var localThreshold: Int64 { threshold * 2 / 3 }
     private let heartbeatInterval: Int64
     private var waits: [Wait] = []
     private var now: Int64 = 0
@@ -92,9 +94,9 @@ struct SymptomMonitor {
         let gap = now - (lastTurn ?? now)
         lastTurn = now
 
-        // To a frozen member, every peer looks silent and its disk looks slow. We use a lower threshold here and restart
-        // the other waits, so it doesn't blame them for its own stall.
-        guard gap >= threshold * 2 / 3 else { return }
+        // To a frozen member, every peer looks silent and its disk looks slow. We restart those waits, so it
+        // doesn't blame them for its own stall.
+        guard gap >= localThreshold else { return }
         trace.emit(
             SymptomObserved(symptom: .processStalled, peer: .none, active: false, milliseconds: Int(clamping: gap)))
         for index in waits.indices where waits[index].reportedAt == nil { waits[index].since = now }
@@ -150,7 +152,7 @@ struct SymptomMonitor {
         // During a leader change, clients are already waiting, so even a short delay extends an outage.
         let failoverThreshold = 2 * heartbeatInterval
         track(.transferStalled, while: consensus.isTransferringLeadership, threshold: failoverThreshold)
-        track(.diskStalled, while: durable < awaitedTicket, at: durable.rawValue, threshold: threshold)
+        track(.diskStalled, while: durable < awaitedTicket, at: durable.rawValue, threshold: localThreshold)
         track(
             .commitsStalled, while: status.isLeader && status.committed < status.last, at: status.committed.rawValue,
             threshold: status.isTermCommitted ? threshold : failoverThreshold)

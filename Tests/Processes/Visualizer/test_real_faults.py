@@ -245,6 +245,17 @@ def test_a_member_that_is_frozen_and_killed_later_did_not_crash_when_it_froze():
 
 
 @pytest.mark.prerelease
+def test_a_connection_that_times_out_is_no_sign_of_a_crash():
+    lab = Lab("partitioned and frozen", flags=[])
+    follower = lab.leader_first()[1]
+    lab.partition([follower])
+    time.sleep(4.2)
+    lab.freeze([follower])
+    time.sleep(FAULT_SECONDS)
+    assert "crashes" not in lab.drawn("timeline", f"{follower.name} goes silent")
+
+
+@pytest.mark.prerelease
 def test_an_idle_cluster_is_healthy_and_thinned_traces_keep_a_later_outage():
     lab = Lab("idle", flags=["--election-timeout=2000", "--trace-thin-idle", "--trace-file-bytes=65536"])
 

@@ -62,7 +62,8 @@ package final class Diagnosis {
     package var outcome: Outcome {
         if findings.contains(where: \.isCause) { return .cause }
         let isQuiet =
-            findings.isEmpty && roster.isHealthy && !unexplainedComplaints.contains { $0.isSevere && $0.entry == nil }
+            findings.isEmpty && roster.isHealthy && evidence.areTracesComplete != false
+            && !unexplainedComplaints.contains { $0.isSevere && $0.entry == nil }
         return isQuiet ? .healthy : .cannotTell
     }
 

@@ -120,7 +120,7 @@ extension Diagnosis {
         // If a leader is cut off for this long, the others replace it. If they didn't, the trouble may be theirs.
         let wasLeader = elections.last { $0.fact.time < interval.start }?.new == interval.member
         let isReplaced = elections.contains { interval.start <= $0.fact.time && $0.fact.time < interval.end - 0.5 }
-        if wasLeader, !isReplaced, interval.hasLasted, roster.unseen.isEmpty { return false }
+        if wasLeader, !isReplaced, roster.unseen.isEmpty { return false }
         return [interval.start + 1, interval.start + interval.seconds / 2].contains { time in
             leadership.allSatisfy {
                 $0.key == interval.member || [.leaderSeen, nil].contains($0.value.last(before: time)?.kind)
@@ -195,7 +195,9 @@ extension Diagnosis {
             if let next, next.time > time + 1, next.kind != .steppedDown, old != election.new {
                 // Its last heartbeat was sent at least one election timeout before.
                 reportPause(of: old, seconds: next.time - time + 1, until: next)
-            } else if let resigned = evidence[.steppedDown].between(time - 3, time + 3).of(old).first {
+            } else if let resigned = evidence[.steppedDown].between(time - 3, time + 3).of(old).first,
+                old != election.new
+            {
                 reportIsolation(of: old, [[resigned]])
             } else {
                 unclear.append(election)

@@ -36,6 +36,13 @@ extension Evidence {
         }
     }
 
+    /// Whether every member logged some election at the same time as its first witness did.
+    private var doClocksAgree: Bool {
+        let elections = self[.leaderSeen].grouped { $0["term"] }.map(\.facts).filter { $0.members.count > 1 }
+        let punctual = elections.flatMap { $0.between($0[0].time, $0[0].time + 0.5) }
+        return punctual.members == self[.leaderSeen].members
+    }
+
     /// Covers all logs, unless `window` limits it to these seconds since 1970.
     package func timeline(_ filter: Filter, window: ClosedRange<Double>? = nil) throws(DiagramError) -> Timeline {
         let ids = Dictionary(
@@ -67,6 +74,7 @@ extension Evidence {
 
     private func phases(_ ids: [String: MemberID], from start: Double, to end: Double) -> [Interval<Phase>] {
         let lostContacts = lostContacts
+        let doClocksAgree = doClocksAgree
         let changes = timedRuns.flatMap { run in
             states(of: run, ids, lostContacts).map { (time: $0, member: ids[run.member] ?? .none, state: $1) }
         }
@@ -77,13 +85,7 @@ extension Evidence {
         for change in changes.sorted(by: { $0.time < $1.time }) where change.time <= end {
             current.members[change.member] = change.state
             var phase = current
-            // Each log has its own machine's clock, so we don't use one to overrule another. We only count the time in
-            // which a majority, or everyone we can see, says itself that it has no leader.
-            let running = phase.members.values.filter(\.isUp)
-            let leaderless = running.count { $0.leader == .none }
-            if leaderless > 0, leaderless == running.count || 2 * leaderless > phase.members.count {
-                phase.outage = .noQuorum
-            }
+            if phase.lacksLeader(comparingLogs: doClocksAgree) { phase.outage = .noQuorum }
             phase.inferLeader(among: Array(silent))
             if change.time <= start { phases.removeAll() } else { phases[phases.count - 1].end = moment(change.time) }
             phases.append(Interval(moment(max(start, change.time)), moment(end), phase))
@@ -119,6 +121,21 @@ extension Evidence {
         let doubt = doubts.map(\.time).min() ?? restart.map { _ in run.end }
         state.isInferred = state.isUp
         return states + [(run.end, state)] + (doubt.map { [($0, MemberState(.unknown))] } ?? [])
+    }
+}
+
+extension Phase {
+    /// Whether a majority, or everyone we can see, is without a leader.
+    fileprivate func lacksLeader(comparingLogs: Bool) -> Bool {
+        let running = members.values.filter(\.isUp)
+        let leaderless = running.count { state in
+            guard let leader = members[state.leader] else { return true }
+
+            // A follower can still believe in a leader that has stopped or stepped down. But we can only use one log to
+            // overrule another if their clocks agree, or the offset would count as an outage.
+            return comparingLogs && !leader.leads && leader.presence != .unknown
+        }
+        return leaderless > 0 && (leaderless == running.count || 2 * leaderless > members.count)
     }
 }
 

@@ -63,10 +63,13 @@ extension Diagnosis {
         // A planned restart or leadership transfer interrupts writes too, but not for long.
         let outages = evidence[.outage].filter { !isPlanned($0.start) || $0.seconds >= Self.electionTimeout }
         guard findings.isEmpty, !outages.isEmpty else { return }
+        let stops = outages.flatMap { evidence[.stopping].between($0.start - Self.electionTimeout, $0.time) }
+        let context =
+            stops.isEmpty ? "but no fault that explains it" : "around the time \(stops.members.listed) shut down"
         report(
             Finding(
-                "Writes were unavailable", story: "The traces show an outage, but no fault that explains it.",
-                clues: [outages, evidence[.applyWait]], .symptom("An outage is a symptom."),
+                "Writes were unavailable", story: "The traces show an outage, \(context).",
+                clues: [outages, stops, evidence[.applyWait]], .symptom("An outage is a symptom."),
                 steps: ["See what the members were doing:", "$ visualizer timeline --from TRACES"]))
     }
 
@@ -74,14 +77,14 @@ extension Diagnosis {
     var outageSummary: String? {
         let outages = evidence[.outage]
         guard let last = outages.last else { return nil }
-        let bound =
-            areTracesComplete
-            ? "" : " The duration is a lower bound, because the traces are incomplete or lack symptoms."
-        let ending =
-            last["is-open"] == nil
-            ? "They were available again at \(last.clock)." : "They still are when the traces end."
-        return
-            "Writes were unavailable \(outages.extent)\(findings.count > 1 ? ", from all causes" : ""). \(ending)\(bound)"
+        var summary = "Writes were unavailable \(outages.extent)\(findings.count > 1 ? ", from all causes" : "")."
+        if last["is-open"] != nil {
+            summary += " They still are when the traces end."
+        } else if areTracesComplete {
+            summary += " They were available again at \(last.clock)."
+        }
+        return summary
+            + (areTracesComplete ? "" : " That's a lower bound, because traces are missing or lack symptoms.")
     }
 
     var areTracesComplete: Bool { evidence.areTracesComplete == true }

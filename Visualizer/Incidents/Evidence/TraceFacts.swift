@@ -111,7 +111,9 @@ extension Trouble {
     init?(_ state: MemberState) {
         switch (state.presence, state.impairment) {
         case (.crashed, _): self.init(kind: .crashed, text: "was down after a crash")
-        case (.silent, _): self.init(kind: .vanished, text: "was silent and recorded nothing")
+        case (.silent, _),
+            (_, .silent) where state.isInferred:
+            self.init(kind: .vanished, text: "was silent and recorded nothing")
         case (_, .stalled): self.init(kind: .stalled, text: "didn't run")
         case (_, .waitingForDisk): self.init(kind: .diskWait, text: "waited for WAL fsyncs")
         case (_, .notApplying): self.init(kind: .applyWait, text: "applied none of its committed entries")

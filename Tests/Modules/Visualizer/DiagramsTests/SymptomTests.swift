@@ -78,6 +78,16 @@ struct SymptomTests {
         #expect(phases.outages.first { $0.length > 800_000_000 }?.value == fault.outage, "\(fault.commands)")
     }
 
+    @Test(
+        "followers that are still frozen when the traces end are silent, and the leader isn't blamed",
+        arguments: [15, 40])
+    func stillFrozen(ticks: Int) throws {
+        let records = try Played.commands("pause n2; pause n3; tick \(ticks)").unlabeled
+        let last = try #require(RunSummary(Played.history(records, isComplete: false)).phases.last?.value)
+        #expect(last.isOutage && last.members[1]?.impairment == nil)
+        #expect(last.members[2]?.presence == .silent && last.members[3]?.presence == .silent)
+    }
+
     @Test("offset clocks change neither the length of the run nor its outage", arguments: [-80, 80])
     func offsetClocks(seconds: Int64) throws {
         let records = try Played.commands("crash n1; tick 25; restart n1; tick 3")

@@ -148,11 +148,15 @@ package struct Timeline {
     var outageMeaning: String { isFromLogs ? "no leader in the logs" : "writes unavailable" }
 
     private var headline: String {
-        // A member that wins twice in a row is named once.
-        let terms = names.members.flatMap { member in
-            phases.joined { $0.members[member]?.leads == true ? names[member] : nil }
+        // A member that wins twice in a row is named once. So is one that wakes up still believing in its old term.
+        var seen: [MemberID: Set<Term>] = [:]
+        var winners: [String] = []
+        for phase in phases {
+            let leading = phase.value.members.filter(\.value.leads)
+            for (member, state) in leading.sorted(by: { ($0.value.term, $0.key) < ($1.value.term, $1.key) }) {
+                if seen[member, default: []].insert(state.term).inserted { winners.append(names[member]) }
+            }
         }
-        let winners = terms.sorted { ($0.start, $0.end) < ($1.start, $1.end) }.map(\.value)
         let leaders = zip([""] + winners, winners).filter { $0 != $1 }.map { $1 }
         let length = Self.duration(range.upperBound - range.lowerBound)
         let sentence =

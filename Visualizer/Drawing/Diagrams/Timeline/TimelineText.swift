@@ -71,9 +71,7 @@ extension Timeline {
                     time + (row[0].ink == .failure ? 50_000_000 : 300_000_000),
                     (rows.dropFirst(index + 1).first?[0].time ?? time) - 1))
             let phase = phases.last { $0.start <= settled }?.value ?? previous
-            // An outage can begin just before the fault that caused it, with a message that was still in flight.
-            let isOutage =
-                phase.isOutage && (row[0].ink == .failure || phases.last { $0.start <= time }?.value.isOutage == true)
+            let isOutage = isOutage(in: row, settled: phase, next: rows.dropFirst(index + 1).first?[0].time ?? time)
             let space = max(
                 16, page.width - clockWidth - 2 - pitch * members.count - numberWidth - brackets[index].count)
             for (line, piece) in TextPage.wrapped(Self.words(row, space: space), width: space).enumerated() {
@@ -96,6 +94,17 @@ extension Timeline {
         addLegend(for: signs, to: &page)
         if !isFigureOnly, !footnotes.isEmpty { page.paragraph(footnotes.joined(separator: " "), .quiet) }
         return page
+    }
+
+    /// An outage doesn't begin exactly with its fault. It can be a little earlier, with a message that was in flight, or
+    /// later, with the next heartbeat. Either way, the fault's row should be the first one marked.
+    private func isOutage(in row: [Note], settled: Phase, next: Int64) -> Bool {
+        let time = row[row.count - 1].time
+        guard row.contains(where: { $0.ink == .failure }) else {
+            return settled.isOutage && phases.last { $0.start <= time }?.value.isOutage == true
+        }
+        let heartbeat: Int64 = 150_000_000
+        return settled.isOutage || outages.contains { time <= $0.start && $0.start < min(next, time + heartbeat) }
     }
 
     /// One sentence for each kind of outage.

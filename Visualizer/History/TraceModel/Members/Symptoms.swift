@@ -121,6 +121,10 @@ extension CausalHistory {
             span.upperBound - loss.start > Self.traceLag
         else { return nil }
 
+        // Peers also close connections themselves, once they've timed out. An injected cut never causes that.
+        let hasTimedOut = reports.contains { $0.start < loss.start - Self.connectionTimeout && $0.end >= loss.start }
+        if hasTimedOut, !ownFaults(after: last).contains(where: \.isOfLink) { return nil }
+
         // The crash is normally right after the last event. But a member that had already gone silent may have been
         // frozen first and killed later.
         let threshold = symptomThreshold(of: lanes[lane(of: last)])
@@ -128,15 +132,34 @@ extension CausalHistory {
         return wasSilent ? max(0, loss.start - moments[last]) : 0
     }
 
-    /// Whether the others found a member silent for a long time after its last event.
-    func didStaySilent(after last: Int) -> Bool {
-        // An isolated member records only its campaigns, which are up to two election timeouts apart.
-        let longestRest = max(Self.connectionTimeout, 3 * symptomThreshold(of: lanes[lane(of: last)]))
-        let end = min(span.upperBound, nextStart(afterLane: lane(of: last)))
-        guard end - moments[last] > longestRest else { return false }
+    /// Whether a peer found a member silent after its last event.
+    func isReportedSilent(after last: Int) -> Bool {
+        let restart = nextStart(afterLane: lane(of: last))
         return symptoms.contains {
-            $0.value.isSilence && $0.value.peer == member(at: last) && $0.start < end
+            $0.value.isSilence && $0.value.peer == member(at: last) && $0.start < restart
                 && $0.end > moments[last] + Self.traceLag
         }
+    }
+
+    /// Whether a peer was there to see the silence begin, and so would also have seen the connections close.
+    func isSilenceWitnessed(after last: Int) -> Bool {
+        let moment = moments[last] + symptomThreshold(of: lanes[lane(of: last)])
+        return symptoms.contains { $0.value.peer == member(at: last) && $0.contains(moment) }
+    }
+
+    /// Whether a silent member has also recorded nothing for longer than a running one could.
+    func didStaySilent(after last: Int) -> Bool {
+        // A member that loses contact reports that within the threshold. From then on it records only its campaigns,
+        // which are up to two election timeouts apart.
+        let member = member(at: last)
+        let threshold = symptomThreshold(of: lanes[lane(of: last)])
+        let hasLeader = roles(after: last)[member].map { $0.leader != .none } == true
+        let hasReported = symptoms.contains {
+            $0.value.observer == member && $0.value.kind == .leaderSilent && $0.contains(moments[last])
+        }
+        let longestRest =
+            hasLeader && !hasReported ? threshold + Self.traceLag : max(Self.connectionTimeout, 3 * threshold)
+        let end = min(span.upperBound, nextStart(afterLane: lane(of: last)))
+        return end - moments[last] > longestRest && isReportedSilent(after: last)
     }
 }

@@ -169,7 +169,7 @@ package struct HistoryLoader: ~Copyable {
             if let delay = history.timeUntilCrash(after: last) {
                 record.time?.wall += delay
                 record.time?.monotonic &+= UInt64(delay)
-            } else if observed == nil, history.didStaySilent(after: last) {
+            } else if observed == nil, history.didStaySilent(after: last), history.isSilenceWitnessed(after: last) {
                 undatedCrashes.insert(TraceOrigin(member: record.member, epoch: record.epoch))
             }
             add(record)
@@ -222,7 +222,9 @@ package struct HistoryLoader: ~Copyable {
             let lane = history.lanes[history.lane(of: last)]
             if history.didStaySilent(after: last) {
                 history.disappearances.append(Interval(history.moments[last], .max, lane.member))
-            } else if !isRunning(lane, in: history), Self.isQuietForTooLong(after: last, in: history) {
+            } else if !isRunning(lane, in: history), !history.isReportedSilent(after: last),
+                Self.isQuietForTooLong(after: last, in: history)
+            {
                 history.gaps[lane.member, default: []].append(history.moments[last] ..< .max)
             }
         }

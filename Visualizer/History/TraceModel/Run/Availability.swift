@@ -88,10 +88,9 @@ extension [Interval<Phase>] {
     /// The run's outages, each with the reason that lasted longest. Waiting for the very first leader doesn't count, and
     /// neither does shutting the whole cluster down at the end.
     package var outages: [Interval<Outage>] {
-        let firstLed = firstIndex {
-            $0.value.members.values.contains(where: \.leads) && $0.value.outage != .commitsStalled
-        }
-        let phases = Array(dropFirst(firstLed ?? 0))
+        let led = indices.filter { self[$0].value.members.values.contains(where: \.leads) }
+        let established = led.first { self[$0].value.outage != .noQuorum && self[$0].value.outage != .commitsStalled }
+        let phases = Array(dropFirst(established ?? led.first ?? 0))
         let parts = phases.joined { $0.outage }
         let outages = phases.joined { $0.isOutage ? true : nil }.map { outage in
             let own = parts.filter { outage.start <= $0.start && $0.end <= outage.end }

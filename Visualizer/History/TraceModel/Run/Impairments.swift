@@ -36,7 +36,7 @@ package enum Impairment: Sendable {
 
 struct ImpairmentFinder {
     /// A shorter mark is just the edge of something else, such as a restarted member that hasn't reconnected yet.
-    private static let shortestMark: Int64 = 400_000_000
+    fileprivate static let shortestMark: Int64 = 400_000_000
 
     private(set) var phases: [Interval<Phase>]
     private let symptoms: [Interval<Symptom>]
@@ -91,7 +91,7 @@ struct ImpairmentFinder {
     private mutating func markSilentFollowers() {
         for silence in symptoms where silence.value.kind == .peerSilent {
             for index in indices(during: silence) where phases[index].value.leader == silence.value.observer {
-                if !phases[index].value.hasCutLink(for: silence.value) {
+                if !phases[index].value.hasNetworkFault(for: silence.value) {
                     mark(silence.value.peer, as: .silent, at: index)
                 }
             }
@@ -195,18 +195,22 @@ extension Symptom {
 }
 
 extension MemberState {
-    /// Whether it could answer a vote request. That takes a disk too, because a vote must be durable.
+    /// Whether we know that it could answer a vote request. That takes a disk too, because a vote must be durable.
     fileprivate var isWorking: Bool {
-        presence == .running && disk != .hangingDisk && impairment != .stalled && impairment != .waitingForDisk
+        presence == .running && !isInferred && disk != .hangingDisk && impairment != .stalled
+            && impairment != .waitingForDisk
     }
 }
 
 extension Phase {
-    fileprivate func hasCutLink(for silence: Symptom) -> Bool {
-        members[silence.observer]?.unreachable.contains(silence.peer) == true
+    fileprivate func hasNetworkFault(for silence: Symptom) -> Bool {
+        // A long delay looks like silence until the first late reply arrives.
+        let delays = [silence.observer, silence.peer].map { members[$0]?.delay ?? 0 }
+        return members[silence.observer]?.unreachable.contains(silence.peer) == true
+            || delays.contains { $0 >= ImpairmentFinder.shortestMark / 2_000_000 }
     }
 
     fileprivate func explains(_ silence: Symptom) -> Bool {
-        hasCutLink(for: silence) || [silence.observer, silence.peer].contains { members[$0]?.isWorking != true }
+        hasNetworkFault(for: silence) || [silence.observer, silence.peer].contains { members[$0]?.isWorking != true }
     }
 }
