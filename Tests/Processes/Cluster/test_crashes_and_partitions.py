@@ -21,7 +21,7 @@ from harness.clients.flags import metric
 from harness.faults.network import Network
 from harness.faults.preloading import preload
 from harness.members import PATIENCE, Cluster, retry, wait_for
-from harness.servers import JUDGES_TIMES, program, work_directory
+from harness.servers import JUDGES_TIMES, program
 from harness.workloads.load import SOME, cluster_under_load
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]

@@ -218,7 +218,10 @@ def test_the_outage_is_what_a_client_measured(name, fault, victims, note, option
         assert "ALSO FOUND" not in explanation or note == CRASHES, explanation
 
 
-@pytest.mark.parametrize(("fault", "note", "finding"), [(Lab.kill, "crashes", "was killed or crashed"), (Lab.freeze, "goes silent", "is not responding")])
+@pytest.mark.parametrize(("fault", "note", "finding"), [
+    (Lab.kill, "crashes", "was killed or crashed"),
+    (Lab.freeze, "goes silent", "is not responding"),
+])
 def test_a_leader_that_never_returns_has_only_crashed_if_its_connections_closed(fault, note, finding):
     lab = Lab(f"a leader {note}")
     leader = lab.cluster.leader()
@@ -261,7 +264,10 @@ def test_an_idle_cluster_is_healthy_and_thinned_traces_keep_a_later_outage():
 
     def wait_for_thinning():
         newest = max(lab.traces.glob("*.ndjson"))
-        wait_for(lambda: any("idle-removed" in file.read_text() for file in sorted(lab.traces.glob("*.ndjson"))[-3:] if file > newest), "thinning", 300)
+
+        def is_thinned():
+            return any(file > newest and "idle-removed" in file.read_text() for file in sorted(lab.traces.glob("*.ndjson"))[-3:])
+        wait_for(is_thinned, "thinning", 300)
     wait_for_thinning()
     if JUDGES_TIMES:
         assert "unavailable" not in lab.draw("timeline").partition("\n")[0] and HEALTHY in explain(str(lab.traces))
@@ -291,4 +297,6 @@ def test_delayed_messages_keep_their_identity():
     injection.begin(leader, "delay", milliseconds=50)
     retry(lambda: leader.ask("Range", pb.RangeRequest(key=b"color")), "a read")
     injection.heal(leader)
-    lab.drawn("read", "^(?!.*incomplete).*The result is up to date")
+    # Unmatched messages only count as missing once later ones have been matched.
+    time.sleep(1)
+    lab.drawn("read", "^(?!.*incomplete)`get color`.*The result is up to date")
