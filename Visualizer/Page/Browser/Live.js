@@ -120,9 +120,7 @@ class LiveFilm extends Film {
       !call && before && before !== note && note.start - before.start < 15_000 &&
       `Earlier, at ${clock(before.start)}: ${before.texts[0]}`,
       leader && !isObvious && `${leader.member} is the leader in term ${leader.number}`,
-      this.during("outage", time)
-        ? "Writes are unavailable"
-        : this.during("load", time) && "The cluster is under load",
+      this.during("outage", time) ? "Writes are unavailable" : this.during("load", time) && "The cluster is under load",
     ];
     return note && { words: note.texts[0], opening: "", reason: context.filter(Boolean).join(". ") };
   }

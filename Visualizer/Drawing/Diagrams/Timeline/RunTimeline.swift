@@ -188,9 +188,13 @@ extension Timeline {
         let via = isRoutine ? "" : endpoint.map { " via " + $0 } ?? ""
         let (command, result) = (request.command, request.result(run.data, at: interval.end))
         let isObvious = request.outcome == .success && request.received?.method == .put
-        let label = command + via + (isObvious ? "" : ": " + result) + (request.missed == nil ? "" : ", stale")
+        let label = command + via + (isObvious ? "" : ": " + result)
         let look = request.hasFailed ? Palette.faulty : request.outcome == .success ? Palette.current : Palette.removed
-        let labels = [PlainWords.beginning(of: label, limit: 60), PlainWords.beginning(of: command, limit: 16), ""]
+        var labels = [PlainWords.beginning(of: label, limit: 60), PlainWords.beginning(of: command, limit: 16), ""]
+        if let missed = request.missed {
+            let remark = "stale, missed " + PlainWords.beginning(of: PlainWords.command(missed.change), limit: 32)
+            labels = ["\(labels[0]) (\(remark))", remark, "stale", ""]
+        }
         requests.append(
             Interval(
                 interval.start, interval.end, Bar(labels: labels, look: look, color: request.color, number: number)))

@@ -122,18 +122,18 @@ struct EventWords: Sendable {
     private func symptom(_ report: SymptomObserved) -> String {
         let time = "\(report.milliseconds) ms"
         let waited = report.active ? "has been waiting \(time) for" : "stops waiting, after \(time), for"
-        let sees = report.active ? "sees" : "no longer sees"
+        let has = report.active ? "has" : "no longer has"
         return switch report.symptom {
         case .peerSilent: "\(waited) a reply from \(names[report.peer])"
         case .leaderSilent: "\(waited) a heartbeat from \(names[report.peer])"
         case .connectionLost: "has lost its connections to \(names[report.peer])"
-        case .processStalled: "didn't run for \(time)"
+        case .processStalled: "runs again after stalling for \(time)"
         case .diskStalled: "\(waited) an fsync"
         case .commitsStalled: "\(waited) an entry to commit"
         case .applyStalled: "\(waited) an entry to be applied"
         case .transferStalled: "\(waited) its successor"
-        case .nospaceAlarm: "\(sees) a NOSPACE alarm"
-        case .corruptAlarm: "\(sees) a CORRUPT alarm"
+        case .nospaceAlarm: "\(has) a NOSPACE alarm"
+        case .corruptAlarm: "\(has) a CORRUPT alarm"
         }
     }
 
