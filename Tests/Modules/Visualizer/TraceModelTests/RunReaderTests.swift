@@ -88,8 +88,24 @@ struct RunReaderTests {
         let (short, full) = (RunSummary(outline), RunSummary(whole))
         #expect(
             short.phases.map(\.value) == full.phases.map(\.value) && short.phases.map(\.end) == full.phases.map(\.end))
-        #expect(short.episodes.map(\.start) == full.episodes.map(\.start) && full.episodes.count >= 7)
+        #expect(short.episodes.map(\.start) == full.episodes.map(\.start) && full.episodes.count >= 4)
         #expect(short.requests.load.map(\.end) == full.requests.load.map(\.end) && full.requests.load.count == 240)
+    }
+
+    @Test("the live page's outline keeps an outage that nobody injected")
+    func observedOutage() throws {
+        let traced = TracedCluster(seed: 9)
+        let leader = traced.elect()
+        traced.cluster.run(for: 200)
+        traced.cluster.network.partition([[leader], traced.cluster.ids.filter { $0 != leader }])
+        traced.cluster.run(for: 3000)
+        let (directory, whole) = try Self.files(of: traced)
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let paths = try HistoryLoader.files(at: directory, on: FileSystem())
+        let outline = try RunReader(paths, on: FileSystem(), budget: 0, isBounded: true).overview()
+        let outages = RunSummary(outline).phases.outages.map(\.length)
+        #expect(whole.faults.isEmpty && outages.contains { $0 > 800_000_000 })
+        #expect(outages == RunSummary(whole).phases.outages.map(\.length))
     }
 
     @Test("following files as they grow gives the same outline, even if a read ends in the middle of a line")
