@@ -135,7 +135,7 @@ class Lab:
         self.network.heal()
         for member, stall in self.stalls.items():
             stall.unlink(missing_ok=True)
-            if member.paused:
+            if member.paused and member.process:
                 member.resume()
             elif not member.is_running:
                 member.spawn()
