@@ -355,14 +355,14 @@ let visualizer: [Target] = [
         name: "KubernetesStory",
         dependencies: [
             "Backend", "Bytes", "CommandTree", "Diagrams", "Disk", "EmbeddedFiles", "EtcdAPI", "EtcdCaller",
-            "EventLoop", "Files", "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Protobuf",
-            "Replay", "Trace",
+            "EventLoop", "Files", "GRPC", "Identifiers", "JSON", "Kubernetes", "MVCC", "OfflineData", "Prompts",
+            "Protobuf", "Replay", "Trace", "TraceModel",
         ], path: "Visualizer/Kubernetes/KubernetesStory", exclude: ["Files"], swiftSettings: unoptimized),
     .executableTarget(
         name: "visualizer",
         dependencies: [
-            "Bytes", "Catalogue", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence", "Files",
-            "Graphviz", "Identifiers", "KubernetesStory", "OptionReader", "ProjectVersion", "Replay", "Simulation",
+            "Bytes", "Catalogue", "CommandTree", "Diagnosis", "Diagrams", "Disasters", "Disk", "EtcdCaller", "Evidence",
+            "Files", "Graphviz", "Identifiers", "KubernetesStory", "ProjectVersion", "Prompts", "Replay", "Simulation",
             "StorageMap", "TLAExport", "TLS", "Trace", "TraceModel",
         ], path: "Visualizer/Tools/visualizer", swiftSettings: unoptimized),
 ]

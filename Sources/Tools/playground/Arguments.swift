@@ -24,6 +24,11 @@ struct Arguments {
         var reader = OptionReader(arguments.prefix { $0 != "--" }, allowsDashInArguments: true) { Problem($0) }
         var hasPage = false
         while let option = try reader.nextOption() {
+            // A diagram has its own --members and --help.
+            if option != "--tag", reader.arguments.first.map(Grammar.drawingCommands.contains) == true {
+                reader.passOn()
+                continue
+            }
             if ["--members", "--slow-motion", "--tls"].contains(option) { creating.append(option) }
             switch option {
             case "--tag": tag = try reader.value()

@@ -63,10 +63,20 @@ enum Playground {
                 try session.start([])
                 session.introduce()
             }
+        case "draw": try draw(Array(arguments.words.dropFirst()), tag: arguments.tag)
+        case "replay": try draw(arguments.words, tag: arguments.tag)
         default:
             try Session(try existing(arguments.tag)).run(arguments.words)
         }
         return true
+    }
+
+    /// Parses before it looks for the cluster, so that `--help` works without one.
+    private static func draw(_ words: [String], tag: String?) throws(Problem) {
+        switch try parseDrawing(words) {
+        case .help(let text): StandardStream.output.write(text + "\n")
+        case .run(let command): try Session(try existing(tag)).execute(command)
+        }
     }
 
     private static func open(_ name: String, _ arguments: Arguments) throws(Problem) -> Cluster {

@@ -88,9 +88,13 @@ def test_the_page_cannot_run_programs_or_write_files(live):
                 reply = live.request(path, f"{disguise} {rest}")
                 assert reply == (409, f"Error: `{name}` only works in the playground's terminal"), f"{disguise} {rest}"
         for line in ("draw x.svg", f"draw timeline {file}.png", 'draw election "x.txt"', "draw 1 x.'dot'", "draw key a x.pdf",
-                     "--lecture draw timeline x.svg", "draw timeline -- x.svg", "draw kubernetes x.html", "draw write x.mmd"):
+                     "--lecture draw timeline x.svg", "draw timeline -- x.svg", "draw kubernetes x.html", "draw write x.mmd",
+                     f"draw -o {file}", "draw -o=x", "draw write --output=x --format txt", "--output=x draw", "draw kubernetes -o x",
+                     "draw replay", "draw replay -o x"):
             status, text = live.request(path, line)
             assert status == 409 and "can't write files" in text, f"`{line}` returned {status}: {text[:200]}"
+        for line in (f"draw --from {file}", f"draw kubernetes --traces {file}", "draw --tag other", "draw demo --save-steps x"):
+            assert live.request(path, line)[0] == 409, f"`{line}` should fail"
         for line in ("clean", "status; replay", "status\nreplay", "txn then replay", "snapshot save x.db", "start n1 --data-dir=x",
                      "logs ../../x", "member add ../x", b"\xff\0", "kill", "kill n9", "kill n1 n2", "delay n1 -1", "slow-disk n1 " + "9" * 30):
             assert live.request(path, line)[0] == 409, f"`{line}` should fail"

@@ -8,6 +8,8 @@
 import Diagrams
 import JSON
 import Kubernetes
+package import Prompts
+import TraceModel
 
 package struct StoryError: Error, CustomStringConvertible {
     package let description: String
@@ -30,6 +32,18 @@ package struct StoryChoice {
     package var title: String?
 
     package init() {}
+
+    /// What `visualizer kubernetes` or `draw kubernetes` asks for. The subject `all` stands for every object.
+    package init(_ command: DrawCommand) {
+        revisions = command.revisions
+        isLastCommand = command.has(.last)
+        keys = command.filter.keys
+        name = command[.name] ?? (command.subject == "all" ? nil : command.subject)
+        namespace = command[.namespace]
+        foldsNothing = command.filter.showsAll
+        staleVersion = command.staleVersion
+        title = command.title
+    }
 
     fileprivate func includes(_ write: Write) -> Bool {
         (keys.isEmpty || keys.contains(where: write.key.hasPrefix))

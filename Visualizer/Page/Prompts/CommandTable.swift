@@ -18,7 +18,7 @@ struct Syntax: Sendable {
     let about: String
     let example: String
     /// Such as `--prefix` or `--rev=NUMBER`.
-    let flags: [String]
+    var flags: [String]
     /// Nil if both prompts have the command.
     let only: Grammar.Prompt?
 
@@ -62,11 +62,8 @@ struct Syntax: Sendable {
         Syntax(
             "endpoint status|health", "query each member, as with etcdctl", "endpoint status -w table",
             flags: "--cluster --write-out=simple|table"),
-        Syntax(
-            "draw [timeline|election|replication|write|read|mvcc|key|kubernetes|EPISODE|FROM-TO] [KEY|MEMBER] [FILE] "
-                + "[--lecture|--details] [--figure]",
-            "show the timeline; `draw 3` opens an episode, and a FILE saves it", "draw"),
-        Syntax("replay [FILE]", "write a web page that steps through what happened", "replay run.html"),
+        Syntax("draw [ARGUMENT]...", "show the timeline; `draw 3` opens an episode, and a FILE saves it", "draw"),
+        Syntax("replay [ARGUMENT]...", "write a web page that steps through what happened", "replay run.html"),
         Syntax("logs [MEMBER] [follow]", "show the last lines of the logs, or follow them", "logs n1"),
         Syntax("commands", "show how to start these members by hand", "commands", only: .playground),
         Syntax("help [COMMAND]", "show a command's arguments", "help get"),

@@ -6,7 +6,7 @@
 // members have their real names.
 //
 // SHOWN BY   SandboxTests, test_playground_prompt.py
-// READ NEXT  EtcdctlCalls.swift
+// READ NEXT  DrawTable.swift
 
 import Diagrams
 
@@ -32,6 +32,8 @@ package struct Grammar {
     private static let roles = ["leader", "follower"]
     /// These commands pass their arguments to another program unchecked.
     package static let programs = ["etcdctl", "etcdutl", "kubectl"]
+    /// These commands leave their arguments to `DrawGrammar`.
+    package static let drawingCommands = ["draw", "replay"]
 
     package init(of prompt: Prompt, members: [String] = []) {
         self.prompt = prompt
@@ -61,6 +63,7 @@ package struct Grammar {
         let name = line.first ?? ""
         let syntax = try syntax(named: name)
         var command = TypedCommand(name: name, words: Array(line.dropFirst()))
+        if Self.drawingCommands.contains(name) { return command }
         if !Self.programs.contains(name) { try takeFlags(of: syntax, from: &command) }
         let required = syntax.arguments.count { !$0.hasPrefix("[") }
         let most = syntax.arguments.last?.hasSuffix("...") == true ? Int.max : syntax.arguments.count
@@ -123,7 +126,7 @@ package struct Grammar {
     }
 
     /// Splits `--name=value`.
-    private static func halves(of flag: String) -> [String] {
+    static func halves(of flag: String) -> [String] {
         flag.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map { String($0) }
     }
 
@@ -133,10 +136,6 @@ package struct Grammar {
         guard let kind = choices.first(where: isPlaceholder) else {
             let list = (choices.count == 1 ? "" : "one of ") + choices.joined(separator: ", ")
             throw Mistake("\(suggestion(for: word, among: choices))\(name) needs \(list), not `\(word)`")
-        }
-        if kind == "EPISODE", word.allSatisfy(\.isLetter) {
-            throw Mistake(
-                "there is no diagram `\(word)`; \(suggestion(for: word, among: choices))`help draw` lists them all")
         }
         if let range = Syntax.numbers[kind] { return "\(try Self.number(word, in: range))" }
         if name == "--endpoints", let comma = word.firstIndex(of: ",") {
@@ -199,6 +198,8 @@ package struct Grammar {
 
     /// About one command, or a list of all.
     package func help(_ name: String?) -> String {
+        if name == "draw" { return DrawGrammar(of: .draw).overview }
+        if name == "replay" { return DrawGrammar(of: .draw).help(for: .replay) }
         if let syntax = commands.first(where: { $0.name == name }) {
             return "\(usage(of: syntax))\n    \(syntax.about)\nexample: \(syntax.example)"
         }
@@ -214,7 +215,8 @@ package struct Grammar {
         let last = String(line.split(separator: " ", omittingEmptySubsequences: false).last ?? "")
         let words = TypedLine(String(line.dropLast(last.count))).words
         if words.isEmpty || words == ["help"] { return commands.map(\.name).filter { $0.hasPrefix(last) }.sorted() }
-        guard let syntax = commands.first(where: { $0.name == words[0] }) else { return [] }
+        guard var syntax = commands.first(where: { $0.name == words[0] }) else { return [] }
+        if syntax.name == "draw" { syntax = DrawGrammar(of: .draw).syntax(after: Array(words.dropFirst())) }
         let valued = syntax.flags.map(Self.halves).filter { $0.count == 2 }
 
         var found: [String] = []

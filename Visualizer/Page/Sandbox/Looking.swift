@@ -16,18 +16,23 @@ extension Sandbox {
     private static let columns = 80
 
     func draw(_ arguments: [String]) throws(Mistake) {
-        let refusal = Mistake("only `playground` can draw this; this page has no files and no Kubernetes")
-        if arguments.first == "kubernetes" { throw refusal }
-        var command = try DrawCommand(arguments)
-        if command.file != nil { throw refusal }
+        switch try DrawGrammar(of: .draw).parse(arguments) {
+        case .help(let text): print(text)
+        case .run(let command): try draw(command)
+        }
+    }
+
+    private func draw(_ command: DrawCommand) throws(Mistake) {
+        let isPlainText = command.output == nil && command.format ?? .txt == .txt && !command.has(.color)
+        guard command.diagram != nil, isPlainText, !command.has(.tag) else {
+            throw Mistake("only `playground` can draw this; this page has plain text, no files and no Kubernetes")
+        }
         var history = history
         history.typedRequests = typedRequests
-        var request: DiagramRequest
-        do throws(DiagramError) { request = try command.request(in: history) } catch { throw Mistake(error.reason) }
+        var (kind, request) = try command.request(in: history)
 
-        let kind = command.kind
         let limit = Int64(cluster.now - Self.memory) * 1_000_000
-        if kind == .timeline, command.level == .details, limit > 0 {
+        if kind == .timeline, request.level == .details, limit > 0 {
             request.filter.time = request.filter.time ?? limit...Int64.max
         }
         if kind != .mvcc, kind != .timeline, request.focus(of: kind).time.lowerBound < limit {
@@ -35,7 +40,7 @@ extension Sandbox {
                 "that episode is too old. This page keeps \(Self.memory / 1000) s of messages; rewind to see it"
             )
         }
-        print(try text(of: kind, request))
+        print(try text(of: kind, request, width: command.width))
     }
 
     var typedRequests: [TypedRequest] {
@@ -63,9 +68,9 @@ extension Sandbox {
         print(try text(of: .timeline, request))
     }
 
-    private func text(of kind: DiagramKind, _ request: DiagramRequest) throws(Mistake) -> String {
+    private func text(of kind: DiagramKind, _ request: DiagramRequest, width: Int? = nil) throws(Mistake) -> String {
         do throws(DiagramError) {
-            return try kind.draw(request, width: Self.columns).text.plain
+            return try kind.draw(request, width: width ?? Self.columns).text.plain
         } catch {
             throw Mistake(error.reason)
         }

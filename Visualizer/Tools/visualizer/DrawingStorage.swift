@@ -8,11 +8,16 @@ import Bytes
 import Diagrams
 import Disk
 import Files
+import Prompts
 import StorageMap
 
 extension Visualizer {
-    static func drawStorage(_ options: Options) throws(Failure) {
-        let (disk, source) = (FileSystem(), options.sources[0])
+    static func drawStorage(_ command: DrawCommand) throws(Failure) {
+        guard command.sources.count == 1 else {
+            throw Failure(reason: "`storage` needs one data directory, or one snapshot", code: 2)
+        }
+        let disk = FileSystem()
+        let source = command.sources[0]
         func exists(_ path: String) -> FileStatus? { (try? disk.status(of: path)) ?? nil }
         guard let status = exists(source) else { throw Failure(reason: "\(source): no such file or directory") }
         let logPath = joinPath(source, "member/wal")
@@ -27,11 +32,11 @@ extension Visualizer {
         defer { withExtendedLifetime(mapping) {} }
         let map = StorageMap(source, log: log, database: mapping.map { $0[0..<$0.count] })
         var output = ByteBuffer()
-        switch options.format ?? .txt {
-        case .txt: output.append(printed(map.text(width: textWidth(options)), options))
+        switch command.format ?? .txt {
+        case .txt: output.append(printed(map.text(width: textWidth(command)), command))
         case let format: output = try encoded(map.diagram, as: format)
         }
-        try write(output.view, options)
+        try write(output.view, command)
     }
 
     private static func mapDatabase(_ path: String, size: Int) throws(Failure) -> MappedFile {

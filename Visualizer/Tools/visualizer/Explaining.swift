@@ -10,29 +10,34 @@ import Diagnosis
 import Diagrams
 import Evidence
 import Files
+import Prompts
+import TraceModel
 
 extension Visualizer {
-    private static func evidence(_ options: Options) throws(Failure) -> Evidence {
-        do { return try Evidence(paths: options.sources, endpoints: options.endpoints) } catch {
+    private static func evidence(_ command: DrawCommand) throws(Failure) -> Evidence {
+        do { return try Evidence(paths: command.sources, endpoints: command.endpoints) } catch {
             throw Failure(reason: error.description)
         }
     }
 
     /// `timeline`, when the sources are server logs. If they aren't logs either, fails with `failure`.
-    static func drawLogs(_ options: Options, else failure: Failure) throws(Failure) {
-        guard let evidence = try? evidence(options), evidence.hasTimeline else { throw failure }
-        var timeline = try drawing { try evidence.timeline(options.filter) }
-        timeline.title = options.title ?? timeline.title
-        try write(timeline.diagram(width: textWidth(options), isFigureOnly: options.isFigureOnly), options)
+    static func drawLogs(_ command: DrawCommand, else failure: Failure) throws(Failure) {
+        guard let evidence = try? evidence(command), evidence.hasTimeline else { throw failure }
+        // Logs have no keys, so the subject can only be a member.
+        var filter = command.filter
+        if let member = command.subject { filter.members = [member] }
+        var timeline = try drawing { try evidence.timeline(filter) }
+        timeline.title = command.title ?? timeline.title
+        try write(timeline.diagram(width: textWidth(command), isFigureOnly: command.has(.figure)), command)
     }
 
-    static func explain(_ options: Options) throws(Failure) {
-        let diagnosis = Diagnosis(try evidence(options))
-        let special = options.key.map(diagnosis.story(ofKey:)) ?? diagnosis.difference
+    static func explain(_ command: DrawCommand) throws(Failure) {
+        let diagnosis = Diagnosis(try evidence(command))
+        let special = command[.key].map(diagnosis.story(ofKey:)) ?? diagnosis.difference
         var output = ByteBuffer()
-        switch options.format ?? .txt {
+        switch command.format ?? .txt {
         case .txt:
-            let width = options.width ?? min(StandardStream.output.columns ?? 100, 120)
+            let width = command.width ?? min(StandardStream.output.columns ?? 100, 120)
             output.append((special ?? diagnosis.explanation).text(width: max(width, 40)))
         case _ where special != nil:
             throw Failure(reason: "a key history or snapshot diff is only available as text", code: 2)
@@ -41,7 +46,7 @@ extension Visualizer {
             output.append(diagnosis.explanation.html(title: diagnosis.title, svg: diagram.view.lossyText))
         case let format: output = try encoded(drawing(diagnosis.diagram), as: format)
         }
-        try write(output.view, options)
+        try write(output.view, command)
         guard special == nil else { return }
         switch diagnosis.outcome {
         case .healthy: break

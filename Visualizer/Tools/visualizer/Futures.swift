@@ -9,6 +9,7 @@
 
 import Diagrams
 import Files
+import Prompts
 import Simulation
 import TraceModel
 
@@ -22,12 +23,12 @@ extension Visualizer {
 
     /// Runs a scenario, and again if an event is to be skipped. Reports the commands of the script that fail then.
     static func runs(
-        of demo: KnownScenario, _ options: Options
+        of demo: KnownScenario, _ command: DrawCommand
     ) throws(Failure) -> (original: DiagramRequest, changed: DiagramRequest?) {
-        let (first, seed) = (WhatIf(), options.seed)
+        let (first, seed) = (WhatIf(), command.seed)
         let original = DiagramRequest(
-            try play(demo, seed: seed, whatIf: first), filter: options.filter, title: options.title ?? demo.title)
-        guard let event = options.skippedEvent else { return (original, nil) }
+            try play(demo, seed: seed, whatIf: first), filter: command.filter, title: command.title ?? demo.title)
+        guard let event = command[.skipEvent] else { return (original, nil) }
         guard let second = first.skipping(event) else {
             let list = "visualizer demo \(demo.name)\(seed == 1 ? "" : " --seed \(seed)") --list-events"
             throw Failure(reason: "this run has no event `\(event)`; `\(list)` lists them", code: 2)
@@ -35,7 +36,7 @@ extension Visualizer {
         let history = try play(demo, seed: seed, whatIf: second)
         for surprise in second.surprises { StandardStream.error.write("visualizer: without \(event), \(surprise)\n") }
         // In a replay, the titles tell the two futures apart.
-        let title = (options.format == .html ? nil : options.title) ?? "What if: \(demo.name) without \(event)"
-        return (original, DiagramRequest(history, filter: options.filter, title: title))
+        let title = (command.format == .html ? nil : command.title) ?? "What if: \(demo.name) without \(event)"
+        return (original, DiagramRequest(history, filter: command.filter, title: title))
     }
 }

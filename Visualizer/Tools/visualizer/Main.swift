@@ -1,6 +1,6 @@
 // Main.swift: from the command line to the output.
 //
-//     --from files ----.                                   .--DiagramKind--> text (txt)
+//     trace files -----.                                   .--DiagramKind--> text (txt)
 //                      +--HistoryLoader--> CausalHistory --+            '--> canvas --> dot --Graphviz--> svg, png, pdf
 //     demo --Scenario--'                                   |--Replay--> html
 //                                                          '--> trace lines (ndjson), TLAExport (tla), Exports
@@ -12,16 +12,15 @@
 //              4  `explain` has found a cause
 //              5  `explain` cannot tell
 //
-// READ NEXT  VisualizerOptions.swift
+// READ NEXT  Dispatch.swift
 
 import Bytes
-import Catalogue
 import Diagrams
 import Disk
 import Files
 import Graphviz
 import Identifiers
-import ProjectVersion
+import Prompts
 import Replay
 import Simulation
 import TLAExport
@@ -46,34 +45,10 @@ enum Visualizer {
         }
     }
 
-    static func run(_ arguments: [String]) throws(Failure) {
-        let options: Options
-        do { options = try Options(arguments) } catch { throw Failure(reason: error.reason, code: 2) }
-        switch options.command {
-        case .help: StandardStream.output.write(Options.help)
-        case .version: StandardStream.output.write(ProjectVersion.line)
-        case .demoList:
-            for demo in KnownScenario.all {
-                StandardStream.output.write(TextPage.fitted(demo.name, 21) + "\(demo.title) (\(demo.diagram))\n")
-            }
-        case .ruleList: listRules()
-        case .withoutRule(let name): try show(without: name, options)
-        case .demo(let name): try show(demo: name, options)
-        case .diagram(let kind): try draw(kind, options)
-        case .replay:
-            try replay(DiagramRequest(try load(options.sources), filter: options.filter, title: options.title), options)
-        case .messageList: StandardStream.output.write(Catalogue.page)
-        case .explain: try explain(options)
-        case .kubernetes: try tellKubernetes(options)
-        case .storage: try drawStorage(options)
-        case .export: try export(try load(options.sources), options.format ?? .ndjson, options)
-        }
-    }
-
     // MARK: Input
 
     /// With `outlinesLongTraces`, reads them as a playground does (RunReader.swift), so that both number the episodes alike.
-    private static func load(_ sources: [String], outlinesLongTraces: Bool = false) throws(Failure) -> CausalHistory {
+    static func load(_ sources: [String], outlinesLongTraces: Bool = false) throws(Failure) -> CausalHistory {
         let disk = FileSystem()
         // A playground's directory has its traces one level down.
         let playground = sources.first { source in
@@ -94,8 +69,8 @@ enum Visualizer {
             let first = history.problems.list.first.map { " The first problem: \($0)." } ?? ""
             throw Failure(
                 reason: "found no trace events in `\(sources.joined(separator: "`, `"))`.\(first)\n"
-                    + "Start each member with `etcd --trace-dir DIRECTORY`, and pass that directory to --from. Without traces, "
-                    + "`visualizer timeline --from LOG...` draws the members' roles from ordinary server logs.")
+                    + "Start each member with `etcd --trace-dir DIRECTORY`, and pass that directory. Without traces, "
+                    + "`visualizer timeline LOG...` draws the members' roles from ordinary server logs.")
         }
         if let playground, let typed = try? disk.contents(of: joinPath(playground, "requests"), limit: 1 << 22) {
             history.typedRequests = typed.lossyText.split(separator: "\n").compactMap { TypedRequest(line: String($0)) }
@@ -103,18 +78,18 @@ enum Visualizer {
         return history
     }
 
-    private static func show(demo name: String, _ options: Options) throws(Failure) {
+    static func show(demo name: String, _ command: DrawCommand) throws(Failure) {
         guard let demo = KnownScenario.named(name) else {
             let names = KnownScenario.all.map(\.name).joined(separator: ", ")
             throw Failure(reason: "unknown scenario `\(name)`; use \(names)", code: 2)
         }
-        if options.listsEvents { return try listEvents(of: demo, seed: options.seed) }
-        let runs = try runs(of: demo, options)
-        let (format, request) = (options.format ?? .txt, runs.changed ?? runs.original)
-        guard format.isDiagram else { return try export(request.history, format, options) }
-        if format == .html { return try replay(runs.original, otherFuture: runs.changed, options) }
-        let usual = options.episode == nil ? DiagramKind(rawValue: demo.diagram) : nil
-        try draw(options.diagram ?? usual ?? .timeline, request, options)
+        if command.has(.listEvents) { return try listEvents(of: demo, seed: command.seed) }
+        let runs = try runs(of: demo, command)
+        let (format, request) = (command.format ?? .txt, runs.changed ?? runs.original)
+        guard format.isDiagram else { return try export(request.history, format, command) }
+        if format == .html { return try replay(runs.original, otherFuture: runs.changed, command) }
+        let usual = command.episode == nil ? DiagramKind(rawValue: demo.diagram) : nil
+        try draw(command.diagram ?? usual ?? .timeline, request, command)
     }
 
     /// Runs a scenario. Its trace is written and read as lines, in the same way as the traces of real members.
@@ -137,39 +112,31 @@ enum Visualizer {
 
     // MARK: Output
 
-    private static func draw(_ kind: DiagramKind, _ options: Options) throws(Failure) {
+    static func draw(_ kind: DiagramKind, _ command: DrawCommand) throws(Failure) {
         let isOverview =
-            kind == .timeline && options.episode == nil && options.level != .details
-            && !kind.needsDetails(for: options.filter)
+            kind == .timeline && command.episode == nil && command.level != .details
+            && !kind.needsDetails(for: command.filter)
         let history: CausalHistory
-        do { history = try load(options.sources, outlinesLongTraces: isOverview || options.episode != nil) } catch {
+        do { history = try load(command.sources, outlinesLongTraces: isOverview || command.episode != nil) } catch {
             guard isOverview else { throw error }
-            return try drawLogs(options, else: error)
+            return try drawLogs(command, else: error)
         }
-        var request = DiagramRequest(history, filter: options.filter, title: options.title)
-        if kind != .mvcc, kind != .timeline || options.episode != nil, options.filter.request == nil {
+        var request = DiagramRequest(history, filter: command.filter, title: command.title)
+        if kind != .mvcc, kind != .timeline || command.episode != nil, command.filter.request == nil {
             request.filter.hiddenKeys = [LoadRequest.prefix]
         }
-        try draw(kind, request, options)
+        try draw(kind, request, command)
     }
 
-    private static func draw(_ named: DiagramKind, _ request: DiagramRequest, _ options: Options) throws(Failure) {
-        var (kind, request) = (named, request)
-        if let number = options.episode {
-            kind = try drawing { try request.choose(episode: number, as: named) }
-            // These traces may come from machines whose clocks disagree, so we can't cut out the episode by time.
-            if request.history.isExcerpt { request.history = try load(options.sources) }
-        }
-        if let subject = options.subject { try drawing { try request.choose(subject: subject, for: kind) } }
-        if let reason = kind.rejection(of: options.filter) { throw Failure(reason: reason, code: 2) }
-        let needsDetails = kind.needsDetails(for: options.filter)
-        if needsDetails || kind == .timeline, options.level == .lecture {
-            throw Failure(reason: "--lecture draws a whole episode, not a timeline or a filtered part", code: 2)
-        }
-        (request.level, request.isFigureOnly) = (needsDetails ? .details : options.level, options.isFigureOnly)
+    private static func draw(_ named: DiagramKind, _ request: DiagramRequest, _ command: DrawCommand) throws(Failure) {
+        var request = request
+        let kind = try drawing { try command.choose(in: &request, as: named) }
+        // These traces may come from machines whose clocks disagree, so we can't cut out the episode by time.
+        if command.episode != nil, request.history.isExcerpt { request.history = try load(command.sources) }
+        do { try command.setLevel(of: &request, for: kind) } catch { throw Failure(reason: error.description, code: 2) }
         // A short diagram begins with its answer, and not with the title of a scenario.
-        if request.level != .details { request.title = options.title }
-        try write(drawing { try kind.draw(request, width: textWidth(options)) }, options)
+        if request.level != .details { request.title = command.title }
+        try write(drawing { try kind.draw(request, width: textWidth(command)) }, command)
     }
 
     /// Turns a `DiagramError` into a failure of the program.
@@ -177,24 +144,23 @@ enum Visualizer {
         do { return try body() } catch { throw Failure(reason: "\(error)") }
     }
 
-    static func write(_ diagram: Diagram, _ options: Options) throws(Failure) {
+    static func write(_ diagram: Diagram, _ command: DrawCommand) throws(Failure) {
         var output = ByteBuffer()
-        switch options.format ?? .txt {
-        case .txt: output.append(printed(diagram.text, options))
+        switch command.format ?? .txt {
+        case .txt: output.append(printed(diagram.text, command))
         case .mermaid: output.append(try drawing(diagram.mermaidSource))
         case let format: output = try encoded(diagram.canvas, as: format)
         }
-        try write(output.view, options)
+        try write(output.view, command)
     }
 
-    static func textWidth(_ options: Options) -> Int {
-        let isTerminal = options.output == nil && StandardStream.output.isTerminal
-        return options.width ?? (isTerminal ? StandardStream.output.columns : nil) ?? 100
+    static func textWidth(_ command: DrawCommand) -> Int {
+        let isTerminal = command.output == nil && StandardStream.output.isTerminal
+        return command.width ?? (isTerminal ? StandardStream.output.columns : nil) ?? 100
     }
 
-    static func printed(_ page: TextPage, _ options: Options) -> String {
-        let wantsColor = options.output == nil && StandardStream.output.wantsColor
-        return options.color == "always" || (options.color != "never" && wantsColor) ? page.colored : page.plain
+    static func printed(_ page: TextPage, _ command: DrawCommand) -> String {
+        command.printed(page, terminalWantsColor: StandardStream.output.wantsColor)
     }
 
     static func encoded(_ canvas: Canvas, as format: OutputFormat) throws(Failure) -> ByteBuffer {
@@ -213,13 +179,13 @@ enum Visualizer {
         return output
     }
 
-    static func replay(_ request: DiagramRequest, otherFuture: DiagramRequest? = nil, _ options: Options)
+    static func replay(_ request: DiagramRequest, otherFuture: DiagramRequest? = nil, _ command: DrawCommand)
         throws(Failure)
     {
         do { try request.requireKeys() } catch { throw Failure(reason: error.reason) }
         var output = ByteBuffer()
-        output.append(Replay(request, predicts: options.predicts, otherFuture: otherFuture).html)
-        try write(output.view, options)
+        output.append(Replay(request, predicts: command.has(.predict), otherFuture: otherFuture).html)
+        try write(output.view, command)
     }
 
     private static func rendered(_ canvas: Canvas, _ format: DiagramFormat) throws(Failure) -> ByteBuffer {
@@ -230,12 +196,12 @@ enum Visualizer {
         return output
     }
 
-    static func export(_ source: CausalHistory, _ format: OutputFormat, _ options: Options) throws(Failure) {
-        let history = options.redacts ? source.redacted() : source
+    static func export(_ source: CausalHistory, _ format: OutputFormat, _ command: DrawCommand) throws(Failure) {
+        let history = command.has(.redact) ? source.redacted() : source
         switch format {
         case .ndjson:
             let buffer = LineTranscoder.lines(history.order.lazy.map { history.record(at: Int($0)) })
-            try write(buffer.view, options)
+            try write(buffer.view, command)
         case .tla:
             let export = TLAExport(history)
             guard export.remarks.isEmpty else {
@@ -243,15 +209,15 @@ enum Visualizer {
                 let reason = "the public specification does not model parts of this history, so nothing was written:"
                 throw Failure(reason: "\(reason)\n\(list)", code: 3)
             }
-            try write(export.text, options)
+            try write(export.text, command)
         default:
             throw Failure(reason: "export can write ndjson or tla, not \(format.rawValue)", code: 2)
         }
         for problem in source.problems.list.prefix(20) { StandardStream.error.write("visualizer: \(problem)\n") }
     }
 
-    static func write(_ bytes: ByteView, _ options: Options) throws(Failure) {
-        guard let path = options.output else {
+    static func write(_ bytes: ByteView, _ command: DrawCommand) throws(Failure) {
+        guard let path = command.output else {
             // The disk is full, or the reader of a pipe has ended, as in `| head`.
             if !StandardStream.output.write(bytes) { ThisProcess.exit(1) }
             return

@@ -12,6 +12,7 @@ import Disasters
 import Disk
 import Files
 import Identifiers
+import Prompts
 import Simulation
 import Trace
 
@@ -20,37 +21,37 @@ extension Visualizer {
         StandardStream.output.write(SafetyRule.all.map { TextPage.fitted($0.name, 22) + "\($0.sentence)\n" }.joined())
     }
 
-    static func show(without name: String, _ options: Options) throws(Failure) {
+    static func show(without name: String, _ command: DrawCommand) throws(Failure) {
         guard let rule = SafetyRule.all.first(where: { $0.name == name }) else {
             throw Failure(reason: "unknown rule `\(name)`; `visualizer demo --list-rules` lists them", code: 2)
         }
         let disaster =
-            if let path = options.stepsInput { try loadDisaster(rule, from: path) } else {
-                try findDisaster(rule, options)
+            if let path = command[.steps] { try loadDisaster(rule, from: path) } else {
+                try findDisaster(rule, command)
             }
         func future(keepingRule: Bool) -> DiagramRequest {
             let title = "\(keepingRule ? "With" : "Without") the rule \(name)"
             return DiagramRequest(history(of: disaster.trace(keepingRule: keepingRule), named: name), title: title)
         }
-        switch options.format ?? .txt {
+        switch command.format ?? .txt {
         case .txt:
             var output = ByteBuffer()
-            output.append(disaster.text(width: options.width ?? 100))
-            try write(output.view, options)
-        case .html: try replay(future(keepingRule: false), otherFuture: future(keepingRule: true), options)
+            output.append(disaster.text(width: command.width ?? 100))
+            try write(output.view, command)
+        case .html: try replay(future(keepingRule: false), otherFuture: future(keepingRule: true), command)
         case let format where format.isDiagram:
             let diagram = try encoded(DisasterDiagram(disaster).canvas, as: format)
-            try write(diagram.view, options)
-        case let format: try export(future(keepingRule: false).history, format, options)
+            try write(diagram.view, command)
+        case let format: try export(future(keepingRule: false).history, format, command)
         }
     }
 
-    private static func findDisaster(_ rule: SafetyRule, _ options: Options) throws(Failure) -> Disaster {
-        guard let disaster = Disaster.search(without: rule, seed: options.seed) else {
+    private static func findDisaster(_ rule: SafetyRule, _ command: DrawCommand) throws(Failure) -> Disaster {
+        guard let disaster = Disaster.search(without: rule, seed: command.seed) else {
             throw Failure(
-                reason: "with seed \(options.seed), no run gives the client a wrong result; try another --seed")
+                reason: "with seed \(command.seed), no run gives the client a wrong result; try another --seed")
         }
-        if let path = options.stepsOutput {
+        if let path = command[.saveSteps] {
             var steps = ByteBuffer()
             steps.append(disaster.savedSteps)
             try write(steps.view, to: path)

@@ -3,18 +3,18 @@
 // It's hard to follow a cluster by reading each member's events separately. This tool reads traces from real members,
 // or runs a scenario in the simulator, and produces a diagram or a merged trace:
 //
-//     visualizer timeline --from DIRECTORY                 the whole run, from traces or server logs
-//     visualizer 3 --from DIRECTORY                        episode 3 of that timeline, such as an election
-//     visualizer election --from DIRECTORY --format svg -o election.svg
-//     visualizer replay --from DIRECTORY -o run.html       a web page for stepping through the run
+//     visualizer timeline DIRECTORY                        the whole run, from traces or server logs
+//     visualizer 3 DIRECTORY                               episode 3 of that timeline, such as an election
+//     visualizer election DIRECTORY --format svg -o election.svg
+//     visualizer replay DIRECTORY -o run.html              a web page for stepping through the run
 //     visualizer explain LOG...                            diagnose any etcd cluster (Explaining.swift)
 //     visualizer kubernetes SNAPSHOT                       what Kubernetes did in etcd (TellingKubernetes.swift)
 //     visualizer demo --list                               list the simulator's scenarios
 //     visualizer demo leader-dies                          run a scenario and draw it
 //     visualizer demo --without-rule persist-vote          what goes wrong if one rule is turned off
-//     visualizer export --from DIRECTORY --format ndjson   all members' events, causes before effects
+//     visualizer export DIRECTORY --format ndjson          all members' events, causes before effects
 //
-// This module parses the command line and connects the modules that do the work. `TraceModel` merges the traces,
+// This module only connects the modules that do the work. `TraceModel` merges the traces,
 // `Simulation` runs the scenarios, `Diagrams` draws the diagrams, and `Graphviz` renders them as SVG, PNG or PDF.
 //
 // READ NEXT  Main.swift

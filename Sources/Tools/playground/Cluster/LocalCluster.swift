@@ -27,6 +27,7 @@ import Disk
 import EtcdCaller
 import EventLoop
 import Files
+import Prompts
 import TLS
 
 struct Cluster: Sendable {
@@ -37,11 +38,7 @@ struct Cluster: Sendable {
     let hasTLS: Bool
 
     /// The directory of all clusters.
-    static let root: String = {
-        let environment = Dictionary(ThisProcess.environment.map { ($0.name, $0.value) }) { first, _ in first }
-        return environment["PLAYGROUND_DIR"]
-            ?? joinPath(environment["HOME"] ?? "/tmp", ".etcd-playground")
-    }()
+    static let root = playgroundRoot(environment: ThisProcess.environment)
 
     static func directory(of name: String) -> String { joinPath(root, name) }
     var directory: String { Self.directory(of: name) }

@@ -7,6 +7,11 @@
 import CommandTree
 import Prompts
 
+/// Parses the words after `draw`.
+func parseDrawing(_ words: [String]) throws(Problem) -> DrawGrammar.Action {
+    try checking { () throws(Mistake) in try DrawGrammar(of: .draw, closest: closest).parse(words) }
+}
+
 extension Session {
     func run(line: String) throws(Problem) {
         try run(checking { () throws(Mistake) in try TypedLine(line).completeWords() })
@@ -26,6 +31,7 @@ extension Session {
         case "member": try changeMembers(command)
         case "endpoint": try askEndpoints(command)
         case "etcdctl": try remembering(line) { () throws(Problem) in try etcdctl(command.words) }
+        case "replay": try draw([command.name] + command.words)
         case "watch": try watch(command)
         case "exit": throw Problem("`exit` leaves a prompt; `stop` shuts down the members")
         default:
@@ -39,7 +45,7 @@ extension Session {
 
     private var methods: [String: ([String]) throws(Problem) -> Void] {
         [
-            "status": status, "draw": draw, "replay": replay, "logs": logs, "commands": commands,
+            "status": status, "draw": draw, "logs": logs, "commands": commands,
             "data": data, "load": load(_:), "etcdutl": etcdutl, "kubectl": kubectl,
             "kill": kill, "pause": pause, "cut": cut, "isolate": isolate, "partition": partition,
             "slow-disk": slowDisk, "hang-disk": hangDisk, "heal": heal, "delay": delay,

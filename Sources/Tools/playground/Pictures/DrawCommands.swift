@@ -1,7 +1,7 @@
 // DrawCommands.swift: draws what has just happened, from the traces of the members.
 //
-// Prompts.swift parses the command. If the traces are long, we choose the episode in their outline, and then read only the events
-// around it (RunReader.swift).
+// DrawGrammar.swift parses the command. If the traces are long, we choose the episode in their outline, and then read
+// only the events around it (RunReader.swift).
 //
 // READ NEXT  TypedRequests.swift
 
@@ -18,46 +18,79 @@ extension Cluster {
     func traceFiles() throws(DiskError) -> [String] { try HistoryLoader.files(at: traceDirectory, on: FileSystem()) }
 
     /// The keys of `load` are hidden, because they would crowd out all the others.
-    func replay(of history: CausalHistory, outline: CausalHistory, isRingOnly: Bool) -> Replay {
-        var (request, outline) = (DiagramRequest(history, title: "The playground \(name)"), outline)
-        (request.filter.hiddenKeys, outline.typedRequests) = ([LoadRequest.prefix], typedRequests)
-        return Replay(request, outline: outline, isRingOnly: isRingOnly)
+    func replay(of history: CausalHistory, outline: CausalHistory, isRingOnly: Bool, as command: DrawCommand? = nil)
+        -> Replay
+    {
+        var request = DiagramRequest(history, title: command?.title ?? "The playground \(name)")
+        request.filter.keys = command?.filter.keys ?? []
+        request.filter.hiddenKeys = [LoadRequest.prefix]
+        var outline = outline
+        outline.typedRequests = typedRequests
+        return Replay(request, predicts: command?.has(.predict) == true, outline: outline, isRingOnly: isRingOnly)
     }
 }
 
 extension Session {
     func draw(_ arguments: [String]) throws(Problem) {
-        if page != nil, arguments.contains(where: { OutputFormat(ofFile: $0) != nil }) {
-            throw Problem("the page can't write files. Leave out the file name, and use the diagram's Download button")
+        switch try parseDrawing(arguments) {
+        case .help(let text): show(text)
+        case .run(let command): try execute(command)
         }
-        if arguments.first == "kubernetes" { return try drawKubernetes(arguments.dropFirst()) }
-        var command = try checking { () throws(Mistake) in try DrawCommand(arguments) }
-        do {
-            let request = try request(for: &command)
-            let diagram = try command.kind.draw(request, width: StandardStream.output.columns ?? 80)
-            guard let file = command.file else { return try show(diagram.canvas, diagram.text) }
-            let isMermaid = OutputFormat(ofFile: file) == .mermaid
-            try save(diagram.canvas, text: isMermaid ? diagram.mermaidSource() : diagram.text.plain, as: file)
-        } catch let error as DiagramError {
-            let mayBeFile = command.file == nil && command.subject?.contains(".") == true
-            throw Problem(error.reason + (mayBeFile ? ". A file must end in \(OutputFormat.diagramExtensions)" : ""))
-        } catch { throw error as? Problem ?? Problem("cannot read the traces: \(error)") }
     }
 
-    private func request(for command: inout DrawCommand) throws -> DiagramRequest {
+    func execute(_ command: DrawCommand) throws(Problem) {
+        // We check the parsed command rather than its words, so no way of spelling a file name gets past this.
+        if page != nil, command.output != nil {
+            throw Problem("the page can't write files. Leave out the file name, and use the diagram's Download button")
+        }
+        if let tag = command[.tag], tag != cluster.name {
+            throw Problem("this is the cluster \(cluster.name); run `playground draw --tag \(tag)` in a shell")
+        }
+        switch command.subcommand {
+        case .kubernetes: try drawKubernetes(command)
+        case .replay: try replay(command)
+        default: try drawTraces(command)
+        }
+    }
+
+    private func drawTraces(_ command: DrawCommand) throws(Problem) {
+        // The page shows its Lecture button on every diagram, although the timeline has no such form.
+        var command = command
+        if page?.kind == .diagram, command.diagram == .timeline, command.episode == nil, command.level == .lecture {
+            command.level = .plain
+        }
+        do {
+            let (kind, request) = try request(for: command)
+            let diagram = try kind.draw(request, width: textWidth(for: command, orElse: 80))
+            if command.format == .mermaid { return try deliver(diagram.mermaidSource(), for: command) }
+            try deliver(diagram.canvas, diagram.text, for: command)
+        } catch let error as DiagramError {
+            let mayBeFile = command.output == nil && command.subject?.contains(".") == true
+            throw Problem(error.reason + (mayBeFile ? ". A file must end in \(OutputFormat.diagramExtensions)" : ""))
+        } catch let error as DiskError {
+            throw Problem("cannot read the traces: \(error)")
+        } catch { throw Problem("\(error)") }
+    }
+
+    private func request(for command: DrawCommand) throws -> (DiagramKind, DiagramRequest) {
         let (reader, overview) = try readTraces()
         // On the page, a number means what it does on the page's timeline, which still has the episodes of deleted files.
-        var request = try command.request(in: command.number == nil ? overview : page?.outline ?? overview)
+        var (kind, request) = try command.request(in: command.episode == nil ? overview : page?.outline ?? overview)
         if page != nil, let start = request.episode?.start, start < reader.deletedUntil ?? .min {
             throw Problem("that episode can't be drawn any more, because the members have deleted their oldest traces")
         }
+        // These filters search the whole run, so an excerpt would give the wrong answer.
+        if reader.isLong, [.terms, .indexes, .window, .request].contains(where: command.has) {
+            throw Problem("the traces are too long to filter here; use `visualizer` with `--tag \(cluster.name)`")
+        }
+
         request.history = overview
-        let needsMessages = command.kind == .timeline ? command.level == .details : command.kind != .mvcc
-        guard reader.isLong, needsMessages else { return request }
-        let focus = request.focus(of: command.kind)
+        let needsMessages = kind == .timeline ? request.level == .details : kind != .mvcc
+        guard reader.isLong, needsMessages else { return (kind, request) }
+        let focus = request.focus(of: kind)
         request.history = try reader.history(around: focus.time, for: focus.episode)
         request.history.typedRequests = overview.typedRequests
-        return request
+        return (kind, request)
     }
 
     /// The members write their events a few milliseconds later, so the last command may be missing in their traces at
@@ -76,16 +109,8 @@ extension Session {
         }
     }
 
-    func show(_ canvas: Canvas, _ text: TextPage) throws(Problem) {
-        guard page?.kind == .diagram else { return say((isColored ? text.colored : text.plain).trimmed) }
-        let svg = try Self.rendered(canvas, as: .svg)
-        page?.output = [svg.view.lossyText]
-    }
-
     /// `replay`, or `replay FILE.html`. Long traces keep their outline, and their newest 100,000 events or so.
-    func replay(_ words: [String]) throws(Problem) {
-        let path = words.first ?? "replay.html"
-        guard path.hasSuffix(".html") else { throw Problem("the file name must end in .html") }
+    private func replay(_ command: DrawCommand) throws(Problem) {
         // The members write their events a few milliseconds later.
         _ = wait(upTo: 100_000_000) { false }
         let (outline, history) = try FileSystem().attempt { () throws(DiskError) in
@@ -96,28 +121,58 @@ extension Session {
             return (outline, reader.isLong ? try reader.excerpt(from: nil, bytes: budget) : outline)
         }
         guard history.count > 0 else { throw Problem("\(cluster.traceDirectory) contains no events") }
-        let page = ByteSlice(
-            utf8: cluster.replay(of: history, outline: outline, isRingOnly: false).html + kubernetesView())
-        try FileSystem().publish(page.view, as: path)
-        say("The replay is \(path). Open it in a browser.")
+        do { try DiagramRequest(history, filter: command.filter).requireKeys() } catch { throw Problem(error.reason) }
+        let replay = cluster.replay(of: history, outline: outline, isRingOnly: false, as: command)
+        try deliver(replay.html + kubernetesView(), for: command)
     }
 
-    /// `text` is what a text format gets.
-    func save(_ canvas: Canvas, text: String, as path: String) throws(Problem) {
-        var output = ByteBuffer()
-        switch OutputFormat(ofFile: path) {
-        case .svg: output = try Self.rendered(canvas, as: .svg)
-        case .png: output = try Self.rendered(canvas, as: .png)
-        case .pdf: output = try Self.rendered(canvas, as: .pdf)
-        case .dot: output.append(canvas.dot)
-        case .txt, .mermaid: output.append(text)
+    // MARK: Output
+
+    func textWidth(for command: DrawCommand, orElse fallback: Int) -> Int {
+        command.width ?? (command.output == nil ? StandardStream.output.columns : nil) ?? fallback
+    }
+
+    /// Saves or shows a diagram in the format that the command asks for.
+    func deliver(_ canvas: Canvas, _ text: TextPage, for command: DrawCommand) throws(Problem) {
+        switch command.format ?? (page?.kind == .diagram ? .svg : .txt) {
+        case .txt:
+            try deliver(page == nil ? command.printed(text, terminalWantsColor: isColored) : text.plain, for: command)
+        case .dot: try deliver(canvas.dot, for: command)
+        case .svg: try deliver(canvas, as: .svg, for: command)
+        case .png: try deliver(canvas, as: .png, for: command)
+        case .pdf: try deliver(canvas, as: .pdf, for: command)
         default:
             throw Problem(
-                "a diagram must end in \(OutputFormat.diagramExtensions); `replay` writes pages, and `visualizer export` traces"
+                "this diagram can be .svg, .png, .pdf, .dot or .txt; `replay` writes pages, `visualizer export` traces"
             )
         }
-        try FileSystem().publish(output.view, as: path)
-        say("The diagram is \(path).")
+    }
+
+    func deliver(_ text: String, for command: DrawCommand) throws(Problem) {
+        guard let path = command.output else { return show(text.trimmed) }
+        let bytes = ByteSlice(utf8: text)
+        try FileSystem().publish(bytes.view, as: path)
+        say(command.format == .html ? "The replay is \(path). Open it in a browser." : "The diagram is \(path).")
+    }
+
+    private func deliver(_ canvas: Canvas, as format: DiagramFormat, for command: DrawCommand) throws(Problem) {
+        let image = try Self.rendered(canvas, as: format)
+        if let path = command.output {
+            try FileSystem().publish(image.view, as: path)
+            say("The diagram is \(path).")
+        } else if page?.kind == .diagram, format == .svg {
+            page?.output = [image.view.lossyText]
+        } else if isPrompt {
+            throw Problem("a prompt can't print an image; name a file with -o, or leave out --format")
+        } else {
+            _ = StandardStream.output.write(image.view)
+        }
+    }
+
+    /// The page would take a reply to `/diagram` for an image, so there the text only goes to the transcript.
+    private func show(_ text: String) {
+        guard let page, page.kind == .diagram else { return say(text) }
+        page.prompt.print(text)
     }
 
     static func rendered(_ canvas: Canvas, as format: DiagramFormat) throws(Problem) -> ByteBuffer {

@@ -12,28 +12,20 @@ import Files
 import Graphviz
 import Identifiers
 import KubernetesStory
+import Prompts
 
 extension Session {
-    /// Without a word, the last command and what followed it. `all` is everything after the startup, and any other word
-    /// is the name of an object. A file may also end in .html.
-    func drawKubernetes(_ words: ArraySlice<String>) throws(Problem) {
-        var words = words
-        let file = words.last.flatMap { [nil, .mermaid].contains(OutputFormat(ofFile: $0)) ? nil : words.popLast() }
-        guard words.count < 2 else {
-            throw Problem("the file name must end in .svg, .png, .pdf, .dot, .txt or .html")
+    /// Unless the command chooses what to show, draws the last `kubectl` command and what followed it.
+    func drawKubernetes(_ command: DrawCommand) throws(Problem) {
+        var choice = StoryChoice(command)
+        if command.subject == nil, ![.revisions, .name, .namespace, .keys, .all].contains(where: command.has) {
+            choice.isLastCommand = true
         }
-        var choice = StoryChoice()
-        (choice.isLastCommand, choice.name) = (words.isEmpty, words.first == "all" ? nil : words.first)
         // The controllers need a moment to answer a command.
         _ = wait(upTo: 500_000_000) { false }
         let story = try story(choice)
-        guard let file else { return try show(story.diagram, story.text(width: StandardStream.output.columns ?? 100)) }
-        guard file.hasSuffix(".html") else {
-            return try save(story.diagram, text: story.text(width: 100).plain, as: file)
-        }
-        let page = ByteSlice(utf8: story.html(svg: try Self.svg(of: story)))
-        try FileSystem().publish(page.view, as: file)
-        say("The replay is \(file). Open it in a browser.")
+        if command.format == .html { return try deliver(story.html(svg: try Self.svg(of: story)), for: command) }
+        try deliver(story.diagram, story.text(width: textWidth(for: command, orElse: 100)), for: command)
     }
 
     /// Empty if no member answers, or if Kubernetes has done nothing.
@@ -52,7 +44,7 @@ extension Session {
             settings.endpoints = [newest.member.clientURL]
         }
         do throws(StoryError) {
-            let history = try KeyHistory(asking: settings, around: nil)
+            let history = try KeyHistory(asking: settings, around: choice.revisions)
             guard history.hasKubernetes else {
                 throw StoryError("Kubernetes has written nothing here lately. `playground --kubernetes` starts it")
             }

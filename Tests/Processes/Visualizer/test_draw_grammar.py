@@ -1,0 +1,111 @@
+"""test_draw_grammar.py: `visualizer` and the playground's `draw` share one grammar.
+
+The tests draw a stopped playground, so its traces don't change between two commands.
+"""
+import re
+import shutil
+
+import pytest
+
+from harness.ui.playground import Desk
+from harness.ui.visualizer import printed, visualizer
+
+pytestmark = pytest.mark.debug_build
+
+SHARED = ["timeline", "election", "replication", "write", "read", "mvcc", "replay", "kubernetes"]
+
+
+@pytest.fixture(scope="module")
+def desk():
+    desk = Desk("grammar")
+    desk.run("--tag run", script="put color blue\nput shape round\nget color\n")
+    return desk
+
+
+@pytest.fixture
+def run(desk, monkeypatch, tmp_path):
+    """The playground's directory. The test itself runs in an empty one."""
+    monkeypatch.setenv("PLAYGROUND_DIR", desk.directory)
+    monkeypatch.chdir(tmp_path)
+    return f"{desk.directory}/run"
+
+
+@pytest.mark.parametrize("line", ["timeline", "", "1", "0-100", "election 1", "write color", "key color", "export", "replay"])
+def test_a_source_is_an_argument_or_follows_from_or_is_a_tag(run, line):
+    words = line.split()
+    assert printed(*words, run) == printed(*words, "--from", run) == printed("--tag=run", *words)
+
+
+def test_storage_takes_its_source_in_the_same_ways(run):
+    data = f"{run}/n1/data"
+    assert printed("storage", data) == printed("storage", "--from", data) == printed("storage", "n1", "--tag", "run")
+
+
+@pytest.mark.parametrize("line", ["timeline --time 0-100 --figure", "--time=0-100 --members n1,n2 --figure", "--episode=1 --lecture",
+                                  "write --keys color --title Hello", "write color --format mermaid", "key color --format=dot",
+                                  "timeline --terms 2", "1 --color always", "read --format svg"])
+def test_both_tools_draw_the_same(desk, run, line):
+    line += " --tag run --width 90"
+    assert desk.run(f"draw {line}").strip() == printed(*line.split()).strip()
+
+
+@pytest.mark.parametrize("output", ["-o {}.dot", "--output={}.dot", "{}.dot", "-o {}.dot --format txt --width 70"])
+def test_both_tools_save_the_same(desk, run, tmp_path, output):
+    desk.run("draw write " + output.format("draw"))
+    printed("write", run, *output.format("visualizer").split())
+    assert (tmp_path / "draw.dot").read_text() == (tmp_path / "visualizer.dot").read_text()
+
+
+def test_the_playground_has_the_options_of_replay(desk, run, tmp_path):
+    desk.run("replay -o run.html --title Tuesday --predict")
+    assert "Tuesday" in (tmp_path / "run.html").read_text()
+
+
+def test_a_wildcard_never_overwrites_a_file(run, tmp_path):
+    for name in ("n1.txt", "old.svg"):
+        (tmp_path / name).write_text("precious")
+    visualizer("timeline", "n1.txt", status=1)
+    assert "-o old.svg" in visualizer("timeline", run, "old.svg", status=2).stderr
+    assert {file.read_text() for file in tmp_path.iterdir()} == {"precious"}
+
+
+def test_from_tells_a_key_from_a_directory_with_the_same_name(run):
+    shutil.copytree(f"{run}/trace", "color")
+    assert "put shape round" in printed("write", "color")
+    assert "put color blue" in printed("write", "color", "--from", "color")
+
+
+@pytest.mark.parametrize("name", ["timeline", "election", "replay", "export"])
+def test_a_mistyped_source_is_an_error(run, name):
+    assert "nowhere" in visualizer(name, "nowhere", status=1).stderr
+    assert "nowhere" in visualizer(name, run, "nowhere.trace", status=1).stderr
+
+
+def test_an_argument_next_to_a_log_is_not_ignored(run):
+    assert "nowhere" in visualizer("timeline", f"{run}/n1/log", "nowhere", status=1).stderr
+    assert "-o out.txt" in visualizer("timeline", f"{run}/n1/log", "out.txt", status=2).stderr
+
+
+@pytest.mark.parametrize("name", [*SHARED, "storage", "explain", "demo", "export"])
+def test_each_subcommand_has_a_short_help(name):
+    text = printed(name, "--help")
+    assert text == printed("help", name) and text.startswith(f"usage: visualizer {name}") and len(text.splitlines()) <= 26
+    assert ("--seed" in text) == (name == "demo") and ("--time" in text) == (name == "timeline")
+
+
+@pytest.mark.parametrize("name", SHARED[:-1])
+def test_draw_lists_the_same_options_without_a_cluster(name):
+    def options(text):
+        return set(re.findall(r"(?m)^  (?:-o, )?(--[\w-]+)", text))
+    assert options(Desk("empty").run(f"draw {name} --help")) == options(printed(name, "-h")) - {"--from"}
+
+
+@pytest.mark.parametrize(("line", "advice"), [
+    ("election --lectrue", "did you mean `--lecture`?"), ("--tiem 1-2", "did you mean `--time`?"),
+    ("write --ouput=x.svg", "did you mean `--output`?"), ("write -details", "did you mean `--details`?"),
+    ("elction", "did you mean `election`?"), ("writeflow", "did you mean `write`?"), ("election --time 1-2", "belongs to `timeline`"),
+    ("read --last", "belongs to `kubernetes`"), ("write --figure=no", "takes no value"), ("write -o", "needs a value"),
+    ("1 --episode 2", "only once"), ("--width 3", "from 40 to 500"), ("timeline --lecture", "a whole episode")])
+def test_both_tools_explain_a_mistake(desk, run, line, advice):
+    assert advice in visualizer("--tag", "run", *line.split(), status=2).stderr
+    assert advice in desk.run(f"draw {line}", status=1)

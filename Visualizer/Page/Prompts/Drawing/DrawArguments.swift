@@ -1,0 +1,98 @@
+// DrawArguments.swift: decides what each argument of a drawing command means.
+//
+// Arguments can come in any order, so we recognize them by their form. The first match wins:
+//
+//     out.svg     the output file, like `-o out.svg`
+//     traces/     a source, if that path exists (only in `visualizer`, and only without `--from` or `--tag`)
+//     3           an episode, like `--episode 3`
+//     10-20       part of the timeline, like `--time 10-20`
+//     n1, color   a member or a key
+//
+// When that guesses wrong, say because a directory is named after a member, the options are unambiguous.
+//
+// READ NEXT  DrawCommand.swift
+
+import Diagrams
+import TraceModel
+
+extension DrawGrammar {
+    func read(_ arguments: [String], into command: inout DrawCommand) throws(Mistake) {
+        let needsSources = tool == .visualizer && command.subcommand != .demo && !command.hasInput
+        for word in arguments {
+            if isOutputFile(word, of: command.subcommand) {
+                // Among sources, it may have come from a wildcard, as in `visualizer timeline incident/*`.
+                if needsSources, isPath(word) { throw Mistake("`\(word)` exists; to replace it, use `-o \(word)`") }
+                try command.set(.output, to: word)
+            } else if needsSources, isPath(word) {
+                command.sources.append(word)
+            } else {
+                try read(word, into: &command)
+            }
+        }
+
+        if needsSources, !command.hasInput, !command.has(.list) {
+            // What we took for a key may be a mistyped path. Trying to read it gives the better error.
+            guard let path = command.subject.take() else {
+                throw Mistake(
+                    "`\(command.subcommand.name)` needs a SOURCE to read; \(helpHint(for: command.subcommand))")
+            }
+            command.sources = [path]
+        }
+        if tool == .draw, command.subcommand == .replay, command.output == nil {
+            try command.set(.output, to: "replay.html")
+        }
+    }
+
+    /// `visualizer` also reads logs and traces, so it only writes such a file if `-o` names it.
+    private func isOutputFile(_ word: String, of subcommand: DrawSubcommand) -> Bool {
+        guard subcommand != .explain, let format = OutputFormat(ofFile: word) else { return false }
+        return tool == .draw || format.isDiagram && format != .txt
+    }
+
+    private func read(_ word: String, into command: inout DrawCommand) throws(Mistake) {
+        switch command.subcommand {
+        case .diagram(let kind): try read(word, of: kind, into: &command)
+        case .kubernetes where tool == .visualizer && isURL(word), .explain where isURL(word):
+            try command.set(.endpoints, to: word)
+        case .demo where Int(word) != nil: try command.set(.episode, to: word)
+        case .kubernetes, .demo: try setSubject(word, of: &command)
+        case .storage where command.has(.tag): try setSubject(word, of: &command)
+        case .replay where tool == .draw: throw Mistake("the file name must end in .html")
+        case .replay, .storage, .explain, .export: command.sources.append(word)
+        }
+    }
+
+    private func read(_ word: String, of kind: DiagramKind, into command: inout DrawCommand) throws(Mistake) {
+        // A key can look like anything, so the first unknown word goes to the subject if the diagram takes keys.
+        let mayBeKey = [.write, .read, .mvcc].contains(kind) && command.subject == nil && command.episode == nil
+        if Int(word) != nil, kind != .mvcc {
+            try command.set(.episode, to: word)
+        } else if Filter.timeRange(word) != nil, !mayBeKey {
+            try command.set(.time, to: word)
+        } else if tool == .draw, !mayBeKey, word.contains("." as Character) {
+            throw Mistake("can't save as `\(word)`; give one file that ends in \(OutputFormat.diagramExtensions)")
+        } else if tool == .visualizer, OutputFormat(ofFile: word) == .txt, !isPath(word) {
+            throw Mistake("there is no file `\(word)` to read; to write it, use `-o \(word)`")
+        } else if tool == .visualizer, kind == .timeline, looksLikeSource(word) {
+            command.sources.append(word)
+        } else {
+            try setSubject(word, of: &command)
+        }
+    }
+
+    private func setSubject(_ word: String, of command: inout DrawCommand) throws(Mistake) {
+        guard command.subject == nil else {
+            let mayBeSource = tool == .visualizer && command.subcommand != .demo
+            let reason = mayBeSource && !isPath(word) ? " (no such file or directory)" : ""
+            throw Mistake("unexpected argument `\(word)`\(reason); \(helpHint(for: command.subcommand))")
+        }
+        command.subject = word
+    }
+
+    /// A timeline can be drawn for any key prefix, so it would silently accept a mistyped or misplaced source as one.
+    private func looksLikeSource(_ word: String) -> Bool {
+        word.contains("." as Character) || word.dropFirst().contains("/" as Character) && isPath(word)
+    }
+
+    private func isURL(_ word: String) -> Bool { word.drop { $0 != ":" }.starts(with: "://") }
+}

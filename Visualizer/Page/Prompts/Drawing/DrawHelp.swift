@@ -1,0 +1,111 @@
+// DrawHelp.swift: help and Tab completion for `visualizer` and `draw`.
+//
+// The overview only lists the subcommands. Each of those has its own help, with just the options that it accepts.
+//
+// READ NEXT  EtcdctlCalls.swift
+
+import Diagrams
+
+extension DrawGrammar {
+    var overview: String {
+        let rows = subcommands.map { ($0.name, $0.about) } + [("EPISODE", "open a numbered episode of the timeline")]
+        let ending = "`\(tool.rawValue) COMMAND --help` lists a command's arguments and options."
+        let sections =
+            switch tool {
+            case .draw: [Self.drawIntroduction, columns(rows), ending]
+            case .visualizer: [Self.visualizerIntroduction, columns(rows), Self.traceSources, ending, Self.exitCodes]
+            }
+        return sections.joined(separator: "\n\n")
+    }
+
+    func help(for subcommand: DrawSubcommand) -> String {
+        let listed = options(of: subcommand).filter { subcommand != .demo || !DrawOption.drawing.contains($0) }
+        var sections = ["usage: \(usage(of: subcommand))\n    \(subcommand.about)"]
+        sections.append(columns(listed.map { (usage(of: $0), $0.about(in: subcommand)) }))
+        if tool == .visualizer { sections.append(notes(on: subcommand)) }
+        return sections.joined(separator: "\n\n")
+    }
+
+    /// The row that Tab completes from, given the words typed after `draw` so far.
+    func syntax(after words: [String]) -> Syntax {
+        let subcommand = words.first.flatMap { DrawSubcommand(named: $0) } ?? .diagram(.timeline)
+        let names = (subcommands.map(\.name) + ["key"]).joined(separator: "|")
+        var syntax = Syntax("draw \(names) \(subcommand.argument ?? "")", subcommand.about, "draw")
+        syntax.flags = options(of: subcommand).map { $0.flag + ($0.syntax.value.map { "=" + $0 } ?? "") }
+        return syntax
+    }
+
+    private func usage(of subcommand: DrawSubcommand) -> String {
+        var words = tool == .draw && subcommand == .replay ? [subcommand.name] : [tool.rawValue, subcommand.name]
+        if let argument = subcommand.argument { words.append(argument) }
+        switch (tool, subcommand) {
+        case (.draw, _): words.append("[FILE]")
+        case (_, .demo): break
+        case (_, .storage), (_, .kubernetes): words.append("SOURCE")
+        default: words.append("SOURCE...")
+        }
+        return words.joined(separator: " ") + " [OPTIONS]"
+    }
+
+    private func usage(of option: DrawOption) -> String {
+        let short = option.shortFlag.map { $0 + ", " } ?? ""
+        let value = option.syntax.value.map { " " + $0 } ?? ""
+        return short + option.flag + value
+    }
+
+    private func columns(_ rows: [(String, String)]) -> String {
+        let width = (rows.map { $0.0.count }.max() ?? 0) + 2
+        return rows.map { "  " + TextPage.fitted($0.0, width) + $0.1 }.joined(separator: "\n")
+    }
+
+    private func notes(on subcommand: DrawSubcommand) -> String {
+        switch subcommand {
+        case .diagram(.timeline): Self.traceSources + "\nThe ordinary logs of any etcd work too, but only show roles."
+        case .diagram, .replay: Self.traceSources
+        case .kubernetes: "The SOURCE is a snapshot, a data directory or the URL of any etcd."
+        case .storage:
+            "The SOURCE is a snapshot or a stopped member's data directory. With --tag, it's a member's name."
+        case .demo: "The diagram's own options work too, such as --episode, --lecture and --details."
+        case .explain: Self.explainNotes
+        case .export: Self.traceSources + "\n\n" + Self.specificationNotes
+        }
+    }
+
+    private static let drawIntroduction = """
+        usage: draw [COMMAND] [KEY|MEMBER] [FILE] [OPTIONS]
+            show the timeline, or the latest episode of one kind; a FILE saves it
+        examples: `draw`, `draw 10-20`, `draw 3 --lecture`, `draw write color -o write.svg`
+        """
+
+    private static let visualizerIntroduction = """
+        visualizer: draws what happened in a cluster
+
+        usage: visualizer COMMAND SOURCE... [-o FILE] [OPTIONS]
+               visualizer demo SCENARIO [-o FILE] [OPTIONS]
+               visualizer --version
+        """
+
+    private static let traceSources = """
+        A member records a trace if you start it with `etcd --trace-dir DIRECTORY`.
+        A SOURCE is such a directory, a file in it, or a playground's directory.
+        """
+
+    private static let exitCodes = "Exit codes: 0 success, 1 no output (the reason is printed), 2 usage error."
+
+    private static let explainNotes = """
+        A SOURCE is a log from etcd 3.3 to 3.7, saved metrics, terminal output, a trace, a data directory
+        or a snapshot. Two snapshots are compared. `-` reads pasted text; one line is enough.
+
+        Exit codes: 0 healthy, 4 cause found, 5 inconclusive.
+        """
+
+    private static let specificationNotes = """
+        The tla format is for the public TLA+ specification of etcd's Raft, which checks whether the history
+        is allowed. If the specification can't express the history, the exit code is 3. The reply to a leader
+        of an earlier term becomes a rejection, and a snapshot becomes an append of its entries. Events that
+        a killed member or Go etcd didn't record are added if the other members' messages explain them.
+        To check FILE.ndjson, get https://github.com/etcd-io/raft and run this in its tla directory. It needs
+        Java and about a minute per 1000 lines:
+          ./validate.sh -s ./Traceetcdraft.tla -c ./Traceetcdraft.cfg FILE.ndjson
+        """
+}

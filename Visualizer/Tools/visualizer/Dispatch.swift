@@ -1,0 +1,80 @@
+// Dispatch.swift: parses the command line and calls the function for its subcommand.
+//
+// The playground's `draw` has the same grammar (DrawGrammar.swift). Only the parts that need a file system are here.
+//
+// READ NEXT  Futures.swift
+
+import Catalogue
+import CommandTree
+import Diagrams
+import Disk
+import Files
+import ProjectVersion
+import Prompts
+import Simulation
+
+extension Visualizer {
+    static func run(_ arguments: [String]) throws(Failure) {
+        if arguments.prefix(while: { $0 != "--" }).contains("--version") {
+            StandardStream.output.write(ProjectVersion.line)
+            return
+        }
+        switch try parse(arguments) {
+        case .help(let text): StandardStream.output.write(text + "\n")
+        case .run(var command):
+            if let tag = command[.tag] { command.sources = [try source(inPlayground: tag, for: command)] }
+            try run(command)
+        }
+    }
+
+    private static func parse(_ arguments: [String]) throws(Failure) -> DrawGrammar.Action {
+        let grammar = DrawGrammar(of: .visualizer, closest: closest, isPath: exists)
+        do { return try grammar.parse(arguments) } catch { throw Failure(reason: error.description, code: 2) }
+    }
+
+    private static func run(_ command: DrawCommand) throws(Failure) {
+        switch command.subcommand {
+        case .diagram(let kind): try draw(kind, command)
+        case .replay:
+            try replay(DiagramRequest(try load(command.sources), filter: command.filter, title: command.title), command)
+        case .explain where command.has(.list): StandardStream.output.write(Catalogue.page)
+        case .explain: try explain(command)
+        case .kubernetes: try tellKubernetes(command)
+        case .storage: try drawStorage(command)
+        case .export: try export(try load(command.sources), command.format ?? .ndjson, command)
+        case .demo where command.has(.list): listScenarios()
+        case .demo where command.has(.listRules): listRules()
+        case .demo: try simulate(command)
+        }
+    }
+
+    private static func simulate(_ command: DrawCommand) throws(Failure) {
+        switch (command.subject, command[.withoutRule]) {
+        case (let name?, nil): try show(demo: name, command)
+        case (nil, let rule?): try show(without: rule, command)
+        case (let name?, _): throw Failure(reason: "--without-rule finds its own run; leave out `\(name)`", code: 2)
+        case (nil, nil): throw Failure(reason: "demo needs a scenario; `demo --list` lists them", code: 2)
+        }
+    }
+
+    private static func listScenarios() {
+        for demo in KnownScenario.all {
+            StandardStream.output.write(TextPage.fitted(demo.name, 21) + "\(demo.title) (\(demo.diagram))\n")
+        }
+    }
+
+    /// The path that `--tag` stands for. LocalCluster.swift describes a playground's directory.
+    private static func source(inPlayground tag: String, for command: DrawCommand) throws(Failure) -> String {
+        let directory = joinPath(playgroundRoot(environment: ThisProcess.environment), tag)
+        guard exists(joinPath(directory, "flags")) else {
+            throw Failure(reason: "there is no cluster `\(tag)`; `playground start --tag \(tag)` creates it")
+        }
+        guard command.subcommand == .storage else { return directory }
+        guard let member = command.subject else {
+            throw Failure(reason: "name a member, such as `visualizer storage n1 --tag \(tag)`", code: 2)
+        }
+        return joinPath(directory, "\(member)/data")
+    }
+
+    private static func exists(_ path: String) -> Bool { (try? FileSystem().status(of: path)) != nil }
+}
