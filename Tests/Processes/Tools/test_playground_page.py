@@ -287,6 +287,111 @@ def test_the_page_shows_typed_and_external_requests_and_completes_their_keys(cal
     assert not browser.texts("main img"), "a value was parsed as HTML"
 
 
+def bounds(browser, selector):
+    return browser.evaluate(f"document.querySelector('{selector}').getBoundingClientRect().toJSON()")
+
+
+def enter_and_wait(browser, line):
+    browser.enter(line)
+    browser.expect("#output .is-typed:not(.is-pending):has(+ div)", f"› {line}$")
+    browser.evaluate("live.queue")
+
+
+#: The edges of the output window that cut off part of the latest command's output.
+CLIPPED_EDGES = """(() => {
+    const output = document.getElementById("output");
+    const range = new Range();
+    range.setStartBefore([...output.querySelectorAll(".is-typed")].at(-1));
+    range.setEndAfter(output.lastChild);
+    const text = range.getBoundingClientRect();
+    const frame = output.getBoundingClientRect();
+    const overflow = {
+        top: Math.max(0, frame.top) - text.top,
+        left: -text.left,
+        right: text.right - frame.left - output.clientWidth,
+        bottom: text.bottom - frame.bottom,
+    };
+    return Object.keys(overflow).filter((edge) => overflow[edge] > 1);
+})()"""
+
+
+@pytest.mark.browser
+@pytest.mark.parametrize(("width", "height"), [(1280, 720), (1920, 1080), (1024, 768), (390, 844)])
+def test_output_is_readable_and_never_resizes_the_stage(calm, browser, width, height):
+    browser.resize(width, height)
+    at_end(lambda: browser.resize(1280, 720))
+    calm.run("data kubernetes")
+    browser.begin(calm.url)
+    stage = bounds(browser, "#ring")
+
+    # Only output that is larger than the stage may scroll, and we must see its beginning.
+    table_edges = {"right"} if width < 600 else set()
+    commands = {"status": table_edges, "endpoint status -w table": table_edges, "help": {"bottom"}, "get / --prefix": {"bottom"}, "kill n9": set()}
+    for line, scrolling_edges in commands.items():
+        enter_and_wait(browser, line)
+        browser.keep_picture(f"output-{width}-{line.split()[0]}")
+        assert bounds(browser, "#ring") == stage, f"`{line}` resized the stage"
+        wait_for(lambda allowed=scrolling_edges: set(browser.evaluate(CLIPPED_EDGES)) <= allowed, f"the output of `{line}` to be visible")
+
+
+@pytest.mark.browser
+def test_long_output_only_covers_the_stage_while_it_is_wanted(calm, browser):
+    browser.begin(calm.url)
+    collapsed = bounds(browser, "#terminal")
+    for dismiss in (lambda: browser.press("Escape"), lambda: browser.click("#title"), lambda: browser.click("#expand"),
+                    lambda: enter_and_wait(browser, "put a 1")):
+        enter_and_wait(browser, "help")
+        wait_for(lambda: bounds(browser, "#terminal") != collapsed, "the terminal to expand")
+        dismiss()
+        assert bounds(browser, "#terminal") == collapsed
+
+    # Output that this tab didn't ask for neither expands the terminal nor interrupts someone who is reading.
+    calm.run("endpoint status -w table")
+    browser.expect("#output", "IS LEADER")
+    assert bounds(browser, "#terminal") == collapsed
+    browser.click("#expand")
+    browser.evaluate("document.getElementById('output').scrollTop = 100")
+    calm.run("put b 2")
+    browser.expect("#output", "put b 2")
+    assert browser.evaluate("document.getElementById('output').scrollTop") == 100
+
+
+@pytest.mark.browser
+@pytest.mark.parametrize(("restarts", "unsynced", "pattern"), [(True, 6, "eegee"), (True, 10, "eeeeg"), (False, 10, "g")],
+                         ids=["middle", "end", "everything"])
+def test_entries_that_the_page_has_not_loaded_are_marked_as_a_gap(calm, browser, restarts, unsynced, pattern):
+    """The page knows a log's end at the last restart, and its last eight appends. Losing those in a crash exposes the gap in between."""
+    leader, follower, _ = calm.roles()
+    if restarts:
+        calm.run(f"restart {follower}")
+        calm.retry(f"get synced --endpoints={follower}")
+    for number in range(12):
+        calm.run(f"put synced {number} --endpoints={follower}")
+    browser.begin(calm.url)
+    wait_for_entry(browser, "synced=11")
+    last_synced = browser.evaluate("live.scene.members[0].entries.at(-1).index")
+    assert not browser.texts(".is-gap")
+
+    calm.run(f"hang-disk {follower}")
+    for number in range(unsynced):
+        calm.run(f"put unsynced {number} --endpoints={follower}")
+    # Reads push the appends out of the recent events that the page receives in full.
+    size = calm.trace_bytes()
+    while calm.trace_bytes() < size + 400_000:
+        calm.run(f"get synced --endpoints={leader}")
+    calm.run(f"kill {follower}")
+    browser.expect(role(follower), "down")
+    browser.wait_for("document.getAnimations().length === 0")
+    browser.keep_picture(f"gap-{pattern}")
+
+    # From left to right, the entries (TERM/INDEX) and the gap (+COUNT) must account for every index on the member's disk.
+    labels = browser.evaluate(f"""[...document.querySelectorAll('[data-name="{follower}"] .index')]
+        .sort((one, other) => one.getBoundingClientRect().x - other.getBoundingClientRect().x).map((node) => node.textContent)""")
+    assert "".join("g" if label.startswith("+") else "e" for label in labels) == pattern, labels
+    first = int(labels[0].split("/")[1]) if restarts else 1
+    assert sum(int(label) if label.startswith("+") else 1 for label in labels) == last_synced - first + 1, labels
+
+
 def role(name):
     return f'.member[data-name="{name}"] .part'
 
@@ -367,7 +472,7 @@ def test_the_page_shows_outages_and_keeps_its_labels_across_a_restart(live, brow
     live.run("load 1")
     browser.begin(live.url)
     live.run("stop")
-    browser.expect("#told", "writes are unavailable")
+    browser.expect("#told", "[Ww]rites are unavailable")
     live.run("start")
     size = live.trace_bytes()
     wait_for(lambda: live.trace_bytes() > size + 300_000, "the restart to drop out of the recent events")

@@ -17,8 +17,10 @@ import { clock, Timeline } from "Timeline.js";
 
 export class ClusterView {
   /** The arrow keys move the time by `step` milliseconds. */
-  constructor(player, step) {
-    [this.player, this.prompt, this.menu] = [player, new Prompt(this), new Menu(this)];
+  constructor(player, step, PromptClass = Prompt) {
+    this.player = player;
+    this.prompt = new PromptClass(this);
+    this.menu = new Menu(this);
     this.timeline = new Timeline((time, episode) => this.film && this.seek(time, episode), step);
     const actions = {
       play: () => this.play(!this.isPlaying),

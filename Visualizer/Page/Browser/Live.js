@@ -13,6 +13,7 @@ import { ClusterView } from "ClusterView.js";
 import { set } from "Elements.js";
 import { Film } from "Film.js";
 import { control, Player } from "Player.js";
+import { OverlayPrompt } from "Prompt.js";
 import { Ring, tell } from "Ring.js";
 import { clock, intervalsOf } from "Timeline.js";
 
@@ -84,7 +85,7 @@ class LiveFilm extends Film {
     // The timeline says who belongs to the cluster, and whose state is unknown because part of a trace is missing.
     const members = scene.members.flatMap((member) => {
       const role = this.during("role", time, member.name);
-      const forgotten = time < this.deletedUntil && { entries: [], timer: null, isWriting: false };
+      const forgotten = time < this.deletedUntil && { entries: [], lastIndex: 0, timer: null, isWriting: false };
       const keys = member.keys.filter(({ revision }) => revision >= oldest);
       return role ? { ...member, keys, ...forgotten, isUnrecorded: role.texts[0] === "unknown" } : [];
     });
@@ -133,8 +134,7 @@ class Live extends ClusterView {
   queue = Promise.resolve();
 
   constructor(player) {
-    super(player, 500);
-    this.prompt.keepsStage = true;
+    super(player, 500, OverlayPrompt);
     player.ring.choose = (what, node) => this.choose(what, node);
     player.onFrame = (seconds) => this.frame(seconds);
     control("now").addEventListener("click", () => this.follow());
@@ -271,6 +271,7 @@ class Live extends ClusterView {
       const response = await request(path, { body });
       const text = await response.text();
       await this.readOutput();
+      if (path === "command" || !response.ok) this.prompt.reveal();
       return response.ok ? text : "";
     } catch (error) {
       this.prompt.warn(`“${body}” got no result: ${error.message}`);
@@ -286,6 +287,7 @@ class Live extends ClusterView {
   async showDiagram(line) {
     const [dialog, level] = [control("diagram"), /--lecture|--details/.exec(line)?.[0] ?? ""];
     [this.drawn, dialog.ariaBusy] = [line.replace(level, "").trim(), true];
+    this.prompt.collapse();
     dialog.showModal();
     const drawing = (this.drawing = this.post("diagram", line));
     const svg = await drawing;

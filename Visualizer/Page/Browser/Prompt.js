@@ -2,21 +2,28 @@
 //
 // READ NEXT  Menu.js
 
-import { element, fill } from "Elements.js";
+import { element, fill, set } from "Elements.js";
 import { control } from "Player.js";
-
-const smallestStage = 320;
 
 function classOf({ isTyped, isError, text }) {
   if (isTyped) return "is-typed";
   if (isError) return "is-error";
-  return text.split("\n").length > 8 || /^(\+-|MEMBER )/.test(text) ? "is-long" : "";
+  if (/^(\+-|MEMBER )/.test(text)) return "is-long is-table";
+  return text.split("\n").length > 8 ? "is-long" : "";
+}
+
+/** The rows of the latest command and of everything printed since. */
+function newestRows() {
+  const all = [...control("output").children];
+  return all.slice(Math.max(0, all.findLastIndex((row) => row.matches(".is-typed"))));
+}
+
+function heightOf(rows) {
+  return rows.reduce((sum, row) => sum + row.offsetHeight, 0);
 }
 
 export class Prompt {
   typed = [];
-  /** Whether long output scrolls rather than squeezing the ring into its phone layout. */
-  keepsStage = false;
 
   constructor(view) {
     const line = control("line");
@@ -70,21 +77,100 @@ export class Prompt {
     const known = this.rows ?? [];
     const isContinued = known.length <= rows.length && known.every((row, number) => row.text === rows[number].text);
     if (isContinued && known.length === rows.length) return;
+    const wasAtEnd = output.scrollTop + output.clientHeight >= output.scrollHeight - 2;
     if (!isContinued) fill(output);
     output.querySelectorAll(".is-pending").forEach((row) => row.remove());
 
     output.append(
       ...rows.slice(isContinued ? known.length : 0).map((row) => element("div", { class: classOf(row) }, row.text)),
     );
-    // The window grows with the newest output. An error is shown whole, and anything else up to a limit.
-    const all = [...output.children];
-    const newest = all.slice(Math.max(0, all.findLastIndex((row) => row.matches(".is-typed"))));
-    const height = newest.reduce((sum, row) => sum + row.offsetHeight, 2 + output.offsetHeight - output.clientHeight);
-    const spare = this.keepsStage ? output.offsetHeight + control("ring").offsetHeight - smallestStage : Infinity;
-    output.style.setProperty(
-      "--newest",
-      `${Math.min(height, spare, innerHeight * (rows.at(-1)?.isError ? 1 : 0.3))}px`,
-    );
-    [this.rows, output.scrollTop] = [rows, output.scrollHeight];
+    this.rows = rows;
+    this.showNewRows(wasAtEnd);
+  }
+
+  /** The window grows with the newest output. An error is shown whole, and anything else up to a limit. */
+  showNewRows() {
+    const output = control("output");
+    const height = heightOf(newestRows()) + 2 + output.offsetHeight - output.clientHeight;
+    const limit = innerHeight * (this.rows.at(-1)?.isError ? 1 : 0.3);
+    output.style.setProperty("--newest", `${Math.min(height, limit)}px`);
+    output.scrollTop = output.scrollHeight;
+  }
+}
+
+/**
+ * The live page's prompt. It always takes the same space in the layout, so members don't move while you point at them.
+ * A reply that needs more room expands over the stage, until the next command, Escape or a click elsewhere.
+ */
+export class OverlayPrompt extends Prompt {
+  constructor(view) {
+    super(view);
+    control("expand").addEventListener("click", () => (this.isExpanded ? this.collapse() : this.expandAll()));
+    addEventListener("keydown", ({ key }) => key === "Escape" && this.collapse());
+    addEventListener("pointerdown", ({ target }) => !control("terminal").contains(target) && this.collapse());
+    addEventListener("resize", () => this.isExpanded && this.reveal());
+  }
+
+  get isExpanded() {
+    return control("terminal").classList.contains("is-expanded");
+  }
+
+  set isExpanded(isExpanded) {
+    control("terminal").classList.toggle("is-expanded", isExpanded);
+    set(control("expand"), { "aria-expanded": isExpanded }, isExpanded ? "Collapse" : "Expand");
+  }
+
+  warn(text, look) {
+    super.warn(text, look);
+    this.reveal();
+  }
+
+  /** A watch can print at any time. That must neither cover the stage nor scroll away what you're reading. */
+  showNewRows(wasAtEnd) {
+    if (wasAtEnd || !this.isExpanded) control("output").scrollTop = control("output").scrollHeight;
+  }
+
+  /** Shows the latest command's output from its first line, and expands only if it doesn't fit. */
+  reveal() {
+    this.collapse();
+    const output = control("output");
+    const rows = newestRows();
+    if (heightOf(rows) <= output.clientHeight && rows.every((row) => row.scrollWidth <= row.clientWidth)) return;
+    this.expand(rows);
+    output.scrollTop = output.scrollHeight - heightOf(rows);
+  }
+
+  expandAll() {
+    this.expand([...control("output").children]);
+    control("output").scrollTop = control("output").scrollHeight;
+  }
+
+  /** Makes room for these rows, as far as the window allows. */
+  expand(rows) {
+    const terminal = control("terminal");
+    const output = control("output");
+
+    // The width comes first, because it decides where lines wrap. Only tables and listings get more of it.
+    terminal.classList.add("is-measuring");
+    const widths = rows.filter((row) => row.matches(".is-long")).map((row) => row.offsetWidth);
+    terminal.classList.remove("is-measuring");
+    const missingWidth = Math.max(...widths) - output.clientWidth;
+    const roomLeft = terminal.getBoundingClientRect().left - control("ring").getBoundingClientRect().left;
+    terminal.style.setProperty("--extra-width", `${Math.max(0, Math.min(missingWidth, roomLeft))}px`);
+
+    // We grow by whole lines, so the edge doesn't cut one in half.
+    const lineHeight = parseFloat(getComputedStyle(output).lineHeight);
+    const roomAbove = terminal.getBoundingClientRect().top - Math.max(0, control("ring").getBoundingClientRect().top);
+    const extraHeight = Math.min(heightOf(rows) - output.clientHeight, roomAbove - roomAbove % lineHeight);
+    terminal.style.setProperty("--extra-height", `${Math.max(0, extraHeight)}px`);
+    this.isExpanded = true;
+  }
+
+  collapse() {
+    if (!this.isExpanded) return;
+    this.isExpanded = false;
+    control("terminal").style.removeProperty("--extra-width");
+    control("terminal").style.removeProperty("--extra-height");
+    control("output").scrollTop = control("output").scrollHeight;
   }
 }

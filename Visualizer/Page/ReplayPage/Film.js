@@ -137,6 +137,9 @@ export class Film {
       role,
       term,
       entries,
+      // A crash loses the entries that weren't on disk yet.
+      lastIndex: role === "down" && log.durable >= 0 ? Math.min(log.last, log.durable) : log.last,
+      isPartial: !log.isWhole,
       snapshot: log.isWhole ? log.first - 1 : 0,
       vote: this.names[own.votes[0]?.candidate],
       revision: own.stores[0]?.revision,

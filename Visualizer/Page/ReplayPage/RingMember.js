@@ -49,6 +49,7 @@ export const emblems = {
   leader: "M-10 5l-2-11 7 5 5-8 5 8 7-5-2 11z",
   down: "M-5-6l10 10m0-10l-10 10",
   paused: "M-4-7v11m8-11v11",
+  gap: "M-12-2h0M0-2h0M12-2h0",
   snapshot: "M-14-10h7l3-4h8l3 4h7v19h-28zM0-7a6 6 0 0 0 0 12a6 6 0 0 0 0-12",
 };
 
@@ -155,7 +156,7 @@ function remark({ home, isAmongStrangers, revision }, { showsClusters, showsRevi
 }
 
 /** The entries of the log, or else the revisions of the store. Those that a later one has replaced are pale. */
-function boxes({ entries, snapshot, history, keys }, showsRevisions) {
+function boxes({ entries, lastIndex, isPartial, snapshot, history, keys }, showsRevisions) {
   const states = {
     fresh: "only in memory",
     stored: "on disk",
@@ -163,6 +164,7 @@ function boxes({ entries, snapshot, history, keys }, showsRevisions) {
     unsaved: "committed, but not on this disk",
   };
   const box = ({ index, term, label, state }) => ({
+    index,
     label,
     state,
     below: `${term}/${index}`,
@@ -170,13 +172,17 @@ function boxes({ entries, snapshot, history, keys }, showsRevisions) {
     words: `Entry ${index} of term ${term}: ${label || "empty"}, ${states[state]}`,
   });
   const base = {
+    index: snapshot,
     label: "",
     state: "snapshot",
     below: `1–${snapshot}`,
     colour: "hue-none",
     words: `A snapshot of the entries up to ${snapshot}`,
   };
-  if (!showsRevisions) return [...(snapshot > 0 ? [base] : []), ...entries.map(box)];
+  if (!showsRevisions) {
+    if (isPartial && entries.length === 0 && lastIndex > 0) return [gap(1, lastIndex)];
+    return withGaps([...(snapshot > 0 ? [base] : []), ...entries.map(box)], lastIndex);
+  }
   return history.map((version) => ({
     label: `${version.key}=${version.value}`,
     below: `rev ${version.revision}`,
@@ -184,6 +190,29 @@ function boxes({ entries, snapshot, history, keys }, showsRevisions) {
     state: keys.includes(version) ? "committed" : "stored",
     words: `Revision ${version.revision}: ${version.key}=${version.value}`,
   }));
+}
+
+/**
+ * A Raft log has no holes, but the page only receives some of a busy cluster's entries. We mark the ones it skips, or
+ * entry 9 next to entry 200 would look like data loss.
+ */
+function withGaps(known, lastIndex) {
+  return known.flatMap((box, position) => {
+    const first = box.index + 1;
+    const last = position + 1 < known.length ? known[position + 1].index - 1 : lastIndex;
+    return first <= last ? [box, gap(first, last)] : [box];
+  });
+}
+
+function gap(first, last) {
+  return {
+    key: `gap ${first} ${last}`,
+    label: "",
+    state: "gap",
+    below: `+${last - first + 1}`,
+    colour: "hue-none",
+    words: first === last ? `Entry ${first} is not shown` : `Entries ${first} to ${last} are not shown`,
+  };
 }
 
 /**
@@ -202,7 +231,7 @@ function updateCells(cells, all, { isLeft }, { cardWidth, cellWidth: width }) {
       shape("text", {}),
       shape("text", { class: "index", y: 52 }, below),
     );
-  keyed(cells, shown, ({ below }) => below, create, (node, { label, state, colour, words }, number) => {
+  keyed(cells, shown, ({ key, below }) => key ?? below, create, (node, { label, state, colour, words }, number) => {
     const [box, crown, text, below] = node.children;
     // A long label has the key above the value.
     const lines = (label.length > 5 ? label.split(/(?<=^[^= ]+)(?:(?==)| )/) : [label]).map((line) =>
@@ -214,7 +243,7 @@ function updateCells(cells, all, { isLeft }, { cardWidth, cellWidth: width }) {
     );
     node.style.translate = `${left + number * (width + 4)}px 28px`;
     set(node, { class: `cell is-${state} ${colour}`, role: "img", "aria-label": words });
-    set(node, { "data-label": label, "data-index": /\d+$/.exec(below.textContent)[0] });
+    if (state !== "gap") set(node, { "data-label": label, "data-index": /\d+$/.exec(below.textContent)[0] });
     set(box, { width });
     set(crown, {
       d: label === "" ? emblems[state] ?? emblems.leader : "",
