@@ -16,6 +16,7 @@ import pytest
 
 from harness.members import PATIENCE, wait_for
 from harness.servers import CHECKOUT, JUDGES_TIMES
+from harness.ui.ladder import time_of
 from harness.ui.playground import PLAYGROUND, Desk
 
 pytestmark = [pytest.mark.etcd, pytest.mark.slow]
@@ -196,11 +197,11 @@ def test_a_leader_killed_under_load_loses_no_write_and_its_election_is_drawn(des
                       "draw timeline\ndraw replication\ndraw election " + desk.directory + ".svg\n")
     assert "acknowledged writes are there" in output, f"the load should find all its writes:\n{output[:3000]}"
     pause = seconds(re.search(r"without an acknowledged write was (.*)\.\n", output).group(1))
-    drawn = seconds(re.search(r"next put after (\S+ \w+)", " ".join(output.split())).group(1))
-    assert abs(pause - drawn) < 0.05 or not JUDGES_TIMES, f"clients could not write for {pause} s, and the picture says {drawn} s"
     picture = output[output.index("> draw election"):output.index("> draw write")]
+    drawn = time_of(picture, "an entry of its own term") - time_of(picture, "crashed")
+    assert abs(pause - drawn) < 0.05 or not JUDGES_TIMES, f"clients could not write for {pause} s, and the picture says {drawn} s"
     # A split vote, or an earlier election, changes the numbers of the terms.
-    for text in ["was leader in term", "elected", "crash", "Votes for", "RequestVote"]:
+    for text in ["LEADER, term", "The leader", "elected", "crash", "Votes for", "RequestVote"]:
         assert text in picture, f"the picture of the election should contain `{text}`:\n{picture}"
     with open(desk.directory + ".svg", encoding="utf-8") as file:
         assert "crash" in file.read(), "the SVG picture should show the crash"
@@ -213,20 +214,21 @@ def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(d
     desk.run("put color blue")
     time.sleep(2)
     picture = desk.run("draw write color --details")
-    assert "put color blue" in picture and not re.search("when [012] of 5", picture), f"a majority should have committed the write:\n{picture}"
+    assert "put color blue" in picture and "Copies on disk" not in picture, f"a majority should have committed the write:\n{picture}"
     assert desk.run("draw write").startswith("`put color blue` succeeded"), "the writes of the load should be passed over"
     keys = desk.run("draw mvcc")
     assert "color" in keys and not re.search(r"load/\d", keys), f"the keys of the load should be left out:\n{keys}"
     old = re.match(r"\w+", desk.run("isolate leader"))[0]
-    wait_for(lambda: "a majority." in (picture := desk.run("draw election --details")) and f"{old} was leader in term" in picture, "another leader")
+    election = rf"partitioned {old} \(the leader\).*Votes for (?!{old}).*: a majority\."
+    wait_for(lambda: re.search(election, " ".join(desk.run("draw election --details").split())), "another leader")
     time.sleep(2)
     desk.run("heal")
-    repair = wait_for(lambda: re.search(r"(?:caught\s+up\s+in|discarded).*(At the end:.*)", desk.run("draw replication --details"), re.S),
+    repair = wait_for(lambda: re.search(r"(?:caught\s+up\s+in|to\s+discard).*(At the end:.*)", desk.run("draw replication --details"), re.S),
                       "the repair")[1]
-    assert len(re.findall(r"^   n\d .*\bt\d", repair, re.M)) == 5, f"each member should have entries:\n{repair}"
+    assert len(re.findall(r"^n\d\b.*[│┃]t(?:erm )?\d", repair, re.M)) == 5, f"each member should have entries:\n{repair}"
     paused = re.match(r"\w+", desk.run("pause follower"))[0]
     time.sleep(3)
-    wait_for(lambda: f"{paused} was paused" in " ".join(desk.run("draw read --details").split()), "a member whose pause began before the picture")
+    wait_for(lambda: f"{paused}: paused" in desk.run("draw read --details"), "a member whose pause began before the picture")
     load.kill()
     desk.run("clean")
 

@@ -67,7 +67,8 @@ def test_the_raft_of_this_server_passes():
 def test_the_solution_reaches_the_goals_in_the_pictures():
     folder = python_student("goals")
     logs, events = "replication --indexes 2-9", "timeline --all --window 36-200"
-    kinds = ["election", "replication --indexes 1-3", "election", logs, logs, events, "election", f"{events} --members n1,n2", "election --keys a"]
+    kinds = ["election", "replication --indexes 1-3", "election", logs, logs, events, "election",
+             f"{events} --members n1,n2", f"{logs} --members n1,n2"]
     for stage, kind in zip(ALL_STAGES, kinds, strict=True):
         examine(folder, "--stage", stage, "--seed", 0, check=True)
         picture = run(program("visualizer"), *kind.split(), "--details", "--from", folder / "last-run/trace.ndjson", "--format", "svg",

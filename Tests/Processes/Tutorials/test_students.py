@@ -80,7 +80,8 @@ def test_the_pictures_show_a_commit_that_is_too_early_and_the_replay_opens_there
     examine(folder, "--stage", 2)
     logs = run(program("visualizer"), "replication", "--details", "--from", folder / "last-run/trace.ndjson", "--width", 200)
     logs = " ".join(logs.split())
-    assert "may not commit entry 1" in logs and "majority had it" not in logs and "match 1, next" in logs and " down " not in logs, logs
+    assert "may not commit entry 1" in logs and not re.search("copies, a majority|majority has it", logs), logs
+    assert re.search("match(Index)? 1, next", logs) and " down " not in logs, logs
     assert "leader in term 1, with commit 1, durable 1, applied 0" in logs, f"the last step lacks the commit:\n{logs}"
     events = [line for line in (folder / "last-run/trace.ndjson").read_text().splitlines() if '"seq"' in line]
     opening = int(re.search(r"'#event=(\d+)'", (folder / "last-run/replay.html").read_text())[1])

@@ -4,6 +4,9 @@ import itertools
 import re
 import struct
 
+#: Only the slide of a replication diagram labels its axis and points at cells.
+SLIDE_LABELS = {"log", "index", "last", "match", "no", "here"}
+
 
 def _texts(svg):
     """The words, the size of the letters, and the left, top, right and bottom edge of each text."""
@@ -15,8 +18,13 @@ def _texts(svg):
             yield html.unescape(words), size, (left, y - 0.72 * size, left + width, y + 0.2 * size)
 
 
-def excesses(text, svg, png):
-    """What is wrong with the three forms of one picture."""
+def _words(text):
+    """The words above the legend, which differs between the forms."""
+    return set(re.findall(r"[a-z]+", re.split("More:|Dashed box|Solid|Thick line:", text)[0].lower()))
+
+
+def excesses(text, svg, png, is_space_time=False):
+    """What is wrong with the three forms of one picture. A space-time slide has other labels and captions than its text form."""
     lines, texts = text.splitlines(), list(_texts(svg))
     found = [f"{len(line)} columns: {line}" for line in lines if len(line) > 80]
     found += [f"{len(lines)} lines"] * (len(lines) > 46) + ["a word is shortened"] * ("…" in text + svg)
@@ -29,5 +37,7 @@ def excesses(text, svg, png):
         if max(a[0], b[0]) < min(a[2], b[2]) and max(a[1], b[1]) < min(a[3], b[3]):
             found.append(f"`{one}` overlaps `{other}`")
     # The forms have different widths, so they would not cut a word at the same letter.
-    slide = re.findall(r"[a-z]+", " ".join(words for words, _, _ in texts).split("Each leader's term")[0].split("Dashed box")[0].lower())
-    return found + [f"`{word}` is cut" for word in set(slide) ^ set(re.findall(r"[a-z]+", text.split("More:")[0].lower()))]
+    slide = " ".join(words for words, _, _ in texts)
+    if is_space_time:
+        return found + [f"`{word}` is cut" for word in _words(text.split("\n\n")[0].split("Longest wait")[0]) - _words(slide)]
+    return found + [f"`{word}` is cut" for word in (_words(slide) ^ _words(text)) - SLIDE_LABELS]

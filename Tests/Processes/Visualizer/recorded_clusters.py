@@ -5,6 +5,7 @@ and needs a snapshot. Then a member is added, and another one is killed.
 """
 import glob
 import json
+import pathlib
 import queue
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
@@ -41,6 +42,12 @@ def load(member, count):
 
 def read(folder):
     return "".join(open(path).read() for path in sorted(glob.glob(f"{folder}/**/*.ndjson", recursive=True)))
+
+
+def read_events(folder):
+    """Every event, oldest first. A member that is running or was killed can leave an incomplete last line, which we skip."""
+    lines = (line for path in pathlib.Path(folder).rglob("*.ndjson") for line in path.read_text().split("\n")[:-1])
+    return sorted((event for event in map(json.loads, lines) if "seq" in event), key=lambda event: event["mono"])
 
 
 def watch_and_lease(member):

@@ -11,7 +11,6 @@ from harness.ui.browser import Browser
 from harness.ui.visualizer import pictures_folder, printed
 
 IDENTITY = re.compile(r'"member":"(\w+)","epoch":(\d+),"seq":(\d+)')
-SIGNS = {"]": "committed", "": "open", "×": "conflicting"}
 
 
 class Viewer(Browser):
@@ -92,8 +91,9 @@ class Trace:
 
 
 def logs(browser, picture, where):
-    columns = [int(index) for index in re.search(r"(?m)^ +\d[ \d]*$", picture)[0].split()]
     end = picture.split("At the end:")[1]
+    # A cell starts in the same column as its index.
+    columns = {int(index[0]): index.start() for index in re.finditer(r"\d+", re.search(r"(?m)^ +\d[ \d]*$", end)[0])}
     shown = browser.evaluate("""[...document.querySelectorAll(".logs tr")].slice(1).map((row, place) => ({
         head: [...document.querySelectorAll(".head")[place].children].slice(1, 4).map((text) => text.textContent),
         indexes: [...document.querySelectorAll(".logs [scope=col]")].map((cell) => Number(cell.textContent)),
@@ -109,10 +109,12 @@ def logs(browser, picture, where):
         commit, durable, applied = member["numbers"]
         state = f"{name} is {role} in {term}, with commit {commit}, durable {durable}, applied {applied}"
         assert re.search(rf"{state}\b", " ".join(end.split())), f"{where}: the page shows that {state}, and the picture:{end}"
-        cells = dict(zip(columns, re.search(rf"(?m)^   {name}  +(.*)", end)[1].split(), strict=True))
+        row = re.search(rf"(?m)^({name}\b.*)\n  commit {commit}\b", end)[1]
         for index in set(columns) & set(member["indexes"]):
-            cell = re.search(r"t(\d+)(.?)", cells[index])
-            assert member["boxes"].get(str(index)) == (cell and [cell[1], SIGNS[cell[2]]]), f"{where}: entry {index} of {name}"
+            cell, is_committed = re.match(r"term (\d+)\*?( !)?", row[columns[index]:]), index <= int(commit)
+            assert "┃" not in row or (columns[index] < row.index("┃")) == is_committed, f"{where}: the commit marker of {name}"
+            box = cell and [cell[1], "conflicting" if cell[2] else "committed" if is_committed else "open"]
+            assert member["boxes"].get(str(index)) == box, f"{where}: entry {index} of {name}"
             compared += 1
     return compared
 

@@ -23,9 +23,10 @@ def disaster(rule):
 
 def test_one_of_two_is_not_called_a_majority():
     words = pictures(disaster("majority"), "election", "replication", "write", "read")
-    for claim in ("1 of 2 is a majority", "A majority had it", "The members elected", "result is up to date", "linearizable"):
-        assert claim not in words
-    for fact in ("only 1 of 2 disks", "applied different entries", "Another entry replaced it", "committed another entry"):
+    correct = flat(printed("demo", "election")) + pictures(printed("demo", "read-index", "--format", "ndjson"), "write", "read")
+    for claim in ("copies, a majority", "a majority has it", "The members elected", "result is up to date", "linearizable"):
+        assert claim not in words and claim in correct, claim
+    for fact in ("Copies on disk in the traces: 1 of 2", "applied different entries", "Another entry replaced it", "term 2 !"):
         assert fact in words
 
 
@@ -44,4 +45,4 @@ def test_a_commit_that_comes_too_early_is_not_credited_to_a_later_leader():
     events[events.index(earlier)] = {**commit, **{field: earlier[field] for field in ("seq", "wall", "mono")}, "causes": []}
     events.remove(commit)
     words = pictures("".join(json.dumps(event, separators=(",", ":")) + "\n" for event in events), "write")
-    assert "committed later" not in words and "at first" not in words and "only 0 of 3 disks" in words, words
+    assert "As leader of term" not in words and "along with" not in words and "Copies on disk in the traces: 0 of 3" in words, words

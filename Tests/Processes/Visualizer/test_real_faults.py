@@ -1,4 +1,4 @@
-"""test_real_faults.py: the timeline and `explain` report faults that nobody told them about.
+"""test_real_faults.py: the diagrams and `explain` report faults that nobody told them about.
 
 The members run without fault injection. We break them with signals, a proxy and a preloaded library, while a client puts to every member
 every 50 ms. That client is the ground truth: an outage is a period in which none of its puts succeeds.
@@ -17,6 +17,7 @@ import grpc
 import pytest
 from explanations import HEALTHY, explain
 from piped_prompt import flat
+from recorded_clusters import read_events
 from timeline_rows import eventually
 
 from harness.api import METHODS, pb
@@ -25,6 +26,7 @@ from harness.faults.network import Network
 from harness.faults.preloading import preload
 from harness.members import STEADY, Cluster, retry, wait_for
 from harness.servers import JUDGES_TIMES, work_directory
+from harness.ui.ladder import longest_wait, time_of
 from harness.ui.visualizer import pictures_folder, printed
 
 FAULT_SECONDS = 6
@@ -212,6 +214,11 @@ def test_the_outage_is_what_a_client_measured(name, fault, victims, note, option
         assert outage_in(explanation) == outage, timeline + explanation
         # Losing the leader or the quorum costs about an election timeout, unless the others see its connections close.
         assert outage > 1 or name in HARMLESS, timeline
+    if name.startswith("freeze the leader"):
+        # A busy machine can add elections, so we open the episodes of all the leader's stalls.
+        numbers = re.findall(rf"\[(\d+)\].*{broken[0].name} stalls", timeline)
+        elections = [flat(lab.draw(number)) for number in numbers]
+        assert any(re.search(f"The leader {broken[0].name} stalled.* was elected", one) for one in elections), f"{timeline}{elections}"
     if JUDGES_TIMES:
         assert abs(outage - probe.outage) <= max(0.4, 0.2 * probe.outage), timeline
         assert set(re.findall(rf"(m\d-ours) (?:{STALLS}|{SILENT}|{DISK}|{CRASHES})", timeline)) == names, timeline
@@ -226,7 +233,12 @@ def test_a_leader_that_never_returns_has_only_crashed_if_its_connections_closed(
     lab = Lab(f"a leader {note}")
     leader = lab.cluster.leader()
     lab.drawn("timeline", f"{leader.name} wins")
+    # The leader buffers its trace, so the followers will have received messages that it never gets to record.
+    leader_id = f"{wait_for(leader.status, 'a status').header.member_id:x}"
+    for _ in range(20):
+        retry(lambda: leader.ask("Put", pb.PutRequest(key=b"color", value=b"blue")), "a put")
     fault(lab, [leader])
+    ended = time.monotonic_ns()
 
     def check():
         explanation = explain(str(lab.traces))
@@ -234,6 +246,53 @@ def test_a_leader_that_never_returns_has_only_crashed_if_its_connections_closed(
     eventually(check)
     timeline = lab.drawn("timeline", f"{leader.name} {note}")
     assert ("crashes" in timeline) == (note == "crashes"), timeline
+    if note == "crashes":
+        eventually(lambda: check_crash_time(lab, leader, leader_id, ended))
+
+
+def check_crash_time(lab, leader, leader_id, killed):
+    """The election diagram must not date a crash before the last message that a peer received from the member."""
+    election, events = lab.draw("election", "--details", "--all"), read_events(lab.traces)
+    won = [event for event in events if event["event"] == "role-changed" and event["role"] == "leader"][-1]
+    assert won["member"] != leader_id, "nobody has taken over"
+    crashed = won["mono"] / 1e9 - time_of(election, f"won term {won['term']} ") + time_of(election, f"{leader.name} crashed")
+
+    # All processes share the monotonic clock. A busy peer may read a message after the kill, and the diagram rounds to milliseconds.
+    heard = max(event["mono"] for event in events if event["event"] == "raft-message-received" and event["message"]["from"] == leader_id)
+    assert crashed >= min(heard, killed) / 1e9 - 0.002, election
+
+
+def test_a_slow_write_names_the_link_or_disk_that_it_waited_for():
+    lab = Lab("slow writes", flags=STEADY)
+
+    def slow_links(leader, followers):
+        lab.network.delay(0.3, [leader], followers)
+        lab.network.delay(0.3, followers, [leader])
+
+    def slow_disks(_, followers):
+        lab.stall_disks(followers)
+        threading.Timer(0.6, lambda: [lab.stalls[member].unlink(missing_ok=True) for member in followers]).start()
+
+    def check(fault, reason):
+        leader, *followers = lab.leader_first()
+        key = f"key{next(attempts)}"
+        fault(leader, followers)
+        start = time.monotonic()
+        leader.ask("Put", pb.PutRequest(key=key.encode(), value=b"1"), timeout=60)
+        latency = time.monotonic() - start
+        lab.network.heal()
+
+        # The followers' events must be in their traces, too.
+        wait_for(lambda: len({event["member"] for event in read_events(lab.traces) if event.get("key") == key}) == 3, "all traces")
+        diagram = lab.drawn("write", f"^`put {key} 1` succeeded")
+        duration, activity = longest_wait(diagram)
+        assert re.search(reason, activity) and any(member.name in activity for member in followers), diagram
+        assert duration == pytest.approx(latency, rel=0.2), diagram
+
+    # On a busy machine, something else can really take longer than our fault, and then we write again.
+    attempts = itertools.count()
+    eventually(lambda: check(slow_links, "waiting for messages between"))
+    eventually(lambda: check(slow_disks, r"disks? \(fsync"))
 
 
 @pytest.mark.prerelease

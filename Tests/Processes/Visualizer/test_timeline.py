@@ -71,6 +71,13 @@ def drawn(prompt, command, pattern):
     return eventually(draw)
 
 
+def assert_same(ours, theirs):
+    """Compares the playground's diagram with the visualizer's. In a slow run the traces grow long, and then their footnotes differ."""
+    if "Only part of these long traces" in flat(ours):
+        ours, theirs = (diagram.rpartition("\n\n")[0] for diagram in (ours, theirs))
+    assert ours == theirs
+
+
 def background(prompt, member, *words):
     """Starts etcdctl against one member, without the prompt knowing."""
     endpoints = re.search(r"--endpoints=(\S+)", prompt.greeting)[1].split(",")
@@ -124,7 +131,7 @@ def test_an_orderly_stop_is_not_a_crash(prompt):
                                                 ("n1 crashes", "n1 crashed"), ("n1 restarts", "n1 was down")])
 def test_a_number_opens_the_same_episode_in_both_tools(scripted, note, headline):
     number = episode_of(scripted, note)
-    assert drawn(scripted, f"draw {number}", headline) == printed(number, "--from", scripted.directory)
+    assert_same(drawn(scripted, f"draw {number}", headline), printed(number, "--from", scripted.directory))
 
 
 def test_the_latest_episode_is_drawn_unless_a_member_or_key_is_named(scripted):
@@ -132,7 +139,7 @@ def test_the_latest_episode_is_drawn_unless_a_member_or_key_is_named(scripted):
     drawn(scripted, "draw write color", "^`put color blue`")
     drawn(scripted, "draw read", "^`get step`")
     drawn(scripted, "draw replication", "^[^.]*n2 was down")
-    assert drawn(scripted, "draw replication n1", "^[^.]*n1 was down") == printed("replication", "n1", "--from", scripted.directory)
+    assert_same(drawn(scripted, "draw replication n1", "^[^.]*n1 was down"), printed("replication", "n1", "--from", scripted.directory))
     assert scripted.type("draw 999").startswith("Error:")
 
 
@@ -214,10 +221,11 @@ def test_a_late_commit_is_drawn_with_its_quorum(prompt):
         prompt.type(f"start {followers[0]}")
         return prompt.until("get color", r"color\n(\w+)")[1] == "red"
     wait_for(commit_late, "a write that commits late", 5 * PATIENCE)
-    diagram = drawn(prompt, "draw write", "│.* on disk .* on disk .* took effect .*The client sent")
-    assert "2 of 3 is a majority" in flat(diagram), diagram
+    diagram = drawn(prompt, "draw write", "took effect anyway.*The client gave up.* saved it to disk.* committed it")
+    assert len(set(re.findall(r"(n\d) saved it to disk", diagram))) == 2, diagram
+    assert re.search(r"2 of 3 copies, a majority|on disk \(2 of 3\)", flat(diagram)), diagram
     row_of(prompt, "put color red.*committed anyway")
-    drawn(prompt, f"draw {episode_of(prompt, 'n. restarts')}", "was down and missed.*caught up in")
+    drawn(prompt, f"draw {episode_of(prompt, 'n. restarts')}", "was down. It missed.*caught up in")
 
 
 def test_a_resumed_leader_is_not_labeled_as_paused_while_it_answers_a_read(prompt):
@@ -228,9 +236,11 @@ def test_a_resumed_leader_is_not_labeled_as_paused_while_it_answers_a_read(promp
     row_of(prompt, rf"(?!{leader})n\d wins term")
     prompt.until("heal", "have ended")
     reader.wait(2 * PATIENCE)
-    diagram = drawn(prompt, f"draw {episode_of(prompt, f'get color via {leader}')}", f"During the wait, .*{leader} resumed")
-    headings = re.search(r"(?ms)^ +client .*?^1 ", diagram)[0]
-    assert "paused" not in headings, diagram
+    diagram = drawn(prompt, f"draw {episode_of(prompt, f'get color via {leader}')}", f"{leader} resumed.*{leader} replied")
+    # The lane starts out paused. It must change in the step that resumes the member.
+    step = re.search(rf"(?m)^(\d+) +{leader} resumed", diagram)[1]
+    before, after = re.split(rf"(?m)^{step} ", diagram.split("\n\n")[1])
+    assert "paused" in before and "paused" not in after and re.match(".*(LEADER|runs again)", after), diagram
 
 
 def test_prefixes_counts_and_read_marks(prompt):
@@ -279,7 +289,7 @@ def test_the_error_and_the_help_say_how_to_record_a_trace(server, tmp_path):
 # ---- Formats
 
 @pytest.mark.parametrize(("extension", "signature"), [("svg", "<svg"), ("png", "^.PNG"), ("pdf", "^%PDF"), ("dot", "graph.*{"),
-                                                      ("txt", "n1 +n2|n1 +n3|n. +n1"), ("mmd", "^sequenceDiagram")])
+                                                      ("txt", "n1 +n2|client +n.: .* n.: "), ("mmd", "^sequenceDiagram")])
 def test_the_playground_saves_every_format(scripted, extension, signature):
     for picture in ["election", "read", "write"] if extension == "mmd" else ["timeline", "write"]:
         file = Path(work_directory(), f"{picture}.{extension}")
@@ -288,7 +298,7 @@ def test_the_playground_saves_every_format(scripted, extension, signature):
 
 
 @pytest.mark.parametrize(("picture", "title", "caption", "label"), [("timeline", "Writes were", "Open an episode", "n3"),
-                                                                    ("write", "succeeded", "The client sent", "on disk")])
+                                                                    ("write", "succeeded", "request reached", "fsync")])
 def test_a_figure_has_no_title_or_captions(scripted, picture, title, caption, label):
     for options in ([], ["--figure"]):
         svg = printed(picture, "--from", scripted.directory, "--format", "svg", *options)

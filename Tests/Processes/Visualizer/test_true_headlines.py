@@ -19,6 +19,8 @@ from harness.ui.visualizer import printed
 
 pytestmark = [pytest.mark.prerelease, pytest.mark.slow, pytest.mark.etcd]
 
+REPAIRED = "The network (healed|restored)"
+
 
 def headline(prompt, kind):
     return flat(prompt.type(f"draw {kind}").split("\n\n")[0])
@@ -88,7 +90,7 @@ def test_a_write_without_a_majority_is_drawn_with_its_value_and_its_end():
         prompt.until("get color", "color\nblue")
         settle(prompt)
         if is_stored:
-            expect(prompt, "replication", rf".*{leader} .*kept `put color red`.* discarded it")
+            expect(prompt, "replication", rf".*{leader} .*had to discard `put color red`")
             expect(prompt, "write", "`put color red` returned an error.* It was discarded")
 
 
@@ -102,7 +104,7 @@ def test_a_write_that_reaches_no_leader_or_no_member_is_still_the_subject():
         prompt.type(f"kill {follower}")
         assert f"{follower} is not running" in prompt.type(f"cut {other} {follower}")
         assert not hurried(prompt, "put color green", follower)
-        expect(prompt, "write", "`put color green` returned an error. No member recorded its arrival. The client tried only n., which was down")
+        expect(prompt, "write", f"`put color green` returned an error. No member recorded its arrival. .* only {follower}. {follower} was down")
 
 
 def test_transactions_leases_long_values_and_new_members_are_named():
@@ -120,7 +122,7 @@ def test_transactions_leases_long_values_and_new_members_are_named():
         prompt.until(f"get alice --rev={revision}", "alice\n123")
         wait_for(lambda: printed("mvcc", "--from", prompt.directory) == printed("mvcc", *prompt.traces), "the same picture from both folders")
         prompt.type("add")
-        expect(prompt, "replication", "n2 joined with an empty log.* caught up in")
+        expect(prompt, "replication", "n2 (joined with an empty log|had not joined yet).* caught up in")
 
 
 def test_a_lease_is_a_subject_and_its_expiry_is_not_mistaken_for_a_forwarded_write():
@@ -130,7 +132,8 @@ def test_a_lease_is_a_subject_and_its_expiry_is_not_mistaken_for_a_forwarded_wri
         prompt.until("etcdctl lease grant 2", "granted")
         prompt.until(f"etcdctl put color red --endpoints={follower}", "OK")
         prompt.until("etcdctl lease list", "found 1 lease")
-        expect(prompt, "write", "`put color red` succeeded(?!.*when 1 of 3|.*only 1 of 3)")
+        expect(prompt, "write", "`put color red` succeeded(?!.*1 of 3)")
+        prompt.until("draw write", "[23] of 3 copies, a majority")
         prompt.type(f"etcdctl lease revoke {lease}")
         expect(prompt, "write", f"`lease revoke {lease}` ")
 
@@ -156,8 +159,10 @@ def test_an_error_is_drawn_before_the_commit_that_came_later():
         assert not hurried(prompt, "put color red", leader)
         settle(prompt)
         picture = flat(prompt.type("draw write"))
+        before, gave_up, _ = picture.partition("The client gave up")
+        assert gave_up and not re.search("disk recovered|committed (it|entry)", before), picture
         # On a busy machine, another leader may commit the entry, or discard it.
-        assert "so the entry was committed" not in picture or re.search("The client exited with.* recovered.* wrote the entry", picture), picture
+        assert f"{leader} knew of" not in picture or re.search("The client gave up.* saved it to disk.* committed it", picture), picture
 
 
 def test_the_keys_of_long_traces_do_not_come_from_a_member_that_is_cut_off():
@@ -183,7 +188,7 @@ def test_two_faults_that_end_together_are_one_repair():
             prompt.until(f"put color {value}", "OK")
         prompt.type(f"transfer {successor}")
         settle(prompt)
-        expect(prompt, "replication", rf".*{paused} .*(missed \d writes|discarded)")
+        expect(prompt, "replication", rf".*{paused} .*(missed \d (writes|log entries)|had to discard)")
 
 
 def test_heal_reaches_the_others_while_a_restarted_member_is_cut_off():
@@ -201,7 +206,7 @@ def test_a_restart_of_one_end_does_not_repair_a_link_to_a_paused_member():
         prompt.until(f"isolate {isolated}", "until `")
         time.sleep(1)
         prompt.type(f"restart {isolated}")
-        assert "healed" not in prompt.until("draw election", ".*More:")[0]
+        assert not re.search(REPAIRED, picture := prompt.until("draw election", ".*More:")[0]), picture
 
 
 def test_a_member_that_stops_does_not_repair_its_links():
@@ -210,10 +215,11 @@ def test_a_member_that_stops_does_not_repair_its_links():
         prompt.type(f"kill {follower}")
         prompt.until(f"isolate {leader}", "until `")
         prompt.type(f"stop {leader}")
-        assert "healed" not in prompt.until("draw election", f".*{leader} stopped.*More:")[0]
+        assert not re.search(REPAIRED, picture := prompt.until("draw election", f".*{leader} stopped.*More:")[0]), picture
 
 
-@pytest.mark.parametrize(("command", "sentence"), [("stop {last}", "{last} stepped down"), ("start {leader}", "Only after the repair")])
+@pytest.mark.parametrize(("command", "sentence"), [("stop {last}", "{last} stepped down"),
+                                                   ("start {leader}", "{last} stepped down.* {leader} restarted.* won term")])
 def test_a_successor_that_is_left_alone_steps_down_in_the_picture(command, sentence):
     with Prompt("alone") as prompt:
         leader, (follower, last) = roles(prompt)
@@ -222,7 +228,8 @@ def test_a_successor_that_is_left_alone_steps_down_in_the_picture(command, sente
         prompt.until("status", rf"{last} +follower.*no leader")
         prompt.type(command.format(leader=leader, last=last))
         # Stopping the last member makes this a shutdown, which is only drawn if we ask for that member.
-        prompt.until(f"draw election {last}" if command.startswith("stop") else "draw election", r"\s+".join(sentence.format(last=last).split()))
+        pattern = r"\s+".join(sentence.format(leader=leader, last=last).split())
+        prompt.until(f"draw election {last}" if command.startswith("stop") else "draw election", pattern)
 
 
 def test_a_part_of_long_traces_knows_the_members_and_the_request_that_failed():
@@ -237,7 +244,7 @@ def test_a_part_of_long_traces_knows_the_members_and_the_request_that_failed():
         assert f"{removed} was down" not in headline(prompt, "replication")
         prompt.type(f"kill {follower}")
         assert not hurried(prompt, "put color red", follower)
-        expect(prompt, "write", f"`put color red` returned an error.*tried only {follower}, which was down")
+        expect(prompt, "write", f"`put color red` returned an error.*tried only {follower}. {follower} was down")
 
 
 def test_outcomes_are_found_beyond_the_part_of_long_traces_that_is_read():
@@ -254,7 +261,7 @@ def test_outcomes_are_found_beyond_the_part_of_long_traces_that_is_read():
         settle(prompt)
         has_effect = "red" in prompt.until("get color", "color\n.*")[0]
         expect(prompt, "write", "`put color red` returned an error" + (".*took effect anyway" if has_effect else "(?!.*loaded traces)"))
-        expect(prompt, "replication", r".*(caught up in|discarded)")
+        expect(prompt, "replication", r".*(it caught up|had to discard)")
         for name in roles(prompt)[1]:
             prompt.type(f"kill {name}")
         expect(prompt, "election", ".*No leader was elected")
@@ -300,7 +307,7 @@ def random_run(seed):
                 has_effect = failed[1] in prompt.until(f"get {failed[0]}", rf"(?m)^{failed[0]}\n.*|{MISSING}")[0]
                 return ".*(took effect anyway|loaded traces)" if has_effect else "(?!.*took effect anyway)`put"
             expect(prompt, "write", effect)
-        expect(prompt, "replication", r"(?!.*not caught up).*(caught up|discarded|was copied|loaded traces)")
+        expect(prompt, "replication", r"(?!.*not caught up).*(caught up|had to discard|was copied|loaded traces)")
         leads = r".*(elected {0}|{0} (was elected|elected|stayed leader|ended up as leader)|loaded traces)"
         expect(prompt, "election", lambda: leads.format(roles(prompt)[0]))
         if choose.random() < 0.3:

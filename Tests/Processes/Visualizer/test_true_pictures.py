@@ -8,6 +8,7 @@ picture claims, and wait for what it must show. Set ETCD_PICTURES to a folder to
 """
 import functools
 import glob
+import html
 import itertools
 import os
 import pathlib
@@ -18,11 +19,15 @@ import time
 import pytest
 from piped_prompt import Prompt, flat
 from plain_pictures import excesses
-from playground_truth import CLOCK_ERROR
+from playground_truth import CLOCK_ERROR, named
+from recorded_clusters import read_events
 from replay_facts import Facts, poor_sentences
+from test_true_headlines import roles, settle, written
+from timeline_rows import eventually
 
 from harness.members import PATIENCE, wait_for
 from harness.servers import IS_LONG, wanted_seeds, work_directory
+from harness.ui.ladder import time_of
 from harness.ui.visualizer import demos, printed
 
 pytestmark = pytest.mark.slow
@@ -41,7 +46,7 @@ def test_a_pause_is_drawn_above_the_timeout_that_it_causes():
             time.sleep(1)
             prompt.type("heal")
             picture = prompt.until("draw election --details", r".*Votes for.*")[0]
-            if re.search(rf"^The leader {old} was paused.*had not heard from {old} for [\d.]+ m?s", flat(picture)):
+            if re.search(rf"^The leader {old} was paused.*timer ran out, [\d.]+ m?s after {old}'s last message", flat(picture)):
                 assert 0 < picture.find("paused leader") < picture.rfind("RequestVote"), f"the pause should come first:\n{picture}"
                 if (rounds := rounds + 1) == (3 if IS_LONG else 1):
                     return
@@ -59,6 +64,27 @@ def test_a_leader_that_restarts_after_an_election_is_drawn_as_down_during_it():
         # On a busy machine, another election can follow, and the picture then shows that one.
         assert " restarted" not in picture or picture.find(f"LEADER, term {term}") < picture.find(" restarted"), \
             f"the restart should come last:\n{picture}"
+
+
+def test_the_first_commit_of_a_new_leader_is_not_taken_from_later_in_a_long_trace():
+    with Prompt("first-commit") as prompt:
+        prompt.type("load")
+        old = prompt.until("kill leader", r"(n\d) was killed")[1]
+        prompt.until("status", rf"\n(?!{old})n\d +leader")
+        size = written(prompt)
+        wait_for(lambda: written(prompt) > size + 7e6, "more events than one picture reads", 5 * PATIENCE)
+        prompt.type("load stop")
+        picture = prompt.type("draw election")
+        assert (victories := re.findall(VICTORY, flat(picture))), picture
+        winner, term, *_ = victories[-1]
+
+        # It usually takes a few milliseconds, but a busy machine can take any time, so we compare with the winner's own events.
+        own = prompt.truth.ids()[winner]
+        events = [event for event in read_events(prompt.directory) if event["member"] == own]
+        won = next(event for event in events if event.get("role") == "leader" and event["term"] == int(term))
+        commit = next(event for event in events if event["event"] == "commit-advanced" and event["seq"] > won["seq"])
+        shown = time_of(picture, f"{winner} committed .* first entry") - time_of(picture, f"{winner} won term")
+        assert shown == pytest.approx((commit["mono"] - won["mono"]) / 1e9, abs=0.002), picture
 
 
 def test_the_live_page_does_not_claim_that_a_log_lacks_the_entries_of_forgotten_events():
@@ -82,11 +108,8 @@ def test_a_write_is_found_although_some_members_apply_it_much_later():
             for other in set(prompt.names) - set(minority):
                 prompt.type(f"cut {name} {other}")
         prompt.until("put color green", "OK")
-
-        def written():
-            return sum(map(os.path.getsize, glob.glob(f"{prompt.directory}/trace/*.ndjson")))
-        size = written()
-        wait_for(lambda: written() > size + 12e6, "more events than one picture reads", 5 * PATIENCE)
+        size = written(prompt)
+        wait_for(lambda: written(prompt) > size + 12e6, "more events than one picture reads", 5 * PATIENCE)
         prompt.type("heal")
         prompt.type("load stop")
         prompt.until("status", r"(?:\nn\d +\w+ +\d+ +(\d+) [^\n]*)(?:\nn\d +\w+ +\d+ +\1 [^\n]*){4}")
@@ -106,7 +129,7 @@ def test_an_election_names_a_hanging_disk_that_was_slow_before():
             prompt.until("status", rf"\n{old} [^\n]* lagging ")
             prompt.until("status", rf"\n(?!{old})n\d +leader")
             picture = prompt.until("draw election --details", r".*Votes for.*")[0]
-            if re.search(rf"{old} started hanging.*{old} (started handing over to n.|stepped down), because its disk", flat(picture)):
+            if re.search(rf"{old}'s disk started hanging.*{old} (started handing over to n.|stepped down), because its disk", flat(picture)):
                 return
             prompt.type("heal")
         pytest.fail(f"the disk should be named:\n{picture}")
@@ -187,13 +210,40 @@ EVENTS = {"crash": "crashes", "pause": "is paused", "cut": "is partitioned", "sl
 REASONS = [("crash", r"(n\d) has crashed"), ("crash", r"trace of (n\d) ends early: it was killed"), ("pause", r"(n\d) was paused"),
            ("cut", r"(n\d)(?: n\d)* (?:was|were) (?:partitioned|isolated)"), ("slow", r"(n\d)'s disk was slowed"),
            ("hang", r"(n\d)'s disk was made to hang")]
+NAMES = r"(?:n\d, )*(?:n\d and )?n\d"
+#: How an episode diagram names each fault: as a step, as the reason for a catch-up, and in the heading of a lane.
+CAPTIONS = [("crash", r"(n\d) crashed"), ("crash", r"(n\d) was down"), ("crash", r"(n\d): down"),
+            ("pause", r"(n\d) was paused"), ("pause", r"(n\d): paused"),
+            ("cut", r"network partitioned ([^.]*)"), ("cut", r"network (?:lost the|split into) ([^.]*)"), ("cut", r"(n\d): (?:isolated|no link)"),
+            ("cut", r"(n\d) (?:was isolated|was cut off|had no link)"),
+            ("slow", r"(n\d)'s disk slowed"), ("slow", r"(n\d): slow disk"),
+            ("hang", r"(n\d)(?:'s disk started hanging| had a hanging disk)"), ("hang", r"(n\d): disk hangs")]
+#: Who led which term. In a ladder's heading, the term is on the next line, in the same column.
+LEADER = r"(n\d) (?:was leader in|won|won the election for|added entr[\w ]+ as leader of|appended it to its log at index \d+, in) term (\d+)"
+HEADING = r"(?m)^(.*)(n\d): LEADER.*\n(.*)"
+VICTORY = rf"(n\d) won term (\d+) with (\d) of \d votes \(({NAMES})\)"
+TALLY = r"Votes for (n\d) in term (\d+): ([^:]*)"
+REVISION = r"^`put (\S+) (\S+)` succeeded.* creating revision (\d+)"
+SAVED = r"(n\d) saved it to disk"
+QUORUM = rf"a majority has it on disk \(({NAMES})\)|({NAMES}) had entry \d+ on disk"
+
+
+def labeled_words(picture):
+    """Flattens a diagram so that `n1: down` only appears as n1's own label, whether on a lane or a log."""
+    # The last lane's name would otherwise run into the second line of another lane's heading.
+    return flat(re.sub(r"(?m)^(n\d),(?! n\d)", r"\1:", re.sub(r"(?m)(n\d): *$", r"\1", picture)))
+
 
 def judge_faults(picture, truth):
     """A picture without times may name only faults that were done at some time."""
-    marks = [("pause", r"(n\d) \(paused\)"), ("crash", r"(n\d) \(down\)"), *((kind, rf"(n\d) {words}") for kind, words in EVENTS.items())]
-    for kind, pattern in REASONS + marks:
-        for member in set(re.findall(pattern, flat(picture))):
+    for kind, pattern in [*REASONS, *CAPTIONS, *((kind, rf"(n\d) {words}") for kind, words in EVENTS.items())]:
+        for member in set(named(" ".join(re.findall(pattern, labeled_words(picture))))):
             assert truth.had(member, kind), f"no {kind} was done to {member}:\n{picture}"
+
+
+def leaders_in_heading(picture):
+    return [(name, term) for left, name, below in re.findall(HEADING, picture)
+            for term in re.findall(r"term (\d+)", below[len(left):][:len("n1: LEADER")])]
 
 
 def judge_leader(name, term, truth, leaders):
@@ -203,8 +253,7 @@ def judge_leader(name, term, truth, leaders):
 
 def judge_election(prompt):
     truth, picture = prompt.truth, judge_plain("election --details", prompt)
-    judge_faults(picture, truth)
-    for candidate, term, replies in re.findall(r"Votes for (n\d) in term (\d+): ([^:]*)", flat(picture)):
+    for candidate, term, replies in re.findall(TALLY, flat(picture)):
         for voter in re.findall(r"(n\d) yes", replies):
             assert (int(term), candidate) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{picture}"
         if f"{candidate} in term {term}: {replies}: a majority" in flat(picture):
@@ -214,20 +263,28 @@ def judge_election(prompt):
 def judge_write(key, prompt):
     truth, path = prompt.truth, f"{prompt.desk.directory}.svg"
     reply = prompt.type(f"draw write {key} {path} --details")
-    if "The diagram is" not in reply or "This is request" not in pathlib.Path(path).read_text():
+    svg = pathlib.Path(path).read_text() if "The diagram is" in reply else ""
+    picture = flat(html.unescape(" ".join(re.findall(r"<text[^>]*>([^<]*)", svg))))
+    latest = [write for write in truth.writes if write.key == key][-1]
+    if "returned an error. No member recorded its arrival" in picture and not latest.is_acknowledged:
+        return picture
+    if "This is request" not in picture:
         # The last events of a killed member are lost.
         is_told = any(write.key == key and write.is_acknowledged for write in truth.writes)
         assert not is_told or any(truth.had(name, "crash") for name in truth.names), f"the write of {key} is missing: {reply}"
-        return
-    picture = pathlib.Path(path).read_text()
+        return ""
     judge_faults(picture, truth)
-    if found := re.search(r"this is revision (\d+)", picture):
+    if found := re.search(r"creating revision (\d+)", picture):
         assert truth.allows(int(found[1]), key), f"{key} does not have revision {found[1]}: {truth.writes}"
-    if found := re.search(r"((?:n\d, )*(?:n\d and )?n\d) wrote the entry[^<]*commitIndex advanced", picture):
-        holders = re.findall(r"n\d", found[1])
-        assert 2 * len(holders) > len(truth.names), f"{holders} are no majority"
-        for name in holders:
-            assert any(key.encode() in data for data in truth.stored(name)[0].values()), f"{key} is not in the log of {name}"
+    if found := re.search(QUORUM, picture):
+        assert 2 * len(named(found[0])) > len(truth.names), f"not a majority: {found[0]}"
+        judge_copies(key, named(found[0]), truth)
+    return picture
+
+
+def judge_copies(key, holders, truth):
+    for name in holders:
+        assert any(key.encode() in data for data in truth.stored(name)[0].values()), f"{key} is not in the WAL of {name}"
 
 
 def judge_times(steps, truth):
@@ -286,19 +343,43 @@ def judge_plain(kind, prompt):
     truth, picture = prompt.truth, prompt.type(f"draw {kind}")
     words = flat(picture)
     assert max(map(len, picture.splitlines())) <= 80 and picture.count("\n") <= 46 or "More:" not in picture, f"too large:\n{picture}"
-    for fault, pattern in [("crash", r"(n\d) (?:crashed|was down)"), ("pause", r"(n\d) was paused"), ("cut", r"(n\d) was isolated"),
-                           ("slow", r"disk on (?:the leader )?(n\d) (?:became|was) slow"), ("hang", r"(n\d) (?:started hanging|hung)")]:
-        for member in re.findall(pattern, words):
-            assert truth.had(member, fault), f"no {fault} was done to {member}:\n{picture}"
-    for name, term in re.findall(r"(n\d) was leader in term (\d+)", words):
+    judge_faults(picture, truth)
+    for name, term in re.findall(LEADER, words) + leaders_in_heading(picture):
         judge_leader(name, int(term), truth, truth.leaders())
-    for winner, voters in re.findall(r"(n\d) won with \d of \d votes: its own and \w+ from ([^.]*)", words):
-        for voter in re.findall(r"n\d", voters):
-            assert winner in {vote for _, vote in truth.stored(voter)[1]}, f"{voter} has not stored this vote:\n{picture}"
-    if found := re.search(r"^`put (\S+) (\S+)` succeeded.* ((?:n\d, )*(?:n\d and )?n\d) wrote the entry.* this is revision (\d+)", words):
-        assert truth.allows(int(found[4]), found[1], found[2]), f"{truth.writes}:\n{picture}"
-        assert any(found[1].encode() in data for data in truth.stored(found[3][-2:])[0].values()), f"not on that disk:\n{picture}"
+    for winner, term, count, voters in re.findall(VICTORY, words):
+        assert len(named(voters)) == int(count), picture
+        for voter in named(voters):
+            assert (int(term), winner) in truth.stored(voter)[1], f"{voter} has not stored this vote:\n{picture}"
+    if found := re.search(REVISION, words):
+        assert truth.allows(int(found[3]), found[1], found[2]), f"{truth.writes}:\n{picture}"
+        judge_copies(found[1], re.findall(SAVED, words), truth)
     return picture
+
+
+def test_the_patterns_for_random_runs_match_real_diagrams():
+    """The checks above only look at sentences that they recognize, so new wording would silently turn them off."""
+    with Prompt("patterns") as prompt:
+        def wait_for_matches(patterns, *kinds):
+            missing, values = set(patterns), itertools.count()
+
+            def check():
+                prompt.type(f"put color {next(values)}")
+                for words in (labeled_words(judge_plain(kind, prompt)) for kind in kinds):
+                    missing.difference_update([pattern for pattern in missing if re.search(pattern, words)])
+                assert not missing, f"after {prompt.history()}, no diagram matches {missing}"
+            eventually(check)
+
+        wait_for_matches([LEADER, VICTORY, TALLY, REVISION, SAVED], "election --details", "write")
+        wait_for(lambda: re.search(f"(?:{QUORUM}).*creating revision", judge_write("color", prompt)), "the quorum of a write")
+        assert leaders_in_heading(prompt.type("draw write"))
+        for kind, commands in [("slow", ["slow-disk follower 20"]), ("hang", ["hang-disk follower"]), ("pause", ["pause follower"]),
+                               ("cut", ["cut {0} {1}", "isolate {0}"]), ("crash", ["kill follower"])]:
+            followers = roles(prompt)[1]
+            for command in commands:
+                prompt.until(command.format(*followers), "^(?!.*Error)")
+                time.sleep(0.3)
+            wait_for_matches([pattern for fault, pattern in CAPTIONS if fault == kind], "election --details", "write", "replication")
+            settle(prompt)
 
 
 def judge_pictures(prompt, name):
@@ -388,5 +469,6 @@ def test_plain_pictures_of_random_sessions_fit_a_screen_and_a_slide(members):
                 png = pathlib.Path(work_directory(), "plain.png")
                 printed(kind, *level, *prompt.traces, "-o", png)
                 text = printed(kind, *level, *prompt.traces)
-                found = excesses(text, printed(kind, *level, *prompt.traces, "--format", "svg"), png.read_bytes())
+                found = excesses(text, printed(kind, *level, *prompt.traces, "--format", "svg"), png.read_bytes(),
+                                 is_space_time=bool(level) and kind in ("election", "write", "read"))
                 assert not found, f"after {prompt.history()}: {found}\n{text}"

@@ -7,7 +7,7 @@
 // Two things don't count as the latest unless there's nothing else: the final shutdown of the whole cluster, and requests from
 // the `load` command.
 //
-// READ NEXT  StepDiagram.swift
+// READ NEXT  EpisodeFigure.swift
 
 import Identifiers
 import Trace
@@ -53,14 +53,20 @@ extension DiagramRequest {
         return own.last { !$0.isShutdown } ?? own.last
     }
 
-    func chosen(among repairs: [RepairEpisode]) -> RepairEpisode? {
-        guard let episode else { return repairs.last { isSubject(among: $0.members) } }
-        // The logs are compared within moments of a member's return, or just before it discards entries.
-        let offset = { (repair: RepairEpisode) in history.moment(of: repair.moment.event) - episode.start }
-        let near = repairs.filter {
-            $0.members.contains(where: episode.members.contains) && abs(offset($0)) < 3_000_000_000
+    /// Nil if no log differed on the chosen occasion, or without one on any.
+    func chosenRepair(in run: RunSummary, _ logs: LogStates) -> RepairEpisode? {
+        var candidates = run.repairs.filter {
+            isSubject(among: $0.members) && ($0.isOngoing || history.detailed.contains($0.start))
         }
-        return near.min { abs(offset($0)) < abs(offset($1)) }
+        if let episode {
+            // The user may have chosen it in an outline, whose times are slightly different.
+            let own = candidates.filter { $0.members == episode.members }
+            candidates = [own.min { abs($0.start - episode.start) < abs($1.start - episode.start) } ?? episode]
+        }
+        for candidate in candidates.reversed() {
+            if let repair = RepairEpisode(candidate, logs, run.phases) { return repair }
+        }
+        return nil
     }
 
     /// The arrival of the chosen write or read, and the last such request that was typed at a prompt. If there's only the typed
@@ -97,7 +103,7 @@ extension DiagramRequest {
         var found = episode
         if found == nil, kind == .election { found = chosen(among: run.elections)?.episode }
         if found == nil, kind == .replication {
-            found = (run.episodes + run.absences).last { $0.kind == .replication && isSubject(among: $0.members) }
+            found = run.repairs.last { isSubject(among: $0.members) }
         }
         // If no member ever had to catch up, `replication` follows the last write.
         if found == nil, [.replication, .write, .read].contains(kind) {
@@ -118,7 +124,7 @@ extension DiagramRequest {
 extension [ElectionEpisode] {
     func containing(_ episode: Episode, in history: CausalHistory) -> ElectionEpisode? {
         let event = episode.firstEvent(in: history)
-        return first { $0.steps[0].events[0] == event }
+        return first { $0.stages[0].events[0] == event }
             ?? self.min { abs($0.start - episode.start) < abs($1.start - episode.start) }
     }
 }

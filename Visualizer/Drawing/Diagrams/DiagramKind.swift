@@ -8,10 +8,19 @@ package import TraceModel
 package enum DiagramLevel: String, Sendable {
     /// The answer to one question, for a beginner.
     case plain = ""
-    /// The same with the messages, indexes and terms of the Raft paper. It still fits one screen or slide.
+    /// A space-time diagram, with the Raft paper's names for things. It still fits one screen or slide.
     case lecture = "--lecture"
     /// As long as it takes.
     case details = "--details"
+
+    /// How to see more than this level shows.
+    var hints: [String] {
+        switch self {
+        case .plain: ["More: --lecture, --details."]
+        case .lecture: ["More: --details."]
+        case .details: []
+        }
+    }
 }
 
 package enum DiagramKind: String, CaseIterable, Sendable {
@@ -71,10 +80,9 @@ package enum DiagramKind: String, CaseIterable, Sendable {
         case .timeline where request.level == .details || !request.history.hasTimes:
             try EventList.draw(request, width: width)
         case .timeline: try Timeline(request).diagram(width: width, isFigureOnly: request.isFigureOnly)
-        case .election: try VotingSteps.draw(request).diagram(request, width: width)
-        case .replication: try RepairSteps.draw(request).diagram(request, width: width)
-        case .write: try WriteSteps.draw(request).diagram(request, width: width)
-        case .read: try ReadSteps.draw(request).diagram(request, width: width)
+        case .election: try EpisodeFigure.ofElection(request).diagram(request, width: width)
+        case .replication: try LogFigure.ofReplication(request).diagram(request, width: width)
+        case .write, .read: try EpisodeFigure.ofRequest(self, request).diagram(request, width: width)
         case .mvcc: try KeySteps.draw(request).diagram(request, width: width)
         }
     }

@@ -4,20 +4,21 @@
 // traces (a `CausalHistory`) and draws them. Every diagram comes in two forms: text for a terminal, and shapes on a
 // canvas, which Graphviz renders as SVG, PNG or PDF.
 //
-// There are three layouts. The timeline shows a whole run and numbers its episodes, such as an election or a write. A
-// step diagram explains one episode, and the event list has a line for every event. Here's what draws each diagram:
+// The timeline shows a whole run and numbers its episodes, such as an election or a write. The other diagrams explain
+// one episode each. Here's what draws them:
 //
-//     diagram          drawn from        default, --lecture     --details
-//     election         ElectionEpisode   VotingSteps            the same, with VotingDetails.swift
-//     replication      RepairEpisode     RepairSteps            the same, with RepairDetails.swift
-//     write            WriteEpisode      WriteSteps             the same, with Durations.swift
-//     read             ReadEpisode       ReadSteps              the same, with Durations.swift
-//     mvcc             KeyLives          KeySteps               the same
-//     timeline         RunSummary        Timeline               EventList
+//     diagram                 drawn from        default          --lecture         --details
+//     election, write, read   StepList          Ladder           SpaceTimeSlide    Ladder, with Durations.swift
+//     replication             RepairEpisode     LogFigure        LogFigure         LogFigure
+//     mvcc                    KeyLives          KeySteps         KeySteps          KeySteps
+//     timeline                RunSummary        Timeline                           EventList
 //
 // The directories, in reading order:
 //
-//     Steps         the five step diagrams and the layout they share
+//     Episodes      the captions of an episode's steps, its headline and its ladder
+//     SpaceTime     the same steps with time running to the right
+//     Logs          the members' logs side by side
+//     Steps         the layout of numbered rows that the ladder and the MVCC diagram share
 //     Canvas        drawing primitives: boxes, text and arrows
 //     Words         the sentences that describe events, messages and requests
 //     Timeline      the overview of a whole run

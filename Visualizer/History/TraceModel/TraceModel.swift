@@ -14,8 +14,8 @@
 // them. It comes from the messages instead, since a message is always sent before it's received.
 //
 // The rest of the module builds on those answers. Chronicle.swift walks through the history one event at a time.
-// Episodes.swift groups events into episodes: elections, writes, reads, Raft log repairs and key lifetimes. Run.swift
-// summarizes the whole run and numbers its episodes.
+// Episodes.swift groups events into episodes: elections, writes, reads, Raft log repairs and key lifetimes.
+// EpisodeStep.swift breaks an episode down into steps, and Run.swift summarizes the whole run and numbers its episodes.
 //
 // `Diagrams` and `Replay` draw these results rather than searching the events themselves. `TLAExport` converts the
 // history to a trace that can be checked against the public TLA+ specification of etcd's Raft.

@@ -103,10 +103,8 @@ struct MemberFacts: Sendable {
     /// A member can have one fault of its links and one of its disk.
     private mutating func addFaults(_ step: Step, _ script: Script) {
         let own = script.history.ownFaults(after: step.event)
-        let id = step.record.member
         let links = own.contains(where: \.isOfLink) ? "links cut" : nil
-        let disk = script.history.obstacle(of: id, towards: id, among: own.filter(\.target.isDisk)).map(
-            script.names.label)
+        let disk = own.last(where: \.target.isDisk).map { $0.target == .hangingDisk ? "disk hangs" : "slow disk" }
         for (part, word) in [links, disk].enumerated() {
             let subject = Facts.Subject(member: step.member, first: part)
             if let word {

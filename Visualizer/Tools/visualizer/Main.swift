@@ -134,8 +134,8 @@ enum Visualizer {
         // These traces may come from machines whose clocks disagree, so we can't cut out the episode by time.
         if command.episode != nil, request.history.isExcerpt { request.history = try load(command.sources) }
         do { try command.setLevel(of: &request, for: kind) } catch { throw Failure(reason: error.description, code: 2) }
-        // A short diagram begins with its answer, and not with the title of a scenario.
-        if request.level != .details { request.title = command.title }
+        // A scenario's title is about its whole run. A short diagram or a single request begins with its own answer.
+        if request.level != .details || kind == .write || kind == .read { request.title = command.title }
         try write(drawing { try kind.draw(request, width: textWidth(command)) }, command)
     }
 

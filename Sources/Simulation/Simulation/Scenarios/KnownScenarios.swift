@@ -173,7 +173,7 @@ package struct KnownScenario: Hashable, Sendable {
                 """),
         KnownScenario(
             name: "slow-disk", title: "A slow disk: the leader commits an entry before its own disk has it",
-            diagram: "replication",
+            diagram: "write",
             script: """
                 members n1 n2 n3
                 elect n1

@@ -29,6 +29,19 @@ struct CrowdingTests {
         }
     }
 
+    @Test("labels in space-time diagrams cover nothing", .needsOptimizer, arguments: KnownScenario.all.map(\.name))
+    func spaceTime(name: String) throws {
+        var request = DiagramRequest(Played.history(try Played.records(name)))
+        request.level = .lecture
+        let diagrams =
+            [try DiagramKind.election.draw(request, width: 80)]
+            + [DiagramKind.write, .read].compactMap { try? $0.draw(request, width: 80) }
+        for diagram in diagrams {
+            let crowding = Crowding(diagram.canvas.dot)
+            #expect(crowding.onArrows == [] && crowding.onWords == [], "\(diagram.canvas.title)")
+        }
+    }
+
     @Test("text on an arrow and on text is detected")
     func seen() {
         var canvas = Canvas(title: "A test", subtitle: "", about: "")

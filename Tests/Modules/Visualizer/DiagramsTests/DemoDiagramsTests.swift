@@ -270,7 +270,7 @@ struct DemoDiagramsTests {
         let hour: Int64 = 3_600_000_000_000
         let votes = { (records: [TraceRecord]) in
             let history = Played.history(records)
-            return Set(history.tallies(in: history.elections.flatMap(\.steps)).flatMap(\.claims))
+            return Set(history.tallies(in: history.elections.flatMap(\.stages)).flatMap(\.claims))
         }
         for (number, skews) in [[0, 0, 0], [0, hour, -2 * hour], [9 * hour, -hour, 1]].enumerated() {
             let stamped = records.enumerated().map { index, record in

@@ -61,7 +61,7 @@ struct LayoutTests {
         #expect(try text(.write, history, Filter()).contains("put x 19999"))
         var filter = Filter()
         filter.indexes = 1_000...1_000
-        #expect(try text(.write, history, filter).contains("index 1000, term 2"))
+        #expect(try text(.write, history, filter).contains("index 1000, in term 2"))
     }
 
     @Test("binary keys are escaped and shortened in the middle")
@@ -163,7 +163,7 @@ struct LayoutTests {
     func preferences() throws {
         let about = try Played.diagram("leader-dies", .election).text.plain
         let crash = try #require(about.range(of: "n1 crashed", options: .backwards))
-        let timeout = try #require(about.range(of: "n2 asked for pre-votes"))
+        let timeout = try #require(about.range(of: "n2 asked whether it could win"))
         #expect(crash.lowerBound < timeout.lowerBound)
     }
 
@@ -171,8 +171,9 @@ struct LayoutTests {
     func repair() throws {
         let words = try Played.diagram("follower-repair", .replication).text.plain
         for part in [
-            "n1 rejects prevLogIndex 7, prevLogTerm 3", "n1 truncates its log from entry 6", "match 8, next 9",
-            "t2× t2× t2×",
+            "n1 rejects prevLogIndex 7, prevLogTerm 3", "n1 truncates its log from entry 6",
+            "matchIndex 8, nextIndex 9",
+            "term 2 ! │term 2 ! │term 2 !",
         ] {
             #expect(words.split(whereSeparator: \.isWhitespace).joined(separator: " ").contains(part), "\(words)")
         }
@@ -282,8 +283,8 @@ struct LayoutTests {
                 && logs.contains("truncates its log from entry 6"))
         let election = try text(.election, history, filter)
         #expect(
-            election.contains("n1 could not commit `put y`") && election.contains("Votes for n2 in term 3"))
-        #expect(!election.contains("put z"))
+            election.contains("Votes for n2 in term 3"))
+        #expect(!election.contains("Votes for n1 in term 2"))
     }
 
     @Test("a key selects the first acknowledgement of its entry by each follower, and no rejection")
@@ -313,10 +314,7 @@ struct LayoutTests {
             #expect(!timeline.contains(words), "\(words)")
         }
         #expect(columns(try text(.replication, history, filter)) == ["8", "12"])
-        // Events before the selected part still count for the state.
-        let election = try text(.election, history, filter)
-        #expect(election.contains("`delete z` was committed"))
-        #expect(election.contains("first was leader in term 2"))
+        #expect(throws: DiagramError("no election step matches the filter")) { try text(.election, history, filter) }
 
         filter = Filter()
         filter.request = "52"

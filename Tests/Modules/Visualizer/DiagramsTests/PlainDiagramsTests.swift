@@ -58,7 +58,9 @@ struct PlainDiagramsTests {
             }
             for (kind, request) in choices {
                 guard let diagram = try? kind.draw(request, width: 80) else { continue }
-                let wrong = diagram.claims.filter { !checker.isTrue($0) }.map { "\($0)" } + Self.excesses(of: diagram)
+                let wrong =
+                    diagram.claims.filter { !checker.isTrue($0) }.map { "\($0)" } + Self.excesses(of: diagram)
+                    + Crowding(diagram.canvas.dot).onWords
                 if !wrong.isEmpty { Issue.record("\(wrong) in\n\(diagram.text.plain)") }
                 stated.formUnion(diagram.claims.map(ClaimChecker.name))
             }
@@ -78,11 +80,11 @@ struct PlainDiagramsTests {
         var request = DiagramRequest(Played.history(trace.records))
         request.level = .plain
         let answer = try DiagramKind.replication.draw(request, width: 80).canvas.title
-        #expect(answer == "n1 kept `put x`, which the new leader n2 lacks. The repair discarded it.")
-        #expect(LogStates(request.history).repairs.count == 1)
+        #expect(answer == "n1 had to discard `put x` to match n2's log.")
+        #expect(RunSummary(request.history).episodes.count { $0.kind == .replication } == 1)
     }
 
-    @Test("the headline of an election lists all faults that overlap")
+    @Test("a fault from an earlier episode is drawn in its lane, and left out of the headline")
     func overlap() throws {
         let trace = ClusterTrace()
         let script = [
@@ -92,9 +94,9 @@ struct PlainDiagramsTests {
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
         var request = DiagramRequest(Played.history(trace.records))
         request.level = .plain
+        let diagram = try DiagramKind.election.draw(request, width: 80)
         #expect(
-            try DiagramKind.election.draw(request, width: 80).canvas.title.hasPrefix(
-                "The network was still partitioned, and the leader n1 crashed."))
+            diagram.canvas.title.hasPrefix("The leader n1 crashed. n") && diagram.text.plain.contains("n5: isolated"))
     }
 
     @Test("the lack of a leader is not blamed on a member that runs again")
@@ -109,7 +111,7 @@ struct PlainDiagramsTests {
         var request = DiagramRequest(Played.history(trace.records))
         request.level = .plain
         let answer = try DiagramKind.election.draw(request, width: 80).canvas.title
-        #expect(answer == "n1 crashed, and the leader n2 crashed. No leader was elected.")
+        #expect(answer == "n1 crashed. The leader n2 crashed. No leader was elected.")
     }
 
     @Test("copies from a later term are not counted for a write that found no majority")
@@ -121,7 +123,7 @@ struct PlainDiagramsTests {
         ]
         _ = try Scenario(tracingTo: trace).run(script.joined(separator: "\n"))
         let diagram = try DiagramKind.write.draw(DiagramRequest(Played.history(trace.records)), width: 200)
-        #expect(diagram.text.plain.contains("1 of 3 copies"))
+        #expect(diagram.text.plain.contains("a copy on 1 of 3 disks"))
     }
 
     @Test("a detailed picture exceeds the limits")

@@ -51,6 +51,7 @@ struct ProofTests {
             "write-issued",
         ],
         .writeThree: [
+            "write-durable",
             "responses-sent", "commit-advanced", "entry-applied", "log-synced", "member-started",
             "raft-message-received", "raft-message-sent", "request-completed", "request-proposed", "request-received",
             "revision-written", "write-issued", "role-changed",
@@ -72,7 +73,7 @@ struct ProofTests {
             "request-proposed", "request-received", "write-issued",
         ],
         .writeSlowDisk: [
-            "commit-advanced", "entries-appended", "entry-applied", "log-synced", "member-started", "pages-issued",
+            "commit-advanced", "entries-appended", "entry-applied", "log-synced", "member-started",
             "raft-message-received", "raft-message-sent", "request-completed", "request-proposed", "request-received",
             "revision-written", "write-issued", "fault-injected", "role-changed",
         ],
@@ -107,6 +108,10 @@ struct ProofTests {
             "responses-sent", "member-started", "raft-message-received", "raft-message-sent", "read-queued",
             "read-round-started", "request-received", "request-rejected", "role-changed",
         ],
+        .readCancelled: [
+            "request-cancelled", "member-started", "raft-message-received", "raft-message-sent", "read-queued",
+            "read-round-started", "request-received", "request-rejected", "responses-sent", "role-changed",
+        ],
         .readRefused: [
             "responses-sent", "member-started", "request-received", "request-rejected",
         ],
@@ -114,6 +119,7 @@ struct ProofTests {
             "member-started", "raft-message-sent", "read-queued", "request-received", "role-changed", "fault-injected",
         ],
         .readRestarted: [
+            "raft-started",
             "responses-sent", "member-started", "range-evaluated", "request-completed", "request-received",
         ],
         .keys: [
@@ -313,7 +319,7 @@ struct ProofTests {
             .writeThree: [3: write], .writeRefused: [2: write], .writeTxn: [2: write],
             .writeCompact: [0: "no write in these traces matches"], .writeSlowDisk: [0: write],
             .writeOverwritten: [0: write], .readSerializable: [0: read], .readBehind: [0: read],
-            .readUnconfirmed: [4: read], .readRefused: [2: read], .readRestarted: [3: read],
+            .readUnconfirmed: [4: read], .readCancelled: [4: read], .readRefused: [2: read], .readRestarted: [3: read],
             .keysEarlier: [0: keys], .keysExpired: [0: keys],
             .keysOfRequest: Dictionary(uniqueKeysWithValues: filtered),
         ]

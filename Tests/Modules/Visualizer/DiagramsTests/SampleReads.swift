@@ -102,7 +102,7 @@ extension SampleHistories {
     }
 
     /// A leader that no longer receives responses gets a read, and must not answer it.
-    static func unconfirmed() -> CausalHistory {
+    static func unconfirmed(isCancelled: Bool = false) -> CausalHistory {
         var cluster = Cluster()
         let name = cluster.read(0)
         let leader = cluster.nodes[0].tracer
@@ -113,6 +113,7 @@ extension SampleHistories {
         cluster.send(0, 2, isLost: true) { ($0.type, $0.round) = (.heartbeat, 5) }
         cluster.send(1, 0, isLost: true) { ($0.type, $0.round) = (.heartbeatResp, 5) }
         cluster.nodes[0].wait(7_000_000)
+        if isCancelled { leader.emit(RequestCancelled(request: name), because: name) }
         leader.emit(RequestRejected(request: name, code: 14, why: "etcdserver: request timed out"), because: name)
         leader.emit(ResponsesSent(responses: 1, sizeBytes: 29))
         return CausalHistory.of(cluster.nodes)

@@ -85,8 +85,8 @@ struct TimelineTests {
             return try kind.draw(request, width: 80).canvas.title
         }
         let expected = [
-            "The members elected n1", "`put x 1`", "n3 crashed", "`put x 2`", "n3 was down and missed 1 write",
-            "The network partitioned the leader n1", "`put x`", "The leader n1 was isolated, and kept `put x`",
+            "The members elected n1", "`put x 1`", "n3 crashed", "`put x 2`", "n3 was down. It missed 1 write",
+            "The network partitioned n1 (the leader)", "`put x`", "n1 was isolated. It had to discard `put x`",
         ]
         #expect(titles.count == expected.count && zip(titles, expected).allSatisfy { $0.hasPrefix($1) }, "\(titles)")
     }
@@ -111,7 +111,7 @@ struct TimelineTests {
     @Test("a member that is killed while it's paused is down")
     func killedWhilePaused() throws {
         let history = Played.history(try Played.commands("pause n2; tick 3; crash n2; tick 3"))
-        #expect(history.obstacle(of: 2, towards: 1, among: history.faults.filter { $0.end == nil }) == .down)
+        #expect(RunSummary(history).phases.last?.value.obstacle(of: 2) == .down)
     }
 
     @Test("a time range leaves out the rest")

@@ -95,7 +95,7 @@ struct SandboxTests {
         let film = try ShownFilm(
             ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start"] + kinds.map { "draw \($0)" })
         let answers = [
-            "crashed. n", "crashed. n", "The leader n1 was down, and the others elected n", "`put x 2` succeeded",
+            "crashed. n", "crashed. n", "n1 was down. It missed 2 log entries", "`put x 2` succeeded",
             "`get x` ",
             "is `2` now",
         ]

@@ -115,7 +115,10 @@ package struct Canvas: Sendable {
     /// Describes the diagram in a few sentences for people who cannot see it. Becomes the `<desc>` of the SVG.
     package var about: String
 
-    /// The layers, from bottom to top. Arrows are below all of them.
+    /// Whether arrows are drawn above all layers, instead of below them.
+    var hasArrowsOnTop = false
+
+    /// The layers, from bottom to top.
     enum Layer: Int, CaseIterable, Sendable { case ground, bar, mark, words }
 
     struct Node: Sendable {

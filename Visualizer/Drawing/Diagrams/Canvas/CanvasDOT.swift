@@ -25,9 +25,10 @@ extension Canvas {
 
     /// The DOT source of the diagram.
     package var dot: String {
+        let order = hasArrowsOnTop ? "nodesfirst" : "edgesfirst"
         var text = """
             digraph "\(Self.quoted(title))" {
-              graph [layout=nop, splines=line, outputorder=edgesfirst, bgcolor=white, pad=0.25, charset="UTF-8", \
+              graph [layout=nop, splines=line, outputorder=\(order), bgcolor=white, pad=0.25, charset="UTF-8", \
             fontname="\(Self.font)"];
               node [fontname="\(Self.font)", fontsize=9, fixedsize=shape, margin=0, shape=box, label=""];
               edge [arrowsize=0.7];

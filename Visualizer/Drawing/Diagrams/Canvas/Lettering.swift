@@ -10,7 +10,7 @@
 //
 // RULES    Diagrams-D1  The output of `printable` is safe in DOT, in XML and on a terminal, after the quoting that the
 //                       format requires.
-// READ NEXT  Legend.swift
+// READ NEXT  SlidePage.swift
 
 package import Bytes
 package import Trace

@@ -222,7 +222,13 @@ package enum Palette {
     // Pictures of steps, whose colours are reserved for terms and faults.
 
     static let message = ArrowLook(color: text, width: 1.3)
-    static func message(ofTerm term: Term) -> ArrowLook { ArrowLook(color: line(ofTerm: term.rawValue), width: 1.3) }
+    /// A message that arrived too late to matter.
+    static let late = Color("#858B94", .quiet)
+    static let longestWait = BoxLook(fill: Color("#FFF8D6"))
+    static let following = Color("#E4E8EE")
+    static let fsync = BoxLook(fill: paper, line: text, lineWidth: 0.7)
+    /// Something that a member did, as opposed to its state.
+    static let action = BoxLook.rounded(fill: paper, line: quiet)
     static let refusal = ArrowLook(color: fault, width: 1.3)
     static let cross = ArrowLook(color: fault, width: 1.8, head: .none)
     static let marked = BoxLook(fill: Color("#FFF3B0"))

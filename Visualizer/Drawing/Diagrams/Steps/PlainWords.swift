@@ -1,11 +1,11 @@
-// PlainWords.swift: members, times, commands and faults in the words of the diagrams of steps.
+// PlainWords.swift: how diagrams spell members, times and commands.
 //
 // READ NEXT  StepText.swift
 
 import Bytes
 import Identifiers
 import Trace
-package import TraceModel
+import TraceModel
 
 struct PlainWords {
     let history: CausalHistory
@@ -30,18 +30,6 @@ struct PlainWords {
 
     func list(_ members: [MemberID]) -> String { Self.list(Set(members).map { names[$0] }.sorted()) }
 
-    /// `the leader n1`, or `n1 (the leader) and n2`.
-    private func list(_ members: [MemberID], leader: MemberID?) -> String {
-        guard let leader, members.contains(leader) else { return list(members) }
-        let others = members.filter { $0 != leader }.map { names[$0] }.sorted()
-        return others.isEmpty ? "the leader \(names[leader])" : Self.list(["\(names[leader]) (the leader)"] + others)
-    }
-
-    static func sentence(_ clause: String) -> String {
-        // A name keeps its spelling.
-        (clause.hasPrefix("the ") ? "T" + clause.dropFirst() : clause) + "."
-    }
-
     /// `0.4 ms`, `31 ms` or `1.2 s`.
     static func duration(_ nanoseconds: Int64) -> String {
         let milliseconds = Double(max(0, nanoseconds)) / 1e6
@@ -52,10 +40,18 @@ struct PlainWords {
         return Lettering.decimal(milliseconds, milliseconds < 10 ? 1 : 0) + " ms"
     }
 
-    /// The time between two events, with words around it. Empty if the trace has no times.
-    func time(_ prefix: String, from start: Int?, to end: Int?, _ suffix: String = "") -> String {
-        guard history.hasTimes, let start, let end else { return "" }
-        return prefix + Self.duration(history.moment(of: end) &- history.moment(of: start)) + suffix
+    /// A duration with words around it. Empty if the trace has no times.
+    func time(_ prefix: String, _ nanoseconds: Int64, _ suffix: String = "") -> String {
+        history.hasTimes ? prefix + Self.duration(nanoseconds) + suffix : ""
+    }
+
+    /// The time of a step. It keeps its milliseconds, because the steps after a long wait are only that far apart.
+    func clock(_ nanoseconds: Int64) -> String {
+        guard history.hasTimes else { return "" }
+        if nanoseconds < 0 { return "-" + clock(-nanoseconds) }
+        let milliseconds = (nanoseconds + 500_000) / 1_000_000
+        guard (1000..<100_000).contains(milliseconds) else { return Self.duration(nanoseconds) }
+        return "\(milliseconds / 1000).\(String(milliseconds).suffix(3)) s"
     }
 
     /// `2 of 3 members`.
@@ -106,8 +102,6 @@ struct PlainWords {
         "prevLogIndex \(append.index), prevLogTerm \(append.logTerm)"
     }
 
-    // MARK: Faults
-
     /// Nil unless the traces prove that the members broke a rule.
     var warning: String? {
         switch history.breach {
@@ -115,95 +109,6 @@ struct PlainWords {
         case .twoEntries(let members, let index):
             "Raft safety was violated: \(list(members)) applied different entries at index \(index)."
         case nil: nil
-        }
-    }
-
-    /// `n1 and n2 were down`. The leader is called so.
-    func clause(_ obstacle: Obstacle, of members: [MemberID], leader: MemberID? = nil) -> String {
-        let isOne = members.count == 1
-        let who = list(members, leader: leader)
-        return switch obstacle {
-        case .hangingDisk: "the \(isOne ? "disk" : "disks") on \(who) hung"
-        case .slowDisk: "the \(isOne ? "disk" : "disks") on \(who) \(isOne ? "was" : "were") slow"
-        case .noLink: "\(who) had \(names.label(obstacle))"
-        default: "\(who) \(isOne ? "was" : "were") \(names.label(obstacle))"
-        }
-    }
-
-    func clause(ending obstacle: Obstacle, of members: [MemberID]) -> String {
-        switch obstacle {
-        case .down, .removed: "\(list(members)) restarted"
-        case .paused: "\(list(members)) resumed"
-        case .partitioned, .noLink: "the network healed"
-        case .hangingDisk, .slowDisk: "the \(Set(members).count == 1 ? "disk" : "disks") on \(list(members)) recovered"
-        }
-    }
-
-    /// One clause for each kind of obstacle that has kept members from `leader`.
-    func clauses(_ obstacles: [MemberID: Obstacle], towards leader: MemberID) -> [String] {
-        let kinds = obstacles.mapValues { $0.isOfLink ? .partitioned : $0 }
-        return Set(kinds.values).sorted().map { kind in
-            let members = kinds.filter { $0.value == kind }.map(\.key)
-            guard kind == .partitioned else { return clause(kind, of: members) }
-            return "the network separated \(names[leader]) from \(list(members))"
-        }
-    }
-
-    /// `n1 was still down`.
-    func states(of faults: [Fault]) -> [String] {
-        let clauses = faults.filter { !$0.isOfLink }.compactMap { fault in
-            history.obstacle(of: fault.member, towards: fault.member, among: [fault]).map { obstacle in
-                obstacle.isOfDisk
-                    ? "the disk on \(names[fault.member]) was still faulty"
-                    : "\(names[fault.member]) was still \(names.label(obstacle))"
-            }
-        }
-        return (faults.contains(where: \.isOfLink) ? ["the network was still partitioned"] : []) + clauses
-    }
-
-    /// How faults began, oldest first. The leader is called so.
-    func beginnings(of faults: [Fault], leader: MemberID?) -> [String] {
-        let clauses = faults.compactMap { fault -> String? in
-            let name = (fault.member == leader ? "the leader " : "") + names[fault.member]
-            return switch fault.target {
-            case .link: nil
-            case .slowDisk: "the disk on \(name) became slow"
-            case .hangingDisk: "the disk on \(name) started hanging"
-            case .process where history.isStopAfterRemoval(fault.begin): "\(name) was removed"
-            case .process where history.isPause(fault): "\(name) was paused"
-            case .process where fault.member != leader && history.handover(before: fault.begin) != nil:
-                "the old leader \(name) stopped after a handover"
-            case .process:
-                name + (history.isOrderlyStop(fault.begin) ? " stopped" : " crashed")
-            }
-        }
-        let earlier = faults.prefix { !$0.isOfLink }.count
-        return clauses.prefix(earlier) + cuts(faults, among: names.members, leader: leader) + clauses.dropFirst(earlier)
-    }
-
-    /// Both ends report a cut link. These clauses name it once, and begin with the member that has lost most links.
-    private func cuts(_ faults: [Fault], among members: [MemberID], leader: MemberID?) -> [String] {
-        let peers = { (member: MemberID) in members.filter { Fault.isCut(member, from: $0, by: faults) } }
-        guard let most = members.map(peers).max(by: { $0.count < $1.count }), !most.isEmpty else { return [] }
-        let side = members.filter { peers($0) == most }
-        let rest = members.filter { !side.contains($0) }
-        let others =
-            most.count > 2 && most.count + side.count == names.members.count ? "the other \(most.count)" : list(most)
-        return ["the network partitioned \(list(side, leader: leader)) from \(others)"]
-            + cuts(faults, among: rest, leader: leader)
-    }
-}
-
-extension MemberNames {
-    package func label(_ obstacle: Obstacle) -> String {
-        switch obstacle {
-        case .down: "down"
-        case .paused: "paused"
-        case .removed: "removed"
-        case .partitioned: "isolated"
-        case .noLink(let peer): "no link to \(self[peer])"
-        case .hangingDisk: "disk hangs"
-        case .slowDisk: "slow disk"
         }
     }
 }

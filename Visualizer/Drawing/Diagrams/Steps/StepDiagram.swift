@@ -8,11 +8,11 @@
 //
 //     1  The client sent ...                                    and one or two sentences
 //
-// Each kind of diagram only fills in this form, with the words of its level. It reads no events, because its episode
-// has decided what happened (Episodes.swift). StepText.swift and StepSlide.swift lay the form out.
+// Ladder.swift fills in this form for elections, writes and reads, and KeySteps.swift for MVCC. StepText.swift,
+// StepSlide.swift and StepMermaid.swift lay it out.
 //
-// RULES    The first two levels fit 80 columns and about 40 lines, and a slide of 1280 x 720 pixels. Each message is an
-//          arrow of its own. A colour is a term, and red is a fault (Palette.swift).
+// RULES    The first two levels fit 80 columns and about 40 lines, and a slide of 1280 x 720 pixels. Each message that
+//          arrives is an arrow of its own. A colour is a term, and red is a fault (Palette.swift).
 // SHOWN BY   PlainDiagramsTests, test_true_pictures.py
 // READ NEXT  PlainWords.swift
 
@@ -50,6 +50,13 @@ struct StepDiagram {
         }
     }
 
+    /// The line below a member's head, if it isn't a plain one.
+    enum LaneStyle: Equatable {
+        case leader(Term)
+        /// The member is down or frozen.
+        case inactive
+    }
+
     struct Row {
         var label = ""
         var tiles: [Int: Tile] = [:]
@@ -58,6 +65,7 @@ struct StepDiagram {
         var walls: [Int] = []
         /// The column that stands out.
         var marked: Int?
+        var lanes: [Int: LaneStyle] = [:]
 
         /// The wall at which a lost message ends.
         func wall(from: Int, to: Int) -> Int? {
@@ -69,6 +77,8 @@ struct StepDiagram {
     struct Step {
         var sentence: String
         var rows: [Row]
+        /// The waits that end with this step and should stand out.
+        var waits: [String] = []
     }
 
     var answer = ""
@@ -89,30 +99,10 @@ struct StepDiagram {
     var claims: [Claim] = []
 
     var rows: [Row] { [Row(tiles: headTiles)] + table + steps.flatMap(\.rows) }
-    /// Whether its columns are the many indexes of a log.
-    var isNarrow: Bool { isLong && !hasLanes }
-    /// Whether the second level of the logs marks an entry with a star.
-    var hasUnsavedEntries: Bool {
-        steps.flatMap(\.rows).contains {
-            $0.tiles.values.contains { $0.look?.stroke == .dashed && $0.text.hasSuffix("*") }
-        }
-    }
     var columnCount: Int { 1 + (rows.flatMap { $0.tiles.keys }.max() ?? 0) }
     var headTiles: [Int: Tile] { Dictionary(uniqueKeysWithValues: heads.enumerated().map { ($0, $1) }) }
 
-    mutating func step(_ sentence: String, _ rows: Row...) { step(sentence, rows) }
-
-    /// Rows without a tile or an arrow are left out.
-    mutating func step(_ sentence: String, _ rows: [Row]) {
-        let shown = rows.filter { !$0.tiles.isEmpty || !$0.label.isEmpty || $0.messages?.tiers.isEmpty == false }
-        steps.append(Step(sentence: sentence, rows: shown))
-    }
-
-    /// Adds a sentence and its rows to the last step.
-    mutating func continueStep(_ sentence: String, _ rows: Row...) {
-        guard let last = steps.popLast() else { return step(sentence, rows) }
-        step(last.sentence + " " + sentence, last.rows + rows)
-    }
+    mutating func step(_ sentence: String, _ rows: [Row] = []) { steps.append(Step(sentence: sentence, rows: rows)) }
 
     func diagram(_ request: DiagramRequest, width: Int) -> Diagram {
         let whole = request.isFigureOnly ? figure : annotated(for: request)
@@ -123,68 +113,60 @@ struct StepDiagram {
 
     /// The same without any sentences. The steps keep their numbers, so a teacher can refer to them.
     private var figure: StepDiagram {
-        let steps = steps.filter { !$0.rows.isEmpty }.map { Step(sentence: "", rows: $0.rows) }
+        let steps = steps.filter { !$0.rows.isEmpty }.map { Step(sentence: "", rows: $0.rows, waits: $0.waits) }
         return StepDiagram(heads: heads, hasLanes: hasLanes, isLong: isLong, table: table, steps: steps)
     }
 
     private func laidOut(_ request: DiagramRequest, width: Int) -> Diagram {
         if request.isFigureOnly {
-            return Diagram(canvas: Slide(self, size: 12, spacing: 3).canvas, text: text(width: width))
+            return Diagram(canvas: Slide(self, size: 12, spacing: 3).page.canvas, text: text(width: width))
         }
         guard request.level == .details else {
-            var page = text(width: min(width, 80))
-            let more = request.level == .plain ? "More: --lecture, --details." : "More: --details."
-            page.paragraph((notes + [more]).joined(separator: " "), .quiet)
-            return Diagram(canvas: Slide(fitting: self).canvas, text: page, claims: claims)
+            return Diagram(
+                canvas: Slide(fitting: self).page.canvas, text: screen(request, width: width), claims: claims)
         }
-        var slide = Slide(self, size: 9.5, spacing: 3)
+        var slide = Slide(self, size: 9.5, spacing: 3).page
         var page = text(width: width)
         for note in notes { page.paragraph(note, .quiet) }
-        let bottom = waterfall.add(to: &slide.canvas, &page, at: Point(4, slide.bottom + 8), width: Slide.width - 10)
+        let bottom = waterfall.add(
+            to: &slide.canvas, &page, at: Point(4, slide.bottom + 8), width: SlidePage.width - 10)
         return Diagram(slide.canvas, page, Footnotes(request.history, request.names), below: bottom, stating: claims)
     }
 
-    /// Whether it fits a screen, and a slide with letters of this size.
-    func fits(_ request: DiagramRequest, size: Double) -> Bool {
-        Slide(annotated(for: request), size: size, spacing: 0).bottom <= Slide.height
-            && diagram(request, width: 80).text.lines.count <= 46
+    private func screen(_ request: DiagramRequest, width: Int) -> TextPage {
+        var page = text(width: min(width, 80))
+        page.paragraph((notes + request.level.hints).joined(separator: " "), .quiet)
+        return page
+    }
+
+    func fitsScreen(_ request: DiagramRequest) -> Bool {
+        annotated(for: request).screen(request, width: 80).lines.count <= 46
+    }
+
+    func fitsSlide(_ request: DiagramRequest, size: Double) -> Bool {
+        Slide(annotated(for: request), size: size, spacing: 0).page.bottom <= SlidePage.height
     }
 
     /// With the user's title, and with notes about its signs and its traces.
     private func annotated(for request: DiagramRequest) -> StepDiagram {
         var whole = self
-        if let title = request.title {
-            whole.answer = title
-            whole.summary = [answer] + summary
-        }
-        let history = request.history
+        let heading = request.heading(answer, summary)
+        whole.answer = heading.answer
+        whole.summary = heading.summary
         let fates = rows.compactMap(\.messages).flatMap { $0.fates.values }
-        let texts = rows.flatMap { [$0.label] + $0.tiles.values.map(\.text) }
-        let used = table.isEmpty ? Set(texts.flatMap { $0.split { !$0.isLetter } }) : []
-        let untraced = PlainWords(request).list(history.lanes.filter(\.isInferred).map(\.member))
-        let isBrief = request.level != .details
-        let notes: [(Bool, String)] = [
-            (hasLanes && rows.contains { !$0.walls.isEmpty }, "No message crosses the double line."),
+        let signs: [(Bool, String)] = [
+            (hasLanes && rows.contains { !$0.walls.isEmpty }, "Double line: links cut in one or both directions."),
+            (rows.contains { $0.lanes.values.contains(.inactive) }, "Dotted lane: not running."),
             (fates.contains(.lost) || fates.contains(.neverSent), "×: it did not arrive."),
-            (fates.contains(.notRecorded), "?: not known to have arrived by then."),
+            (fates.contains(.notRecorded), "?: not known to have arrived in time."),
             (steps.contains { $0.sentence.contains("§" as Character) }, "§: a section of the Raft paper."),
-            (used.contains("paused"), "Paused: the member does nothing, but has not crashed."),
-            (texts.contains("maybe lost"), "Maybe lost: not known to be on disk when the member went down."),
-            (used.contains("hangs"), "Disk hangs: the member is up but can't write to disk."),
-            // A prompt reads only the recent part of long traces, on purpose.
-            (history.mayContinue && table.isEmpty, "Only part of these long traces was loaded."),
-            (
-                isBrief && history.problems.count > 0 && !history.isExcerpt,
-                "The traces are incomplete; --details says how."
-            ),
-            (isBrief && !untraced.isEmpty, "\(untraced) recorded no trace; inferred from messages."),
         ]
-        whole.notes += notes.filter { $0.0 }.map { $0.1 }
+        whole.notes += signs.filter { $0.0 }.map { $0.1 } + request.traceNotes
         return whole
     }
 
     /// An answer that needs two lines breaks between its sentences, if each of them fits.
-    func answerLines(fit: (String) -> Bool) -> [String] {
+    static func lines(ofAnswer answer: String, fit: (String) -> Bool) -> [String] {
         let letters = Array(answer)
         let ends = letters.indices.dropFirst().filter { letters[$0] == " " && letters[$0 - 1] == "." }
         let halves = ends.map { [String(letters[..<$0]), String(letters[($0 + 1)...])] }
@@ -225,42 +207,40 @@ extension StepDiagram.Tile {
     static func neutral(_ text: String) -> Self { Self(text: text, look: Palette.head) }
     static func fault(_ text: String) -> Self { Self(text: text, look: Palette.faulty, color: Palette.fault) }
 
-    /// A leader, or a committed entry.
+    /// A leader.
     static func filled(_ text: String, _ term: Term) -> Self {
         let color = Palette.line(ofTerm: term.rawValue)
         return Self(text: text, look: .rounded(fill: color, line: color), color: Palette.paper, isBold: true)
     }
 
     /// A candidate, a vote, or an entry that is not committed.
-    static func outlined(_ text: String, _ term: Term, isDurable: Bool = true) -> Self {
-        var look = Palette.entry(ofTerm: term.rawValue, isCommitted: false, isDurable: isDurable)
+    static func outlined(_ text: String, _ term: Term) -> Self {
+        var look = Palette.entry(ofTerm: term.rawValue, isCommitted: false, isDurable: true)
         look.isRounded = true
         return Self(text: text, look: look)
     }
 }
 
-/// The members that each column of a figure stands for.
-struct Columns {
-    var groups: [[MemberID]]
-
-    func column(_ member: MemberID) -> Int? { groups.firstIndex { $0.contains(member) } }
-
-    func row(_ tiles: [MemberID: StepDiagram.Tile]) -> StepDiagram.Row { .init(tiles: byColumn(tiles)) }
-
-    func send(_ label: String, from member: MemberID, _ fates: [MemberID: Fate], _ look: ArrowLook) -> StepDiagram.Row {
-        .init(messages: column(member).map { .init(label: label, hub: $0, fates: byColumn(fates), look: look) })
+extension DiagramRequest {
+    /// A diagram's headline and summary, under the user's title if there is one.
+    func heading(_ answer: String, _ summary: [String]) -> (answer: String, summary: [String]) {
+        if isFigureOnly { return ("", []) }
+        return title.map { ($0, [answer] + summary) } ?? (answer, summary)
     }
 
-    func replies(_ label: String, from others: [MemberID], to member: MemberID, _ look: ArrowLook) -> StepDiagram.Row {
-        let fates = Dictionary(uniqueKeysWithValues: Set(others).map { ($0, Fate.received) })
-        var row = send(label, from: member, fates, look.reply)
-        row.messages?.isInward = true
-        return row
-    }
-
-    private func byColumn<Value>(_ values: [MemberID: Value]) -> [Int: Value] {
-        var result: [Int: Value] = [:]
-        for (column, group) in groups.enumerated() { result[column] = group.first.flatMap { values[$0] } }
-        return result
+    /// What the traces lack. With `--details`, the footnotes say more.
+    var traceNotes: [String] {
+        let untraced = PlainWords(self).list(history.lanes.filter(\.isInferred).map(\.member))
+        let isBrief = level != .details
+        let notes = [
+            // A prompt reads only part of long traces, on purpose.
+            (history.mayContinue, "Only part of these long traces was loaded."),
+            (
+                isBrief && history.problems.count > 0 && !history.isExcerpt,
+                "The traces are incomplete; --details says how."
+            ),
+            (isBrief && !untraced.isEmpty, "\(untraced) recorded no trace; inferred from messages."),
+        ]
+        return notes.filter { $0.0 }.map { $0.1 }
     }
 }

@@ -4,7 +4,7 @@
 // line per message and does its own layout, which suits teachers who want to edit a diagram. Columns become participants, tiles
 // become notes, and each step's sentence becomes a note across all columns.
 //
-// READ NEXT  RequestFigure.swift
+// READ NEXT  KeySteps.swift
 
 import TraceModel
 
@@ -15,16 +15,18 @@ extension StepDiagram {
         let everyone = heads.count > 1 ? "p0,p\(heads.count - 1)" : "p0"
         var lines = answer.isEmpty ? [] : ["title " + Self.escaped(answer)]
         lines += heads.enumerated().map { "participant p\($0) as \(Self.escaped($1.text))" }
-        var shown: [Int: Tile] = [:]
         for (number, step) in steps.enumerated() {
-            let sentence = TextPage.wrapped("\(number + 1). \(step.sentence)", width: max(40, 24 * (heads.count - 1)))
+            for wait in step.waits {
+                lines += ["rect rgb(255, 243, 176)", "Note over \(everyone): \(Self.escaped(wait))", "end"]
+            }
+            let time = step.rows.map(\.label).filter { !$0.isEmpty }.suffix(1).map { "(\($0)) " }.joined()
+            let sentence = TextPage.wrapped(
+                "\(number + 1). \(time)\(step.sentence)", width: max(40, 24 * (heads.count - 1)))
             if !step.sentence.isEmpty {
                 lines.append("Note over \(everyone): " + Self.escaped(sentence.joined(separator: "\n")))
             }
             for row in step.rows {
-                // Each note takes a line of its own, so we leave out those that repeat.
-                let news = row.tiles.filter { shown.updateValue($0.value, forKey: $0.key) != $0.value }
-                lines += news.sorted { $0.key < $1.key }.map { "Note over p\($0): \(Self.escaped($1.text))" }
+                lines += row.tiles.sorted { $0.key < $1.key }.map { "Note over p\($0): \(Self.escaped($1.text))" }
                 guard let messages = row.messages else { continue }
                 for (from, to, fate) in messages.tiers.joined() {
                     let arrow =

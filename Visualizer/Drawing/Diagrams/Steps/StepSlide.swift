@@ -1,28 +1,14 @@
 // StepSlide.swift: a diagram of steps on one slide. The sentence of each step is next to its rows.
 //
-// A PNG has two pixels per point, and Graphviz adds a border of 18 points, so 604 x 324 points become 1280 x 720 pixels.
-// The letters are as large as the slide allows. If even the smallest do not fit, the slide grows downwards.
+// The letters are as large as the slide allows.
 //
 // READ NEXT  StepMermaid.swift
 
+import Identifiers
 import TraceModel
 
-extension StepDiagram {
-    /// What only a slide shows.
-    fileprivate var signs: [String] {
-        let looks = table.isEmpty ? rows.flatMap { $0.tiles.values }.compactMap(\.look) : []
-        let colors = Set(looks.compactMap(\.line)).subtracting([Palette.fault, Palette.head.line].compactMap(\.self))
-        return (colors.count > 1 ? ["Each leader's term has its own color."] : [])
-            + (looks.contains { $0.stroke == .dashed } && !hasUnsavedEntries ? ["Dashed box: only in memory."] : [])
-    }
-}
-
 struct Slide {
-    static let width = 604.0
-    static let height = 324.0
-
-    var canvas: Canvas
-    private(set) var bottom = 0.0
+    private(set) var page: SlidePage
     /// The size of the sentences, and that of the words in the figure.
     private let size: Double
     private let small: Double
@@ -32,56 +18,56 @@ struct Slide {
     private let pitch: Double
     private let right: Double
     private let hasLanes: Bool
+    private let laneCount: Int
+    /// The current style of each lane, and where it began.
+    private var lanes: [Int: (style: StepDiagram.LaneStyle?, start: Double)] = [:]
 
     init(fitting diagram: StepDiagram) {
-        var size = 12.0
-        while size > 8, Slide(diagram, size: size, spacing: 0).bottom > Self.height { size -= 0.5 }
-        let spare = Self.height - Slide(diagram, size: size, spacing: 0).bottom
+        // The sentences of a ladder are close together, so they need the room more than the letters do.
+        var size = diagram.hasLanes ? 10.0 : 12.0
+        while size > 8, Slide(diagram, size: size, spacing: 0).page.bottom > SlidePage.height { size -= 0.5 }
+        let spare = SlidePage.height - Slide(diagram, size: size, spacing: 0).page.bottom
         let gaps = Double(2 * diagram.steps.count + diagram.rows.count + 2)
         self.init(diagram, size: size, spacing: max(0, min(12, spare / gaps)))
-        _ = canvas.pin(at: Point(0.35, 0.35))
-        _ = canvas.pin(at: Point(Self.width - 0.35, max(Self.height, bottom) - 0.35))
+        page.fillSlide()
     }
 
     /// `spacing` is added to the height of each row, and twice more to that of each step.
     init(_ diagram: StepDiagram, size: Double, spacing: Double) {
-        let sentences = diagram.summary + diagram.steps.map(\.sentence)
-        canvas = Canvas(title: diagram.answer, about: sentences.joined(separator: " "))
+        page = SlidePage(
+            answer: diagram.answer, summary: diagram.summary, about: diagram.steps.map(\.sentence), size: size)
         let labels = diagram.rows.map { Words($0.label, size: size - 1).width + 8 }
         let count = Double(diagram.columnCount)
         self.size = size
         self.spacing = spacing
         hasLanes = diagram.hasLanes
+        laneCount = hasLanes ? diagram.heads.count : 0
         left = 24 + min(diagram.table.isEmpty ? 90 : 130, labels.max() ?? 0)
-        let end = diagram.answer.isEmpty ? Self.width - 4 : count > 4 ? 400.0 : 376
+        let end = diagram.answer.isEmpty ? SlidePage.width - 4 : count > 6 ? 420 : count > 4 ? 400.0 : 366
         pitch =
             diagram.table.isEmpty
-            ? min(diagram.answer.isEmpty ? 190 : 110, (end - left) / count) : min(150, (Self.width - 4 - left) / count)
+            ? min(diagram.answer.isEmpty ? 190 : 110, (end - left) / count)
+            : min(150, (SlidePage.width - 4 - left) / count)
         right = diagram.table.isEmpty ? left + pitch * count + 10 : 25
-        // The longest word of a tile is `committed`, except in narrow columns.
-        small = max(4, min(size - 1, (pitch - 7) / (diagram.isNarrow ? 3.6 : 5)))
-        let large = min(17, size + 5)
-        let answer = diagram.answerLines { Lettering.width($0, size: large, isBold: true) <= Self.width - 36 }
-        paragraph(answer.joined(separator: "\n"), size: large, Palette.headline, isBold: true)
-        paragraph(diagram.summary.joined(separator: " "), size: size, Palette.text)
-        bottom += 3 + spacing
+        // The longest word of a tile is `committed`.
+        small = max(4, min(size - 1, (pitch - 7) / 5))
+        page.bottom += 3 + spacing
         for row in diagram.table.isEmpty ? [diagram.rows[0]] : diagram.table + [.init()] {
-            let top = bottom
-            bottom += draw(row, at: top)
+            let top = page.bottom
+            page.bottom += draw(row, at: top)
             drawWalls(of: row, from: top)
         }
-        let top = bottom
         for (number, step) in diagram.steps.enumerated() {
             // The heads of a long diagram would scroll out of sight.
-            if diagram.isLong, number > 0, number.isMultiple(of: 10) { bottom += draw(diagram.rows[0], at: bottom) }
+            if diagram.isLong, number > 0, number.isMultiple(of: 10) {
+                page.bottom += draw(diagram.rows[0], at: page.bottom)
+            }
             draw(step, number: number + 1)
         }
-        for column in diagram.heads.indices where diagram.hasLanes {
-            canvas.arrow(from: Point(x(column), top), to: Point(x(column), bottom), Palette.lane)
-        }
-        bottom += 4
+        for column in 0..<laneCount { endLane(column, at: page.bottom) }
+        page.bottom += 4
         if diagram.answer.isEmpty { return }
-        paragraph((diagram.notes + diagram.signs).joined(separator: " "), size: 8, Palette.quiet)
+        page.paragraph(diagram.notes.joined(separator: " "), size: 8, Palette.quiet)
     }
 
     private func x(_ column: Int) -> Double { left + (Double(column) + 0.5) * pitch }
@@ -99,44 +85,78 @@ struct Slide {
         Words(wrapping: row.label, width: left - 29, size: size - 1, Palette.text)
     }
 
-    private mutating func paragraph(_ text: String, size: Double, _ color: Color, isBold: Bool = false) {
-        if text.isEmpty { return }
-        let words = Words(wrapping: text, width: Self.width - 34, size: size, color, isBold: isBold)
-        canvas.write(words, at: Point(4, bottom + 1 + words.height / 2))
-        bottom += words.height + 3
+    private mutating func draw(_ step: StepDiagram.Step, number: Int) {
+        for wait in step.waits { draw(wait: wait) }
+        let sentence = Words(
+            wrapping: step.sentence, width: (SlidePage.width - right - 6) / 1.04, size: size, Palette.text)
+        let rows = step.rows.reduce(0) { $0 + height(of: $1) }
+        let top = page.bottom
+        page.bottom += max(rows, sentence.height, 14) + (hasLanes ? 1 : 4) + 2 * spacing
+        let middle = (top + page.bottom) / 2
+        page.canvas.arrow(from: Point(1, top), to: Point(SlidePage.width - 1, top), Palette.divider)
+        page.canvas.box(at: Point(11, middle), width: 14, height: 14, .rounded(fill: Palette.text, line: nil))
+        page.canvas.write(
+            Words("\(number)", size: 10, color: Palette.paper, isBold: true), at: Point(11, middle), .center)
+        page.canvas.write(sentence, at: Point(right, middle))
+        var y = middle - rows / 2
+        for (index, row) in step.rows.enumerated() {
+            let start = index == 0 ? top : y
+            y += draw(row, at: y)
+            drawLanes(of: row, from: start, to: index == step.rows.count - 1 ? page.bottom : y)
+        }
+        if let first = step.rows.first { drawWalls(of: first, from: top) }
     }
 
-    private mutating func draw(_ step: StepDiagram.Step, number: Int) {
-        let sentence = Words(wrapping: step.sentence, width: (Self.width - right - 6) / 1.04, size: size, Palette.text)
-        let rows = step.rows.reduce(0) { $0 + height(of: $1) }
-        let top = bottom
-        bottom += max(rows, sentence.height, 14) + 4 + 2 * spacing
-        let middle = (top + bottom) / 2
-        canvas.arrow(from: Point(1, top), to: Point(Self.width - 1, top), Palette.divider)
-        canvas.box(at: Point(11, middle), width: 14, height: 14, .rounded(fill: Palette.text, line: nil))
-        canvas.write(Words("\(number)", size: 10, color: Palette.paper, isBold: true), at: Point(11, middle), .center)
-        canvas.write(sentence, at: Point(right, middle))
-        var y = middle - rows / 2
-        for row in step.rows { y += draw(row, at: y) }
-        if let first = step.rows.first { drawWalls(of: first, from: top) }
+    /// A band across all lanes.
+    private mutating func draw(wait: String) {
+        let words = Words(wait, size: size, color: Palette.voteInk, isBold: true)
+        let height = words.height + 3
+        let middle = page.bottom + height / 2
+        page.canvas.box(
+            at: Point(SlidePage.width / 2, middle), width: SlidePage.width - 2, height: height, Palette.marked)
+        page.canvas.write(words, at: Point(max(words.width * 0.52 + 4, (left + right) / 2), middle), .center)
+        page.bottom += height
+    }
+
+    private mutating func drawLanes(of row: StepDiagram.Row, from top: Double, to end: Double) {
+        for column in 0..<laneCount {
+            // A new state begins behind its tile.
+            let turn = row.tiles[column] == nil ? top : (top + end) / 2
+            let old = lanes[column] ?? (row.lanes[column], top)
+            lanes[column] = old
+            guard old.style != row.lanes[column] else { continue }
+            endLane(column, at: turn)
+            lanes[column] = (row.lanes[column], turn)
+        }
+    }
+
+    private mutating func endLane(_ column: Int, at end: Double) {
+        guard let (style, start) = lanes[column], start < end else { return }
+        let look =
+            switch style {
+            case .leader(let term): ArrowLook(color: Palette.line(ofTerm: term.rawValue), width: 2.4, head: .none)
+            case .inactive: ArrowLook(color: Palette.fault, width: 1.2, stroke: .dotted, head: .none)
+            case nil: Palette.lane
+            }
+        page.canvas.arrow(from: Point(x(column), start), to: Point(x(column), end), look)
     }
 
     private mutating func drawWalls(of row: StepDiagram.Row, from top: Double) {
         for wall in row.walls {
             for shift in [-1.1, 1.1] {
-                let center = Point(x(wall) + pitch / 2 + shift, (top + bottom) / 2)
-                canvas.box(at: center, width: 1, height: bottom - top, Palette.wall)
+                let center = Point(x(wall) + pitch / 2 + shift, (top + page.bottom) / 2)
+                page.canvas.box(at: center, width: 1, height: page.bottom - top, Palette.wall)
             }
         }
     }
 
     /// The distance between two arrows with the same label.
-    private static let tierHeight = 6.5
+    private static let tierHeight = 6.0
 
     private func height(of row: StepDiagram.Row) -> Double {
         if let messages = row.messages { return small * 1.2 + Double(messages.tiers.count) * Self.tierHeight + spacing }
         let tiles = row.tiles.values.map { words($0).height }
-        return max(row.label.isEmpty ? 0 : label(row).height, tiles.max() ?? 0) + 6 + spacing
+        return max(row.label.isEmpty ? 0 : label(row).height, tiles.max() ?? 0) + (hasLanes ? 4.5 : 6) + spacing
     }
 
     /// Returns the height of the row.
@@ -145,19 +165,21 @@ struct Slide {
         let middle = top + height / 2
         if let messages = row.messages { draw(messages, in: row, at: top + spacing / 2 + small * 1.2 + 2) }
         if let column = row.marked {
-            canvas.box(at: Point(x(column), middle), width: pitch - 3, height: height, Palette.marked, isGround: true)
+            page.canvas.box(
+                at: Point(x(column), middle), width: pitch - 3, height: height, Palette.marked, isGround: true)
         }
-        canvas.write(label(row), at: Point(25, middle))
+        page.canvas.write(label(row), at: Point(25, middle))
         for (column, tile) in row.tiles.sorted(by: { $0.key < $1.key }) {
             let longer = pitch * Double((tile.span ?? 1) - 1)
             // A white box hides the lane.
             if let look = tile.look ?? (hasLanes ? Palette.blank : nil) {
                 let center = Point(x(column) + longer / 2, middle)
-                canvas.box(at: center, width: pitch + longer - 6, height: height - 2 - spacing / 3, look)
+                page.canvas.box(
+                    at: center, width: pitch + longer - 6, height: height - (hasLanes ? 1 : 2) - spacing / 3, look)
             }
             let words = words(tile)
             let overhang = longer > 0 ? max(0, words.width + 16 - pitch) : 0
-            canvas.write(words, at: Point(x(column) + overhang / 2, middle), .center)
+            page.canvas.write(words, at: Point(x(column) + overhang / 2, middle), .center)
         }
         return height
     }
@@ -172,12 +194,10 @@ struct Slide {
                 let end = Point(wall.map { x($0) + pitch / 2 + gap } ?? x(to), y)
                 var look = messages.look
                 if fate != .received { look.head = .none }
-                canvas.arrow(from: Point(x(from), y), to: end, look, classes: "message")
-                canvas.mark(.dot, at: Point(x(from), y), look.color, scale: 0.6)
-                if fate == .notRecorded { canvas.mark(.question, at: end, Palette.fault, scale: 0.75) }
-                for slope in [-3.0, 3] where fate == .lost || fate == .neverSent {
-                    canvas.arrow(from: Point(end.x - 3, y - slope), to: Point(end.x + 3, y + slope), Palette.cross)
-                }
+                page.canvas.arrow(from: Point(x(from), y), to: end, look, classes: "message")
+                page.canvas.mark(.dot, at: Point(x(from), y), look.color, scale: 0.6)
+                if fate == .notRecorded { page.canvas.mark(.question, at: end, Palette.fault, scale: 0.75) }
+                if fate == .lost || fate == .neverSent { page.cross(at: end) }
                 if tier == 0, wall == nil { sides.append(max(from, to) > messages.hub ? 0.5 : -0.5) }
             }
         }
@@ -185,8 +205,8 @@ struct Slide {
         let label = Words(messages.label, size: small, color: messages.look.color)
         for side in sides.isEmpty ? [0] : sides.prefix(label.width + 4 < pitch ? 2 : 1) {
             let center = Point(x(messages.hub) + side * pitch, top - 2.5 - label.height / 2)
-            canvas.box(at: center, width: label.width, height: label.height - 2, Palette.blank, isGround: true)
-            canvas.write(label, at: center, .center)
+            page.canvas.box(at: center, width: label.width, height: label.height - 2, Palette.blank, isGround: true)
+            page.canvas.write(label, at: center, .center)
         }
     }
 }

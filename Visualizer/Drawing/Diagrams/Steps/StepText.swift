@@ -6,12 +6,7 @@ import TraceModel
 
 extension StepDiagram {
     func text(width: Int) -> TextPage {
-        var page = TextPage(width: width)
-        if !answer.isEmpty {
-            for line in answerLines(fit: { [page] in TextPage.columns($0) <= page.width }) { page.line(line, .bold) }
-            if !summary.isEmpty { page.paragraph(summary.joined(separator: " ")) }
-            page.line()
-        }
+        var page = TextPage(answer: answer, summary: summary, width: width)
         let figure = TextFigure(self, width: page.width)
         // Sentences interrupt the lanes of a long diagram, so each step has the heads.
         let repeatsHeads = isLong && hasLanes
@@ -23,14 +18,13 @@ extension StepDiagram {
                 figure.lines(of: $1, number: $0 == 0 ? number + 1 : nil, hasLanes: hasLanes)
             }
         }
-        let isAiry = blocks.reduce(0) { $0 + $1.count + 1 } <= 17
-        for (step, block) in zip(steps, blocks) where !block.isEmpty {
-            let gap = Row(walls: step.rows[0].walls)
-            if isAiry { page.line(figure.lines(of: gap, number: nil, hasLanes: hasLanes)[0]) }
+        for (step, block) in zip(steps, blocks) {
+            for wait in step.waits { page.line(figure.band(wait), .vote) }
             for line in block { page.line(line) }
         }
         if !repeatsHeads { page.line() }
         for (number, step) in steps.enumerated() where isLong || !answer.isEmpty {
+            for wait in step.waits where isLong { page.line(figure.band(wait), .vote) }
             page.paragraph(step.sentence, indent: 3, start: TextPage.fitted("\(number + 1)", 3))
             for row in (repeatsHeads ? [Row(tiles: headTiles)] : []) + step.rows where isLong {
                 for line in figure.lines(of: row, number: nil, hasLanes: hasLanes) { page.line(line) }
@@ -41,6 +35,18 @@ extension StepDiagram {
     }
 }
 
+extension TextPage {
+    /// A page that begins with a headline and a summary, unless the headline is empty.
+    init(answer: String, summary: [String], width: Int) {
+        self.init(width: width)
+        if answer.isEmpty { return }
+        let limit = self.width
+        for text in StepDiagram.lines(ofAnswer: answer, fit: { Self.columns($0) <= limit }) { line(text, .bold) }
+        if !summary.isEmpty { paragraph(summary.joined(separator: " ")) }
+        line()
+    }
+}
+
 private struct TextFigure {
     /// The width of the numbers and labels, and that of each column.
     private let margin: Int
@@ -48,20 +54,24 @@ private struct TextFigure {
     private let count: Int
     /// In a table, words begin at the left edge of their column, where the bars begin.
     private let isTable: Bool
-    /// The spaces between two columns. Without a lane between them, one space would look like that between two words.
-    private let gap: Int
 
     init(_ diagram: StepDiagram, width: Int) {
         let labels = diagram.rows.flatMap { $0.label.split(separator: "\n") }
         let label = min(width / 4, labels.map { TextPage.columns($0) }.max() ?? 0)
         isTable = !diagram.table.isEmpty
-        gap = diagram.hasLanes || diagram.isNarrow || isTable ? 1 : 2
         margin = 3 + (label > 0 ? label + 1 : 0)
         count = diagram.columnCount
-        pitch = max(3, min(diagram.isNarrow ? 9 : 25, (width - margin) / count))
+        pitch = max(3, min(25, (width - margin) / count))
     }
 
     private func center(_ column: Int) -> Int { margin + column * pitch + (pitch - 1) / 2 }
+
+    /// A wait, across the whole figure.
+    func band(_ wait: String) -> String {
+        let width = margin + count * pitch - 1
+        let side = String(repeating: "░", count: max(0, width - TextPage.columns(wait) - 2) / 2)
+        return TextPage.fitted("\(side) \(wait) \(side)", width)
+    }
 
     /// One span for each column of the terminal.
     private struct Line {
@@ -77,33 +87,47 @@ private struct TextFigure {
     func lines(of row: StepDiagram.Row, number: Int?, hasLanes: Bool) -> [[TextSpan]] {
         var empty = Line(spans: Array(repeating: TextSpan(" "), count: margin + count * pitch))
         for column in 0..<count where hasLanes && row.tiles[column] == nil {
-            empty.put("│", at: center(column), .quiet)
+            switch row.lanes[column] {
+            case .leader: empty.put("┃", at: center(column))
+            case .inactive: empty.put("┊", at: center(column), .failure)
+            case nil: empty.put("│", at: center(column), .quiet)
+            }
         }
         for wall in row.walls { empty.put("║", at: margin + (wall + 1) * pitch - 1, .failure) }
         let labels = StepDiagram.lines(row.label) { TextPage.columns($0) <= margin - 4 }
-        let texts = row.tiles.mapValues { tile in
-            let joined = tile.text.split(separator: "\n").joined(separator: ", ")
-            // A narrow gap is better than a broken word.
-            let fit = { (line: String) in
-                TextPage.columns(line) + (line.contains(" ") ? gap : 1) <= pitch * (tile.span ?? 1)
-            }
-            return hasLanes && TextPage.columns(joined) < pitch - 2 ? [joined] : StepDiagram.lines(tile.text, fit: fit)
-        }
+        let texts = row.tiles.mapValues { self.lines(of: $0, in: row) }
         var lines = Array(repeating: empty, count: max(1, labels.count, texts.values.map(\.count).max() ?? 0))
-        for (index, label) in labels.enumerated() { lines[index].put(label, at: isTable ? 0 : 3) }
         for (column, tile) in row.tiles {
             let left = margin + column * pitch
             for (index, text) in (texts[column] ?? []).enumerated() {
                 let length = TextPage.columns(text)
                 lines[index].put(
-                    text, at: isTable ? left : left + (pitch - length) / 2, tile.isBold ? .bold : tile.color.ink)
+                    text, at: isTable ? left : min(left + (pitch - length) / 2, empty.spans.count - length),
+                    tile.isBold ? .bold : tile.color.ink)
                 guard index == 0, let span = tile.span else { continue }
                 for rest in stride(from: length + 1, to: span * pitch - 1, by: 1) { lines[0].put("─", at: left + rest) }
             }
         }
         if let messages = row.messages { lines = self.lines(of: messages, in: row, on: empty) }
+        for (index, label) in zip(lines.indices, labels) { lines[index].put(label, at: isTable ? 0 : 3) }
         if let number { lines[0].put("\(number)", at: 0, .bold) }
         return lines.map(\.spans)
+    }
+
+    private func lines(of tile: StepDiagram.Tile, in row: StepDiagram.Row) -> [String] {
+        if isTable { return StepDiagram.lines(tile.text) { TextPage.columns($0) < pitch * (tile.span ?? 1) } }
+
+        // A tile that is alone in its row can use the room up to the next lanes.
+        let isAlone = row.tiles.count == 1
+        let isInner = row.tiles[0] == nil && row.tiles[count - 1] == nil
+        let room = isAlone && row.walls.isEmpty ? (isInner ? 2 * pitch - 3 : pitch) : pitch - 3
+        let joined = tile.text.split(separator: "\n").joined(separator: ", ")
+        if TextPage.columns(joined) <= room { return [joined] }
+
+        // Touching a neighbor is better than breaking a word.
+        return StepDiagram.lines(tile.text) { line in
+            TextPage.columns(line) < pitch + (line.contains(" ") ? 0 : isAlone ? 3 : 1)
+        }
     }
 
     /// A label that fits into none of its arrows gets a line of its own.

@@ -13,7 +13,7 @@ extension Timeline {
     init(_ request: DiagramRequest) throws(DiagramError) {
         try request.requireKeys()
         let run = RunSummary(request.history)
-        let words = PlainWords(request)
+        let words = ElectionWords(request, run.phases)
         let hasUntracedLeader = run.phases.contains { $0.value.leader.map(run.history.isInferred) == true }
         let hasSymptoms = run.history.membersWithoutSymptoms.isEmpty && !hasUntracedLeader
         try self.init(run.phases, request.names, request.filter, hasSymptoms: hasSymptoms)
@@ -110,20 +110,20 @@ extension Timeline {
 
     /// A transfer isn't always somebody's command, so we give its reason.
     private mutating func addTransfers(of election: ElectionEpisode, _ history: CausalHistory) {
-        for step in election.steps {
-            guard let successor = election.successor(in: step) else { continue }
+        for stage in election.stages {
+            guard let successor = election.successor(in: stage) else { continue }
             let reason =
-                switch election.motive(of: step) {
+                switch election.motive(of: stage) {
                 case .askedByClient: " on request"
                 case .stopping: " before it stops"
                 case .overdueDisk: " because of its disk"
                 default: ""
                 }
-            let member = history.member(at: step.events[0])
+            let member = history.member(at: stage.events[0])
             let text =
-                "\(names[member]) \(election.hasFailed(step) ? "fails to hand" : "hands") over to \(names[successor])\(reason)"
+                "\(names[member]) \(election.hasFailed(stage) ? "fails to hand" : "hands") over to \(names[successor])\(reason)"
             notes.insert(
-                Note(time: history.moment(of: step.events[0]), text: text, rank: .flag, members: [member]), at: 0)
+                Note(time: history.moment(of: stage.events[0]), text: text, rank: .flag, members: [member]), at: 0)
         }
     }
 
@@ -148,17 +148,24 @@ extension Timeline {
         }
     }
 
-    private mutating func addElection(_ episode: Episode, _ run: RunSummary, _ words: PlainWords) {
+    private mutating func addElection(_ episode: Episode, _ run: RunSummary, _ words: ElectionWords) {
         guard let election = run.elections.containing(episode, in: run.history) else { return }
-        let step = election.steps.first { $0.isDisturbance || $0.isStepDown || $0.isElection } ?? election.steps[0]
-        let drawing = VotingSteps(words: words, episode: election)
-        let member = election.change(in: step)?.member ?? run.history.member(at: step.events[0])
-        let text =
-            step.isDisturbance
-            ? String(drawing.sentence(ofDisturbance: step).prefix { $0 != "." }) : "\(names[member]) campaigns"
+        let caption = election.isShutdown ? "" : words.headline(of: election)
+
+        // The number goes on the first thing that went wrong, or else on the election itself.
+        if let step = election.backgroundSteps(words.changes).first(where: {
+            $0.moment <= episode.end && $0.change?.isRecovery != true
+        }) {
+            var member = step.change?.members.first ?? step.member
+            if case .membership(let change?, _) = step.kind { member = change.member }
+            let text = String(words.plain.caption(of: step).sentence.dropLast())
+            return mark(episode, caption, topic: election.topic, about: member, at: step.moment, else: text)
+        }
+        let event = (election.election ?? election.stages[0]).events[0]
+        let member = run.history.member(at: event)
         mark(
-            episode, election.isShutdown ? "" : drawing.answer, topic: election.topic, about: member,
-            at: run.history.moment(of: step.events[0]), else: text)
+            episode, caption, topic: election.topic, about: member, at: run.history.moment(of: event),
+            else: "\(names[member]) campaigns")
     }
 
     private mutating func addCatchUp(_ episode: Episode, _ run: RunSummary) {
@@ -170,7 +177,8 @@ extension Timeline {
             return mark(episode, caption, about: episode.members[0], at: episode.start, else: discards)
         }
         let before = run.phases.last { $0.start < episode.start }?.value.members[episode.members[0]]
-        let verb = before?.presence == .running && before?.disk != nil ? "'s disk recovered" : " rejoined"
+        let isOfDisk = before?.disk != nil || before?.impairment == .waitingForDisk
+        let verb = before?.presence == .running && isOfDisk ? "'s disk recovered" : " rejoined"
         var caption = "\(name)\(verb) after \(Self.duration(episode.start - since))"
         caption +=
             episode.discards ? ". It had to discard uncommitted entries." : ". Entries were written in that time."
@@ -367,11 +375,11 @@ extension Timeline {
 extension ElectionEpisode {
     /// What to call the episode. Many faults and membership changes pass without an election.
     fileprivate var topic: String {
-        if steps.contains(where: { $0.isElection || $0.isCampaign }) { return "election" }
-        switch steps.first(where: \.isDisturbance)?.kind {
+        if stages.contains(where: { $0.isElection || $0.isCampaign }) { return "election" }
+        switch stages.first(where: \.isDisturbance)?.kind {
         case .newMembers: return "membership"
         case .transfer: return "transfer"
-        case nil: return "no leader"
+        case nil where stages.contains(where: \.isStepDown) || oldLeader == nil: return "no leader"
         default: return "fault"
         }
     }

@@ -172,11 +172,12 @@ package struct Timeline {
             + (last.end == range.upperBound
                 ? " Writes are unavailable at the end." : " Writes were unavailable for \(total).")
     }
+}
 
-    // MARK: Lanes
-
+// The lanes of the timeline and of an episode describe a member in the same words.
+extension MemberNames {
     /// A member's role, with any faults added to its labels.
-    func bar(of member: MemberID, in phase: Phase) -> Bar? {
+    func bar(of member: MemberID, in phase: Phase) -> Timeline.Bar? {
         var bar = phase.members[member]?.bar
         if let fault = fault(of: member, in: phase), let labels = bar?.labels {
             bar?.labels = labels.prefix(2).map { "\($0), \(fault)" } + [fault] + labels
@@ -187,7 +188,7 @@ package struct Timeline {
     /// What's wrong with a running member's network or disk, for its lane.
     func fault(of member: MemberID, in phase: Phase) -> String? {
         guard let state = phase.members[member], state.isUp else { return nil }
-        let peers = names.sortedList(phase.lostLinks(of: member))
+        let peers = sortedList(phase.lostLinks(of: member))
         let network =
             phase.isIsolated(member)
             ? "isolated" : phase.isInMinority(member) ? "in a minority" : peers.isEmpty ? nil : "no link to \(peers)"

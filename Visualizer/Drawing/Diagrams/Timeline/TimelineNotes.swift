@@ -1,7 +1,6 @@
 // TimelineNotes.swift: a timeline's notes about the members, the network and alarms.
 //
-// We get notes such as "n1 crashes" by comparing each phase with the one before. That way a note always says what
-// changed, and can't disagree with the lanes.
+// Most notes put one change between two phases (PhaseChanges.swift) into a few words.
 //
 // READ NEXT  RunTimeline.swift
 
@@ -10,24 +9,49 @@ import Trace
 package import TraceModel
 
 extension Timeline {
-    /// The members report one network change one after the other, within this many nanoseconds.
-    private static let reportingTime: Int64 = 200_000_000
-
     mutating func addNotes(about all: [Interval<Phase>]) {
-        var hasStarted = false
-        for (old, new) in zip([Phase()] + all.map(\.value), all) {
-            for member in names.members {
-                guard let state = new.value.members[member] else { continue }
-                for change in state.changes(from: old.members[member], hasStarted: hasStarted) {
-                    let text = names[member] + change.text
-                    notes.append(
-                        Note(time: new.start, text: text, ink: change.ink, rank: change.rank, members: [member]))
-                }
+        for change in all.changes(of: names.members) {
+            guard let text = text(of: change) else { continue }
+            var note = Note(time: change.moment, text: text, ink: change.isFault ? .failure : .plain)
+            note.members = change.member == .none ? names.members : [change.member]
+            switch change.kind {
+            case .won, .leads: note.ink = .success
+            case .becameKnown, .becameUnknown: note.ink = .quiet
+            case .steppedDown: break
+            default: note.rank = .flag
             }
-            hasStarted = hasStarted || new.value.members.values.contains(where: \.leads)
+            notes.append(note)
         }
-        addNetworkNotes(about: all)
         addAlarmNotes(about: all)
+    }
+
+    private func text(of change: PhaseChange) -> String? {
+        let name = names[change.member]
+        return switch change.kind {
+        case .added(let isLearner): isLearner ? "\(name) added as a learner" : "\(name) added"
+        case .promoted: "\(name) promoted to voter"
+        case .removed: "\(name) removed"
+        case .started: "\(name) starts"
+        case .crashed: "\(name) crashes"
+        case .stopped: "\(name) stopped"
+        case .restarted: "\(name) restarts"
+        case .paused: "\(name) paused"
+        case .resumed: "\(name) resumes"
+        case .becameUnknown: "\(name)'s state is unknown from here"
+        case .becameKnown: "\(name)'s state is known again"
+        case .impaired(let impairment): name + impairment.beginning
+        case .recovered(let impairment): name + impairment.ending
+        case .won(let term): "\(name) wins term \(term)"
+        case .leads(let term): "\(name) leads term \(term)"
+        case .steppedDown: "\(name) steps down"
+        case .diskSlowed(let milliseconds): "\(name)'s disk slows by \(milliseconds) ms"
+        case .diskHung: "\(name)'s disk hangs"
+        case .diskRecovered: "\(name)'s disk recovers"
+        case .cut(let links): describe(cutting: links, change.after.value)
+        case .restored(let links): describe(restoring: links, change.after.value)
+        // The run's remarks have a delay, together with any packet loss that came with it.
+        case .delayed: nil
+        }
     }
 
     /// Logs don't record faults, so a member that lacks a leader may be the only sign of trouble.
@@ -62,47 +86,8 @@ extension Timeline {
 
     // MARK: The network
 
-    private struct Link: Hashable {
-        let one: MemberID
-        let other: MemberID
-    }
-
-    private mutating func addNetworkNotes(about all: [Interval<Phase>]) {
-        // We keep revising the last note until every member has reported its part of the change.
-        var current: (isCut: Bool, links: [Link])?
-        for (old, new) in zip(all.map(\.value), all.dropFirst()) {
-            // Links also vanish from the record when a member goes down or is removed, which heals nothing.
-            let steady = names.members.filter { member in
-                let presences = [old, new.value].map { $0.members[member]?.presence }
-                return presences[0] == presences[1]
-                    || presences.allSatisfy { $0 == .running || $0 == .paused || $0 == .unknown }
-            }
-            let before = cutLinks(in: old, among: steady)
-            let after = cutLinks(in: new.value, among: steady)
-            for isCut in [false, true] {
-                var links = isCut ? after.filter { !before.contains($0) } : before.filter { !after.contains($0) }
-                if links.isEmpty { continue }
-                var time = new.start
-                if let current, current.isCut == isCut, time - notes[notes.count - 1].time <= Self.reportingTime {
-                    links = current.links + links
-                    time = notes.removeLast().time
-                }
-                current = (isCut, links)
-                let text = isCut ? describe(cutting: links, new.value) : describe(restoring: links, new.value)
-                notes.append(
-                    Note(time: time, text: text, ink: isCut ? .failure : .plain, rank: .flag, members: names.members))
-            }
-        }
-    }
-
-    private func cutLinks(in phase: Phase, among members: [MemberID]) -> [Link] {
-        members.enumerated().flatMap { index, member in
-            members[index...].filter { phase.isCut(member, from: $0) }.map { Link(one: member, other: $0) }
-        }
-    }
-
     /// `n1 isolated`, `partition n1 n2 | n3 n4 n5` or `link n1-n2 cut`.
-    private func describe(cutting links: [Link], _ phase: Phase) -> String {
+    private func describe(cutting links: [MemberLink], _ phase: Phase) -> String {
         let isolated = names.members.filter { member in
             phase.isIsolated(member) && links.contains { $0.one == member || $0.other == member }
         }
@@ -110,90 +95,23 @@ extension Timeline {
         let others = links.filter { !isolated.contains($0.one) && !isolated.contains($0.other) }
         if others.isEmpty { return parts.joined() }
 
-        // It's a clean partition if the sets of reachable members don't overlap.
-        let rest = names.members.filter { member in
-            !phase.isIsolated(member) && phase.members[member].map { $0.isUp || !$0.unreachable.isEmpty } == true
-        }
-        let sides = Set(rest.map { member in rest.filter { !phase.isCut(member, from: $0) } })
-        if others.count > 1, sides.joined().count == rest.count {
+        if others.count > 1, let sides = phase.sides(among: names.members.filter { !phase.isIsolated($0) }) {
             parts.append("partition " + sides.map(names.list).sorted().joined(separator: " | "))
         } else {
-            parts.append(list(others) + " cut")
+            parts.append(names.list(others) + " cut")
         }
         return parts.joined(separator: ", ")
     }
 
-    private func describe(restoring links: [Link], _ phase: Phase) -> String {
-        cutLinks(in: phase, among: names.members).isEmpty ? "network heals" : list(links) + " restored"
+    private func describe(restoring links: [MemberLink], _ phase: Phase) -> String {
+        phase.cutLinks(among: names.members).isEmpty ? "network heals" : names.list(links) + " restored"
     }
+}
 
-    private func list(_ links: [Link]) -> String {
-        let pairs = links.map { "\(names[$0.one])-\(names[$0.other])" }.sorted()
+extension MemberNames {
+    func list(_ links: [MemberLink]) -> String {
+        let pairs = links.map { "\(self[$0.one])-\(self[$0.other])" }.sorted()
         return (links.count > 1 ? "links " : "link ") + pairs.joined(separator: ", ")
-    }
-}
-
-extension Phase {
-    fileprivate func isCut(_ one: MemberID, from other: MemberID) -> Bool {
-        members[one]?.unreachable.contains(other) == true
-    }
-}
-
-// MARK: Members
-
-/// Something that happened to a member. The text continues the member's name.
-private struct Change {
-    let text: String
-    var ink = TextInk.plain
-    var rank = Timeline.Note.Rank.flag
-
-    static func failure(_ text: String) -> Change { Change(text: text, ink: .failure) }
-}
-
-extension MemberState {
-    /// `hasStarted` is false until the cluster's first election, when it's no news that a member appears.
-    fileprivate func changes(from old: MemberState?, hasStarted: Bool) -> [Change] {
-        var found = presenceChange(from: old, hasStarted: hasStarted).map { [$0] } ?? []
-        guard isUp else { return found }
-        if impairment != old?.impairment {
-            if let ended = old?.impairment, hasRecovered { found.append(Change(text: ended.ending)) }
-            if let impairment { found.append(.failure(impairment.beginning)) }
-        }
-        if leads, old?.leads != true || old?.term != term {
-            found.append(
-                Change(text: " \(old?.isUp == true ? "wins" : "leads") term \(term)", ink: .success, rank: .major))
-        }
-        if old?.leads == true, !leads { found.append(Change(text: " steps down", rank: .major)) }
-        if old?.isLearner == true, !isLearner { found.append(Change(text: " promoted to voter")) }
-        switch disk {
-        case old?.disk: break
-        case .slowDisk(let milliseconds): found.append(.failure("'s disk slows by \(milliseconds) ms"))
-        case .hangingDisk: found.append(.failure("'s disk hangs"))
-        default: found.append(Change(text: "'s disk recovers"))
-        }
-        return found
-    }
-
-    private func presenceChange(from old: MemberState?, hasStarted: Bool) -> Change? {
-        switch (old?.presence, presence) {
-        case (presence, _): nil
-        case (nil, .notStarted), (nil, .unknown):
-            hasStarted ? Change(text: isLearner ? " added as a learner" : " added") : nil
-        case (nil, .running), (.notStarted, .running),
-            (.unknown, .running) where term == .zero:
-            hasStarted ? Change(text: " starts") : nil
-        case (.unknown, .running):
-            hasStarted && !isInferred ? Change(text: "'s state is known again", ink: .quiet, rank: .major) : nil
-        case (.paused, .running): Change(text: " resumes")
-        case (_, .running): Change(text: " restarts")
-        case (_, .paused): .failure(" paused")
-        case (_, .crashed): .failure(" crashes")
-        case (_, .stopped): .failure(" stopped")
-        case (_, .silent): old?.impairment == .silent ? nil : .failure(Impairment.silent.beginning)
-        case (_, .removed): Change(text: " removed")
-        case (_, .unknown): Change(text: "'s state is unknown from here", ink: .quiet, rank: .major)
-        case (_, .notStarted): nil
-        }
     }
 }
 

@@ -17,7 +17,7 @@ struct TimelineSlide {
     /// The font size. Every height is a multiple of it.
     private let size: Double
     private let left: Double
-    private var right: Double { Slide.width - 4 }
+    private var right: Double { SlidePage.width - 4 }
     /// The top of whatever is drawn next.
     private var y = 0.0
     private var unlabeled = 0
@@ -35,9 +35,9 @@ struct TimelineSlide {
         let attempts = choices.lazy.map {
             TimelineSlide(timeline, size: $0.size, rows: $0.rows, captions: isFigureOnly ? nil : $0.captions)
         }
-        self = attempts.first { $0.y <= Slide.height } ?? attempts[choices.count - 1]
+        self = attempts.first { $0.y <= SlidePage.height } ?? attempts[choices.count - 1]
         _ = canvas.pin(at: Point(0.35, 0.35))
-        _ = canvas.pin(at: Point(Slide.width - 0.35, (isFigureOnly ? y : max(Slide.height, y)) - 0.35))
+        _ = canvas.pin(at: Point(SlidePage.width - 0.35, (isFigureOnly ? y : max(SlidePage.height, y)) - 0.35))
     }
 
     /// `rows` limits the flags and the requests. With nil for `captions`, only the figure is drawn.
@@ -49,7 +49,8 @@ struct TimelineSlide {
         events += timeline.lanes.flatMap(\.bars).flatMap { [$0.start, $0.end] }
         // Bars that are still open run a little past the end, so that a state which has just begun is visible.
         axis = TimeAxis(
-            timeline.range, events: events, busy: timeline.load.map(\.start), left: left, width: Slide.width - 26 - left
+            timeline.range, events: events, busy: timeline.load.map(\.start), left: left,
+            width: SlidePage.width - 26 - left
         )
         let story = timeline.notes.prefix(60).map { "\(timeline.clock($0.time)): \($0.text)." }
         canvas = Canvas(title: timeline.title, about: ([timeline.summary] + story).joined(separator: " "))
@@ -187,11 +188,11 @@ struct TimelineSlide {
                 phases[index].value.members[peer]?.unreachable = state.unreachable
             }
         }
-        let bars = phases.joined { timeline.bar(of: member, in: $0) }
+        let bars = phases.joined { timeline.names.bar(of: member, in: $0) }
         let height = size * (timeline.members.count > 3 ? 1.6 : 2)
         let middle = y + height / 2
         draw(Timeline.Lane(label: timeline.names[member], bars: bars), height: height, isMember: true)
-        for faulty in phases.joined(by: { timeline.fault(of: member, in: $0) }) {
+        for faulty in phases.joined(by: { timeline.names.fault(of: member, in: $0) }) {
             box(extent(of: faulty), middle, height: height + 1, BoxLook(line: Palette.fault, lineWidth: 1.2))
         }
     }

@@ -69,7 +69,8 @@ package struct TimelineStrip: Sendable {
             let term: Term
         }
         let roles = timeline.phases.joined { phase -> Role? in
-            guard let state = phase.members[member], let labels = timeline.bar(of: member, in: phase)?.labels else {
+            guard let state = phase.members[member], let labels = timeline.names.bar(of: member, in: phase)?.labels
+            else {
                 return nil
             }
             let style =
@@ -83,7 +84,7 @@ package struct TimelineStrip: Sendable {
                 .role, $0, member: name, $0.value.labels, style: $0.value.style,
                 number: Int(clamping: $0.value.term.rawValue))
         }
-        items += timeline.phases.joined { timeline.fault(of: member, in: $0) }.map {
+        items += timeline.phases.joined { timeline.names.fault(of: member, in: $0) }.map {
             Item(.fault, $0, member: name, [$0.value])
         }
     }

@@ -258,8 +258,8 @@ struct EventWords: Sendable {
                 "creates watcher \(new.stream).\(new.watcher) on "
                     + RequestWords.keys(new.key.slice, new.rangeEnd.slice, limit: KeyNames.sentenceLimit)
             case .watchEventsSent(let sent):
-                "sends watcher \(sent.stream).\(sent.watcher) \(Lettering.counted(sent.events, "change")), "
-                    + "up to revision \(sent.revision)"
+                "sends watcher \(sent.stream).\(sent.watcher) a response with "
+                    + "\(Lettering.counted(sent.events, "change")), up to revision \(sent.revision)"
             case .watchProgressSent(let sent):
                 "tells watcher \(sent.stream).\(sent.watcher) that it has all changes up to revision \(sent.revision)"
             case .watcherFellBehind(let slow):

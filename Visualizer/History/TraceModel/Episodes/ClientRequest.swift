@@ -21,127 +21,114 @@ package struct ClientRequest {
     /// How a filter names it.
     package let number: UInt64
     package let reply: ClientReply
-    /// Whether the trace has this reply. Otherwise the client gave up first, or the trace ends too early.
-    package let isReplyRecorded: Bool
-    /// How long the client waited.
-    package let nanoseconds: Int64?
-    /// The moment of its error, if it got one.
-    let failure: Int64?
+    /// The arrival, and the end of the client's wait.
+    package let start: EpisodeStep
+    package let end: EpisodeStep
 
-    init(_ arrival: Int, end: Int?, in history: CausalHistory) {
-        var recorded = ClientReply.missing
-        if let rejection = history.payload(RequestRejected.self, at: end) { recorded = .failure(rejection.why) }
-        if let completion = history.payload(RequestCompleted.self, at: end) {
-            recorded = completion.code == 0 ? .success : .failure(nil)
-        }
+    /// `response` is the event that completes or rejects the request.
+    init(_ arrival: Int, response: Int?, in history: CausalHistory) {
+        self.init(arrival, endingWith: history.cancellation(of: arrival, before: response) ?? response, in: history)
+    }
+
+    /// `response` may also be the request's cancellation.
+    init(_ arrival: Int, endingWith response: Int?, in history: CausalHistory) {
         self.arrival = arrival
         number = history.sequences[arrival]
-        let sent = end.flatMap(history.time)?.wall ?? .max
+
+        // A paused member gets to the request only when it resumes, but the client's wait begins now.
+        var start = history.step(.request, at: arrival)
+        start.instant = Instant(moment: history.recordedMoment(of: arrival), depth: start.instant.depth)
+        self.start = start
+
+        // A member can respond after its client has left, and a killed one loses its last events. So if a prompt saw
+        // another outcome than the trace has, we believe the prompt.
+        let cancellation = history.payload(RequestCancelled.self, at: response) == nil ? nil : response
+        let isDelivered = cancellation == nil && response.map(history.isSuspended) != true
+        let recorded = isDelivered ? history.reply(at: response) : .missing
+        let sent = response.flatMap(history.time)?.wall ?? .max
         if let typed = history.typedRequest(at: arrival), typed.reply != .missing,
             sent > typed.time.upperBound || typed.reply.isFailure != recorded.isFailure
         {
+            let wait = typed.time.upperBound &- (history.time(of: arrival)?.wall ?? typed.time.lowerBound)
             reply = typed.reply
-            isReplyRecorded = false
-            nanoseconds = typed.time.upperBound &- typed.time.lowerBound
-            failure = typed.reply.isFailure ? typed.time.upperBound : nil
-        } else {
-            reply = recorded
-            isReplyRecorded = end != nil
-            nanoseconds = history.elapsed(from: arrival, to: end)
-            failure = recorded.isFailure ? end.map(history.moment) : nil
+            end = typed.lastStep(at: start.member, moment: start.moment + max(0, wait))
+            return
         }
+        reply = recorded
+        if let cancellation {
+            let instant = Instant(
+                moment: history.recordedMoment(of: cancellation), depth: history.lamport(of: cancellation))
+            end = EpisodeStep(kind: .gaveUp(nil), member: start.member, instant: instant, event: cancellation)
+        } else if let response, recorded != .missing {
+            end = history.step(.reply(recorded), at: response)
+        } else {
+            let last = history.lanes[history.lane(of: arrival)].events.upperBound - 1
+            let instant = Instant(moment: history.moment(of: last), depth: .max)
+            end = EpisodeStep(kind: .noReply, member: start.member, instant: instant, event: last)
+        }
+    }
+
+    /// Whether a reply could be among events that were lost.
+    package func mayLackReply(in history: CausalHistory) -> Bool {
+        guard case .noReply = end.kind, let last = end.event else { return false }
+        return history.losses.contains { arrival < $0 && $0 <= last }
+    }
+
+    /// The length of a stall that ended just before the arrival. A stalled process can't record anything, so the request
+    /// may have spent that time waiting in its socket.
+    package func stallBeforeArrival(in phases: [Interval<Phase>]) -> Int64? {
+        let stalls = phases.joined { $0.members[start.member]?.impairment == .stalled ? true : nil }
+        return stalls.first { $0.contains(start.moment - CausalHistory.datingError) }?.length
     }
 }
 
-/// The members at one moment of a request, according to their intervals (MemberIntervals.swift).
+/// The members that a request involves.
 package struct Participants {
     /// The member that received it.
     package let asked: MemberID
     /// The member that handled it as the leader, or else the leader that `asked` knew, or else `asked` itself.
     package let leader: MemberID
-    package let replicas: [MemberID: Replica]
+    /// Whether `asked` knew of no leader when the request arrived.
+    package let lacksLeader: Bool
     package let voters: [MemberID]
     /// An excerpt can lack the configuration. `voters` may then include learners.
-    package let knowsVoters: Bool
-    package let learners: [MemberID]
-    /// What kept members from working with `leader`.
-    package let obstacles: [MemberID: Obstacle]
+    private let knowsVoters: Bool
 
-    private let moment: Int64
-    /// The members that the network separates from a majority.
-    private let isolated: [MemberID]
-
-    /// What is wrong with a member. Of the two ends of a cut link, an isolated member counts as cut off, or else the follower.
-    package func trouble(of member: MemberID) -> Obstacle? {
-        if let own = obstacles[member], !own.isOfLink { return own }
-        if isolated.contains(member) { return .partitioned }
-        guard lacksLeader else {
-            return obstacles[member] != nil && !isolated.contains(leader) ? .noLink(to: leader) : nil
-        }
-        // The asked member can have lost only its link to the leader. `obstacles` then has that link at the leader's end.
-        guard member == asked, let head = replicas.values.leader?.member else { return nil }
-        return obstacles[head]?.isOfLink == true && !isolated.contains(head) ? .noLink(to: head) : nil
-    }
-
-    /// Whether the traces show that no member leads.
-    package var isLeaderless: Bool {
-        obstacles[asked] != .paused && replicas.values.leader == nil
-            && voters.allSatisfy { replicas[$0]?.term ?? .zero > .zero || obstacles[$0] == .down }
-    }
-
-    /// The member's replica, if it considers itself the leader.
-    package func leading(_ member: MemberID) -> Replica? {
-        replicas[member].flatMap { $0.role == .leader && $0.activity != .down ? $0 : nil }
-    }
-
-    /// Whether some member knows the leader of a later term.
-    package func isReplaced(_ leader: Replica) -> Bool {
-        replicas.values.contains { $0.term > leader.term && $0.leader != .none }
-    }
-
-    package var lacksLeader: Bool {
-        leader == asked && obstacles[asked] != .paused
-            && replicas[asked].map { $0.role != .leader && $0.term > .zero && $0.leader == .none } == true
-    }
     package var majority: Int { voters.count / 2 + 1 }
 
-    /// The same members at a later event of the request.
-    package func later(at event: Int, in history: CausalHistory) -> Participants {
-        Participants(asked, leader: leader, at: event, history.moment(of: event), history)
+    /// `handling` is the leader's latest event for the request. Its configuration at that point is the one that counts.
+    init(at arrival: Int, handling: Int?, in history: CausalHistory) {
+        asked = history.member(at: arrival)
+        let own = history.roles(after: arrival)[asked]
+        let known = own?.leader ?? .none
+        leader = handling.map(history.member) ?? (known == .none ? asked : known)
+        lacksLeader = own.map { $0.role != .leader && $0.term > .zero && $0.leader == .none } ?? false
+
+        let replica = history.roles(after: handling ?? arrival)[leader]
+        knowsVoters = replica?.configuration.voters.isEmpty == false
+        let peers = knowsVoters ? [] : history.peers(of: leader, before: arrival)
+        voters = peers.isEmpty ? history.voters(of: replica) : (peers + [leader]).sorted()
     }
 
-    /// The same members at each change between this moment and an event.
-    package func changes(until event: Int, in history: CausalHistory) -> [Participants] {
-        let between = history.roles.filter {
-            history.moment(of: $0.event) >= moment && history.moment(of: $0.event) <= history.moment(of: event)
-        }
-        return between.suffix(200).map { later(at: $0.event, in: history) }
-    }
-
-    init(at arrival: Int, leader handling: MemberID?, in history: CausalHistory) {
-        self.init(
-            history.member(at: arrival), leader: handling, at: arrival, history.recordedMoment(of: arrival), history)
-    }
-
-    private init(_ asked: MemberID, leader handling: MemberID?, at event: Int, _ now: Int64, _ history: CausalHistory) {
-        (self.asked, moment) = (asked, now)
-        // A paused member notices a request only when it resumes, and much may have changed by then.
-        replicas = now < history.moment(of: event) ? history.roles(at: now) : history.roles(after: event)
-        let known = replicas[asked]?.leader ?? .none
-        leader = handling ?? (known == .none ? asked : known)
-        knowsVoters = replicas[leader]?.configuration.voters.isEmpty == false
-        let peers = knowsVoters ? [] : history.peers(of: leader, before: event)
-        voters = peers.isEmpty ? history.voters(of: replicas[leader]) : (peers + [leader]).sorted()
-        learners = replicas[leader]?.configuration.learners ?? []
-        let faults = history.faults(lastingAt: now)
-        obstacles = history.obstacles(towards: leader, among: faults)
-        isolated = voters.filter { [voters] member in
-            2 * voters.count { Fault.isCut($0, from: member, by: faults) } > voters.count
-        }
+    /// If learners may be among `voters`, too few members doesn't prove that there was no majority.
+    func count(_ members: [MemberID]) -> EpisodeStep.Count {
+        EpisodeStep.Count(members: members, voters: knowsVoters || members.count >= majority ? voters.count : nil)
     }
 }
 
 extension CausalHistory {
+    fileprivate func reply(at response: Int?) -> ClientReply {
+        guard let response else { return .missing }
+        if let rejection = payload(RequestRejected.self, at: response) { return .failure(rejection.why) }
+        return payload(RequestCompleted.self, at: response)?.code == 0 ? .success : .failure(nil)
+    }
+
+    fileprivate func cancellation(of arrival: Int, before response: Int?) -> Int? {
+        events(after: arrival, limit: response.map { $0 - arrival } ?? .max).first {
+            payload(RequestCancelled.self, at: $0)?.request.rawValue == sequences[arrival]
+        }
+    }
+
     /// The receivers of a leader's last round of heartbeats before an event. Empty if the traces lack a whole round.
     fileprivate func peers(of leader: MemberID, before event: Int) -> [MemberID] {
         var peers: [MemberID] = []

@@ -14,17 +14,38 @@
 package import Identifiers
 import Trace
 
-/// What keeps a member from working with another one. The most severe comes first.
-package enum Obstacle: Hashable, Comparable {
-    case down, paused, removed
-    /// The network separates it from most of the others.
-    case partitioned
-    /// It still reaches most of the others.
-    case noLink(to: MemberID)
-    case hangingDisk, slowDisk
+/// What keeps a member from receiving or storing entries.
+package enum Obstacle: Hashable {
+    case down, paused, removed, notStarted
+    case observed(Impairment)
+    /// Its trace has ended, and nobody saw its process die.
+    case frozenOrDown
+    case isolated, inMinority
+    case noLink(to: [MemberID])
+    case hangingDisk
 
-    package var isOfDisk: Bool { self == .hangingDisk || self == .slowDisk }
-    package var isOfLink: Bool { if case .noLink = self { true } else { self == .partitioned } }
+    var isOfDisk: Bool { self == .hangingDisk || self == .observed(.waitingForDisk) }
+}
+
+extension Phase {
+    /// A member's most severe obstacle.
+    package func obstacle(of member: MemberID) -> Obstacle? {
+        guard let state = members[member] else { return nil }
+        switch state.presence {
+        case .crashed, .stopped: return .down
+        case .paused: return .paused
+        case .removed: return .removed
+        case .notStarted: return .notStarted
+        case .silent: return .frozenOrDown
+        case .unknown: return nil
+        case .running: break
+        }
+        if isIsolated(member) { return .isolated }
+        if isInMinority(member) { return .inMinority }
+        if let impairment = state.impairment, impairment != .notApplying { return .observed(impairment) }
+        if state.disk == .hangingDisk { return .hangingDisk }
+        return lostLinks(of: member).isEmpty ? nil : .noLink(to: lostLinks(of: member))
+    }
 }
 
 /// Proof that the members broke a rule of Raft, as those of a disaster or of a student do. A diagram of such traces
@@ -93,6 +114,14 @@ extension CausalHistory {
         (event..<lanes[lane(of: event)].events.upperBound).dropFirst().prefix(limit)
     }
 
+    func roleChange(before event: Int) -> Int? {
+        events(before: event, limit: .max).first { kinds[$0] == RoleChanged.kind.number }
+    }
+
+    func roleChange(after event: Int) -> Int? {
+        events(after: event, limit: .max).first { kinds[$0] == RoleChanged.kind.number }
+    }
+
     /// The voters, as far as a member knows them. If the trace does not say, all members.
     package func voters(of replica: Replica?) -> [MemberID] {
         let voters = replica?.configuration.voters ?? []
@@ -105,23 +134,25 @@ extension CausalHistory {
         return moment(of: last) &- moment(of: event) > 300_000_000
     }
 
-    /// Whether a user could have done something else between two events.
-    package func isNoticeablyLater(_ event: Int, than other: Int) -> Bool {
-        moment(of: event) &- moment(of: other) > 20_000_000
+    /// A healthy cluster finishes any exchange of messages within this many nanoseconds.
+    static let noticeableTime: Int64 = 20_000_000
+
+    func isNoticeablyLater(_ event: Int, than other: Int) -> Bool {
+        moment(of: event) &- moment(of: other) > Self.noticeableTime
     }
 
-    /// The faults that last at an event, including one that begins with it. `endingThen` adds those that end at that moment.
+    /// The faults that last at an event, including one that begins with it.
     /// The faults of a member and of its links no longer matter once it is removed, so its removal ends them.
-    package func faults(lastingAt event: Int, endingThen: Bool = false) -> [Fault] {
-        faults(lastingAt: moment(of: event), endingThen: endingThen)
+    package func faults(lastingAt event: Int) -> [Fault] {
+        faults(lastingAt: moment(of: event))
     }
 
-    func faults(lastingAt now: Int64, endingThen: Bool = false) -> [Fault] {
+    func faults(lastingAt now: Int64) -> [Fault] {
         faults.filter { fault in
             fault.since <= now
-                && (!fault.members.contains { isRemoved($0, at: endingThen ? now &- 1 : now) }
+                && (!fault.members.contains { isRemoved($0, at: now) }
                     || isStopAfterRemoval(fault.begin))
-                && fault.end.map { now < moment(of: $0) || endingThen && now == moment(of: $0) } ?? true
+                && fault.end.map { now < moment(of: $0) } ?? true
         }
     }
 
@@ -141,25 +172,6 @@ extension CausalHistory {
         return fault.since < moment(of: fault.begin) || Fault.isCut(fault.member, from: peer, by: older)
     }
 
-    package func obstacle(of member: MemberID, towards other: MemberID, among faults: [Fault]) -> Obstacle? {
-        let own = faults.filter { $0.member == member }
-        if own.contains(where: { isStopAfterRemoval($0.begin) }) { return .removed }
-        if let fault = own.last(where: { $0.target == .process }) { return isPause(fault) ? .paused : .down }
-        if Fault.isCut(member, from: other, by: faults) {
-            let lost = members.count { Fault.isCut(member, from: $0, by: faults) }
-            return 2 * lost >= members.count ? .partitioned : .noLink(to: other)
-        }
-        if own.contains(where: { $0.target == .hangingDisk }) { return .hangingDisk }
-        return own.contains(where: \.target.isDisk) ? .slowDisk : nil
-    }
-
-    /// The obstacle of each member that has one.
-    func obstacles(towards leader: MemberID, among faults: [Fault]) -> [MemberID: Obstacle] {
-        var obstacles: [MemberID: Obstacle] = [:]
-        for member in members { obstacles[member] = obstacle(of: member, towards: leader, among: faults) }
-        return obstacles
-    }
-
     package func isPause(_ fault: Fault) -> Bool { payload(FaultInjected.self, at: fault.begin)?.fault == .pause }
 
     package func isOrderlyStop(_ event: Int) -> Bool { payload(MemberStopped.self, at: event) != nil }
@@ -173,20 +185,5 @@ extension CausalHistory {
         return events(before: stop, limit: 20_000)
             .prefix { moment(of: stop) &- moment(of: $0) < 2_000_000_000 }
             .first { payload(TransferChanged.self, at: $0).map { $0.target != .none } == true }
-    }
-
-    /// What a message did for its sender at the time. A paused receiver notices it much later, if at all.
-    func promptFate(of sending: Int) -> Fate {
-        guard let message = message(sentAt: sending) else { return .notRecorded }
-        let receiver = message.content.to
-        let isDown = obstacle(of: receiver, towards: receiver, among: faults(lastingAt: sending)) == .down
-        let isDropped = message.departure.map(ownFaults)?.contains { $0.target == .link(to: receiver) } ?? false
-        if isDown || isDropped, message.fate == .notRecorded { return .lost }
-        return waitedForPause(message) || isStuck(message) ? .notRecorded : message.fate
-    }
-
-    /// Whether a message had to wait for a disk that hung.
-    func isStuck(_ message: SentMessage) -> Bool {
-        message.isHeld && ownFaults(after: message.sending).contains { $0.target == .hangingDisk }
     }
 }

@@ -40,6 +40,8 @@ package struct LogStates: Sendable {
     package struct Moment {
         let position: Int
         package let event: Int
+        /// A moment at which the logs were like this.
+        package var time: Int64
         package let state: [MemberID: Replica]
     }
 
@@ -99,19 +101,15 @@ package struct LogStates: Sendable {
     /// not interpret commands.
     package func arrival(of index: LogIndex, _ term: Term) -> Int? { arrivals[Entry(index: index, term: term)] }
 
-    /// Whether an entry is a transaction that was applied, and changed no key.
-    package func isIdleTransaction(at index: LogIndex, in log: Replica) -> Bool {
-        guard case .request(let request, _) = content(at: index, in: log) else { return false }
-        return request.method == .txn && applied[index] == log.term(at: index) && !history.isExcerpt
-    }
-
     /// Passes each moment, until `visit` returns false.
     func replay(_ visit: (Moment) -> Bool) {
         var replicas: [MemberID: Replica] = [:]
         for (position, event) in events.enumerated() {
             let record = history.record(at: event)
             replicas[record.member, default: Replica(record.member)].apply(record.event)
-            if !visit(Moment(position: position, event: event, state: replicas)) { return }
+            if !visit(Moment(position: position, event: event, time: history.moment(of: event), state: replicas)) {
+                return
+            }
         }
     }
 
@@ -163,11 +161,12 @@ package struct LogStates: Sendable {
         package let index: LogIndex
         /// The member that had it first, when it appended it.
         package let leader: Replica
-        package let obstacles: [MemberID: Obstacle]
         package let appended: Moment
-        /// The first message with the entry to each follower.
-        package let appends: [TraceMessage]
+        /// The first arrival of the entry at a follower that stored it.
+        let firstReceipt: Int?
         package let committed: Moment?
+        /// The logs once the entry and the news of its commit had spread as far as they ever did.
+        package let settled: Moment
         /// The logs of the voters that have it at the end.
         package let holders: [Replica]
 
@@ -180,12 +179,14 @@ package struct LogStates: Sendable {
 
     /// The last write that the filter does not hide, or else the last write, or else the last entry.
     package func lastSpread(_ filter: Filter) -> Spread? {
-        guard let final = first(from: events.count - 1)?.state,
-            let longest = final.values.max(by: { ($0.commit, $0.last, $0.member) < ($1.commit, $1.last, $1.member) }),
+        guard let final = first(from: events.count - 1),
+            let longest = final.state.values.max(by: {
+                ($0.commit, $0.last, $0.member) < ($1.commit, $1.last, $1.member)
+            }),
             !longest.entries.isEmpty
         else { return nil }
         // The traces of an excerpt end at different times, so some of them lack the newest entries.
-        let commits = final.values.filter { $0.activity == .running && $0.commit > .zero }.map(\.commit)
+        let commits = final.state.values.filter { $0.activity == .running && $0.commit > .zero }.map(\.commit)
         let limit = history.mayContinue ? commits.min() ?? longest.last : longest.last
         let writes = longest.indexes.suffix(1000).reversed().lazy.filter {
             $0 <= limit && content(at: $0, in: longest).isWrite
@@ -196,12 +197,16 @@ package struct LogStates: Sendable {
             let leader = appended.state.values.first(where: has)
         else { return nil }
         let write = history.path(ofEntry: index, leader.term, appendedAt: appended.event, for: RequestReceived())
+        let progress = { (state: [MemberID: Replica]) in
+            state.mapValues { [$0.last >= index, $0.durable >= index, $0.commit >= index] }
+        }
+        let settled = first(from: appended.position) { progress($0) == progress(final.state) }
+        let receipts = write.followers.filter { $0.issued != nil }.compactMap(\.received)
         return Spread(
             index: index, leader: leader,
-            obstacles: history.obstacles(towards: leader.member, among: history.faults(lastingAt: appended.event)),
-            appended: appended, appends: write.followers.compactMap { history.content($0.sent) },
+            appended: appended, firstReceipt: receipts.min(by: history.isShown),
             committed: first(from: appended.position) { $0.values.contains { has($0) && $0.commit >= index } },
-            holders: history.voters(of: leader).compactMap { final[$0] }.filter(has))
+            settled: settled ?? final, holders: history.voters(of: leader).compactMap { final.state[$0] }.filter(has))
     }
 }
 

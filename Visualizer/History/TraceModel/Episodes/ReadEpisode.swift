@@ -1,6 +1,6 @@
 // ReadEpisode.swift: one read, the members that confirmed its leader, and its result.
 //
-// READ NEXT  ElectionSteps.swift
+// READ NEXT  ElectionStages.swift
 
 import Bytes
 package import Identifiers
@@ -10,37 +10,13 @@ package struct ReadEpisode {
     package let path: ReadPath
     package let client: ClientRequest
     package let members: Participants
-    /// Whether the client gave up while the member was paused, or before it got through to a leader. What the member did
-    /// afterwards was of no use.
-    package let isAbandoned: Bool
-    private let history: CausalHistory
+    let history: CausalHistory
 
     package init(_ path: ReadPath, in history: CausalHistory) {
         self.history = history
         self.path = path
-        client = ClientRequest(path.received, end: path.rejected ?? path.replied, in: history)
-        let hasGivenUp = client.reply.isFailure && !client.isReplyRecorded
-        let deadline = hasGivenUp ? history.typedRequest(at: path.received)?.time.upperBound ?? .max : .max
-        let question = path.messages.last {
-            history.content($0)?.type == .readIndex && history.time(of: $0)?.wall ?? .min <= deadline
-        }
-        let isLate = [path.roundStarted, path.known].contains { $0.flatMap(history.time)?.wall ?? .min > deadline }
-        isAbandoned = isLate || hasGivenUp && history.ownFaults(after: path.received).contains(where: history.isPause)
-        let leader = path.roundStarted.map(history.member) ?? question.flatMap(history.content)?.to
-        members = Participants(at: path.received, leader: isAbandoned ? nil : leader, in: history)
-    }
-
-    /// What became of the messages of a type, by receiver. Of several attempts, one that arrived counts.
-    package func fates(of type: TraceMessageType) -> [MemberID: Fate] {
-        var fates: [MemberID: Fate] = [:]
-        for event in path.messages {
-            guard let message = history.content(event), message.type == type, fates[message.to] != .received else {
-                continue
-            }
-            let isAnswered = type == .heartbeat ? path.confirming.contains(message.to) : path.known != nil
-            fates[message.to] = isAnswered ? .received : history.promptFate(of: event)
-        }
-        return fates
+        client = ClientRequest(path.received, response: path.rejected ?? path.replied, in: history)
+        members = Participants(at: path.received, handling: path.roundConfirmed ?? path.roundStarted, in: history)
     }
 
     /// The voters that confirmed the leader, with the leader itself.
@@ -69,8 +45,6 @@ package struct ReadEpisode {
         return StaleReads(history).missedWrite(of: path.received, range)
     }
 
-    package var round: ReadRoundStarted? { history.payload(ReadRoundStarted.self, at: path.roundStarted) }
-    package var readIndex: ReadIndexKnown? { history.payload(ReadIndexKnown.self, at: path.known) }
     package var range: RangeEvaluated? { history.payload(RangeEvaluated.self, at: path.evaluated) }
 
     /// The trace of a read has no value. It comes from the key's last write, if no revision since then is missing.
@@ -86,7 +60,6 @@ package struct ReadEpisode {
     }
 
     package var claims: [Claim] {
-        if isAbandoned { return [] }
         let messages = path.fates.map { Claim.message($0.value, at: $0.key) }
         return messages + (path.roundConfirmed.map { [.confirmed(members.leader, by: path.confirming, at: $0)] } ?? [])
     }

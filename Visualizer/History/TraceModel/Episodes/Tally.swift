@@ -61,13 +61,13 @@ package struct Tally: Sendable {
 }
 
 extension CausalHistory {
-    /// One tally for each member that campaigns or is elected in these steps.
-    package func tallies(in steps: [ElectionStep]) -> [Tally] {
+    /// One tally for each member that campaigns or is elected in these stages.
+    package func tallies(in stages: [ElectionStage]) -> [Tally] {
         var tallies: [Tally] = []
-        for step in steps where step.isCampaign || step.isElection {
-            for event in step.events {
+        for stage in stages where stage.isCampaign || stage.isElection {
+            for event in stage.events {
                 guard let term = payload(RoleChanged.self, at: event)?.term,
-                    let candidate = step.after[member(at: event)],
+                    let candidate = stage.after[member(at: event)],
                     !tallies.contains(where: { $0.candidate == candidate.member && $0.term == term })
                 else { continue }
                 tallies.append(Tally(of: candidate, in: term, self))

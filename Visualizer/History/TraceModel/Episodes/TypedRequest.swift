@@ -6,7 +6,7 @@
 // READ NEXT  WriteEpisode.swift
 
 import Bytes
-package import Identifiers
+import Identifiers
 package import Trace
 
 /// A request that a user typed at a prompt. Its members run on the same machine, so their clocks agree with its times.
@@ -92,14 +92,24 @@ extension CausalHistory {
         return matches
     }
 
-    /// The faults that lasted when the user got the reply.
-    package func faults(during typed: TypedRequest) -> [Fault] {
-        faults.filter { isActive($0, at: typed.time.upperBound) }
+    /// The steps of a request that no member recorded.
+    package func stepList(ofUnrecorded typed: TypedRequest) -> StepList {
+        let member = names.filter { $0.value == typed.endpoints }.keys.min { !isRemoved($0) && isRemoved($1) } ?? .none
+        let start = EpisodeStep(
+            kind: .unrecordedRequest, member: member, instant: Instant(moment: typed.time.lowerBound))
+        return stepList(from: start, to: typed.lastStep(at: member, moment: typed.time.upperBound))
     }
+}
 
-    package func obstacle(of member: MemberID, during typed: TypedRequest) -> Obstacle? {
-        if isRemoved(member, at: typed.time.upperBound) { return .removed }
-        let faults = faults(during: typed)
-        return members.compactMap { obstacle(of: member, towards: $0, among: faults) }.min()
+extension TypedRequest {
+    /// How the request ended according to the prompt.
+    func lastStep(at member: MemberID, moment: Int64) -> EpisodeStep {
+        let kind: EpisodeStep.Kind =
+            switch reply {
+            case .success: .unrecordedReply
+            case .failure(let message): .gaveUp(message)
+            case .missing: .noReply
+            }
+        return EpisodeStep(kind: kind, member: member, instant: Instant(moment: moment, depth: .max))
     }
 }

@@ -66,17 +66,6 @@ extension CausalHistory {
         faults.contains { $0.member == member && payload(FaultInjected.self, at: $0.begin)?.fault.isCrash == true }
     }
 
-    /// Whether a message was sent before the end of its receiver's pause, and was noticed only then.
-    package func waitedForPause(_ message: SentMessage) -> Bool {
-        guard let receipt = message.receipt else { return false }
-        return faults.contains { fault in
-            guard fault.member == message.content.to, fault.target == .process, !isEnding(fault.begin),
-                let end = fault.end
-            else { return false }
-            return moments[message.sending] < moments[end] && moments[end] <= moments[receipt]
-        }
-    }
-
     /// What happens during a pause is shown at its end (DisplayOrder.swift). This is when it was recorded.
     package func recordedMoment(of event: Int) -> Int64 {
         realMoment(of: event, in: ownFaults(after: event).first(where: isPause))

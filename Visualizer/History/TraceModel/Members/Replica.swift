@@ -202,7 +202,7 @@ extension Collection where Element == Replica {
     /// The member that leads the cluster: the leader of the highest term whose process is not down. Until it learns of
     /// a later term, an older leader believes that it still leads.
     package var leader: Replica? {
-        filter { $0.role == .leader && $0.activity != .down }.max { $0.term < $1.term }
+        filter { $0.role == .leader && $0.activity != .down }.max { ($0.term, $0.member) < ($1.term, $1.member) }
     }
 
     /// The members according to the leader, unless another member has recorded a later change.

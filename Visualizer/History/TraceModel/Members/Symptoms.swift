@@ -79,7 +79,7 @@ extension CausalHistory {
 
             let symptom = Symptom(observer: lane.member, kind: report.symptom, peer: report.peer)
             let start = max(moments[lane.events.lowerBound], moments[event] - Self.nanoseconds(report.milliseconds))
-            let end = report.active ? .max : moments[event]
+            let end = report.active ? .max : moments[symptom.kind == .processStalled ? awakening(before: event) : event]
             if let index = latest[symptom], start - Self.shortestRecovery <= found[index].end {
                 found[index].end = max(found[index].start, end)
             } else {
@@ -89,6 +89,12 @@ extension CausalHistory {
         }
         endAll(at: ending(ofLane: number).map(moment) ?? nextStart(afterLane: number))
         return found
+    }
+
+    /// A process handles the messages that have piled up before it notices its stall. This finds the first of them.
+    private func awakening(before report: Int) -> Int {
+        Array(events(before: report, limit: .max).prefix { moments[report] - moments[$0] < Self.traceLag }).last
+            ?? report
     }
 
     /// Even a trace without symptoms shows when an alarm was raised or cleared.
@@ -110,6 +116,29 @@ extension CausalHistory {
         }
     }
 
+    /// Whether a silence is only Raft at work: a member that still has a leader doesn't answer a vote request.
+    func isDeliberate(_ silence: Interval<Symptom>) -> Bool {
+        guard silence.value.kind == .peerSilent else { return false }
+
+        // It would answer a new leader, though.
+        let isLeading = { (moment: Int64) in roles(at: moment)[silence.value.observer]?.role == .leader }
+        if isLeading(silence.start + Self.traceLag) || isLeading(silence.end - Self.traceLag) { return false }
+
+        return lanes.filter { $0.member == silence.value.peer }.contains { lane in
+            let later = lane.events[
+                lane.events.partitioningIndex { moments[$0] > silence.start - Self.shortestRecovery }...]
+            return later.prefix { moments[$0] < silence.start + Self.traceLag }.contains {
+                payload(VoteIgnored.self, at: $0)?.candidate == silence.value.observer
+            }
+        }
+    }
+
+    /// The other ends of the silences that began to involve a member at about this moment.
+    package func peersOutOfContact(with member: MemberID, since moment: Int64) -> [MemberID] {
+        let silences = symptoms.filter { $0.value.isSilence && $0.contains(moment + Self.datingError) }.map(\.value)
+        return silences.compactMap { $0.peer == member ? $0.observer : $0.observer == member ? $0.peer : nil }
+    }
+
     // MARK: Traces that just end
 
     /// If a member's connections closed soon after its last event, its process died. Returns how many nanoseconds after
@@ -125,11 +154,12 @@ extension CausalHistory {
         let hasTimedOut = reports.contains { $0.start < loss.start - Self.connectionTimeout && $0.end >= loss.start }
         if hasTimedOut, !ownFaults(after: last).contains(where: \.isOfLink) { return nil }
 
-        // The crash is normally right after the last event. But a member that had already gone silent may have been
-        // frozen first and killed later.
+        // The member died just before its connections closed, taking its last few events with it. A much later report
+        // comes from a peer that was slow to notice, unless the member was frozen first and killed later.
         let threshold = symptomThreshold(of: lanes[lane(of: last)])
         let wasSilent = reports.contains { $0.contains(loss.start - threshold) }
-        return wasSilent ? max(0, loss.start - moments[last]) : 0
+        let delay = max(0, loss.start - Self.nanoseconds(1) - moments[last])
+        return wasSilent || delay < Self.traceLag ? delay : 0
     }
 
     /// Whether a peer found a member silent after its last event.

@@ -11,7 +11,7 @@
 //        v
 //     CausalHistory
 //
-// Clocks play no part in this. Recorded times are kept only so that diagrams can show them.
+// Clocks play no part in the causal order. Recorded times only date events, and show that a trace ended early.
 //
 // COST     About 100 bytes per event while loading. The time is linear, except for sorting log writes, lost messages
 //          and the events of boots that did not arrive in order. For a million events, see the benchmark

@@ -71,13 +71,6 @@ extension CausalHistory {
         }
     }
 
-    /// The fault from which the chain of causes of an event begins, if it does.
-    package func fault(behind event: Int) -> Int? {
-        // The limit ends the cycles that a damaged trace can contain.
-        sequence(first: event) { cause(of: $0)?.event }.dropFirst().prefix(40)
-            .first { payload(FaultInjected.self, at: $0) != nil || isEnding($0) }
-    }
-
     // MARK: Faults
 
     private func silence(before timeout: Int, in term: Term) -> Cause? {

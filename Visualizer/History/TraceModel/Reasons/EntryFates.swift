@@ -50,8 +50,9 @@ extension CausalHistory {
             lane: lane(of: appended), received: appended, request: request, proposed: appended, index: index,
             term: term, appended: appended)
         var walk = WriteWalk(path, .none)
-        for event in events(after: appended, limit: 20_000) {
+        for event in events(after: appended, limit: 200_000) {
             if let facts = factsOfRequest(at: event) { walk.process(facts, at: event) }
+            if walk.path.applied != nil, walk.path.synced != nil { break }
         }
         path = walk.path
         path.flushed = path.applied
@@ -90,23 +91,25 @@ extension CausalHistory {
         }
     }
 
-    /// Whether an entry can never take effect. Another one was applied in its place, or one of a later term before it.
-    func isDiscarded(_ index: LogIndex, _ term: Term) -> Bool {
-        (0..<count).contains { event in
+    /// The first proof that an entry can never take effect: a member applied another one in its place, or one of a later
+    /// term before it.
+    func application(rulingOut index: LogIndex, _ term: Term) -> Int? {
+        let proofs = (0..<count).filter { event in
             guard let entry = payload(EntryApplied.self, at: event) else { return false }
             return entry.index == index ? entry.term != term : entry.index < index && entry.term > term
         }
+        return proofs.min(by: isShown)
     }
 
     /// The highest entry that a member acknowledged in messages which its own trace lacks, because it was killed.
     package func lastEntry(acknowledgedBy member: MemberID) -> LogIndex {
         unsent.filter { $0.from == member && $0.type == .appResp && !$0.reject }.map(\.index).max() ?? .zero
     }
-}
 
-extension WritePath {
-    /// The members of which the leader learned that they have the entry on disk.
-    package func knownCopies(leader: MemberID) -> [MemberID] {
-        (synced == nil ? [] : [leader]) + followers.filter { $0.replyReceived != nil }.map(\.member)
+    /// The members that a leader knew to have its entry on disk before it stepped down.
+    func knownCopies(of path: WritePath) -> [MemberID] {
+        let end = path.proposed.flatMap(roleChange(after:)) ?? .max
+        let own = path.synced ?? .max < end ? [lanes[path.lane].member] : []
+        return own + path.followers.filter { $0.replyReceived ?? .max < end }.map(\.member)
     }
 }

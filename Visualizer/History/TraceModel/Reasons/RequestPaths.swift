@@ -29,8 +29,10 @@ package import Trace
 package struct FollowerPath: Hashable, Sendable {
     package let member: MemberID
     /// The leader sent a message that contains the entry.
-    package let sent: Int
-    /// What became of that message.
+    package internal(set) var sent: Int
+    /// The first such message. It differs from `sent` if the leader had to try again.
+    let firstSent: Int
+    /// What became of the message that `sent` reports.
     package internal(set) var fate = Fate.received
     /// The follower received it. Nil if the message was lost or the follower was not traced.
     package internal(set) var received: Int?
@@ -231,7 +233,9 @@ extension CausalHistory {
                     let isRepeated = rejecting.remove(sent.to) != nil || known.received == nil && event < end
                     guard isRepeated, known.replyReceived == nil else { continue }
                 }
-                found[sent.to] = FollowerPath(member: sent.to, sent: event, received: receipt(of: event))
+                found[sent.to] = FollowerPath(
+                    member: sent.to, sent: event, firstSent: found[sent.to]?.firstSent ?? event,
+                    received: receipt(of: event))
             } else if let reply = payload(RaftMessageReceived.self, at: event)?.message, reply.type == .appResp,
                 let known = found[reply.from], known.replyReceived == nil
             {
@@ -247,7 +251,19 @@ extension CausalHistory {
             var follower = follower
             follower.fate = fate(
                 of: follower.sent, repliedAt: follower.replyReceived, since: appended, isAlike: carriesEntry)
-            followDisk(&follower, path.index)
+            followDisk(&follower, path.index, path.term)
+
+            // A follower can answer an append without storing it, and then get the entry from a later one.
+            let receipt = follower.issued.flatMap { issued in
+                earlier(than: issued, within: issued - (follower.received ?? issued)).first {
+                    payload(RaftMessageReceived.self, at: $0).map { carriesEntry($0.message) } == true
+                }
+            }
+            if let receipt, let sending = partner(of: receipt), lane(of: sending) == path.lane {
+                follower.sent = sending
+                follower.received = receipt
+                follower.fate = .received
+            }
             return follower
         }
     }
@@ -259,11 +275,14 @@ extension CausalHistory {
 
     /// Finds when a follower wrote and synced the entry. Its sync may be missing from the trace, so the search is
     /// limited.
-    private func followDisk(_ follower: inout FollowerPath, _ index: LogIndex) {
+    private func followDisk(_ follower: inout FollowerPath, _ index: LogIndex, _ term: Term) {
         guard let received = follower.received else { return }
         var ticket: UInt64 = 0
-        for event in received..<min(received + 5000, lanes[lane(of: received)].events.upperBound) {
+        for event in received..<min(received + 200_000, lanes[lane(of: received)].events.upperBound) {
             switch factsOfRequest(at: event) {
+            // It rejected this entry, and is about to store another one in its place.
+            case .entriesAppended(let entries) where follower.issued == nil && entries.term(at: index) ?? term != term:
+                return
             case .writeIssued(let write) where follower.issued == nil && write.covers(index):
                 (follower.issued, ticket) = (event, write.ticket)
             case .logSynced(let sync) where follower.issued != nil && sync.ticket >= ticket:
@@ -356,8 +375,10 @@ extension CausalHistory {
                 {
                     findRound(first..<sent, &path)
                 }
-            } else if let last = arrivals.last {
-                findRound(after: last, &path)
+            } else if let arrival = arrivals.first(where: { roles(after: $0)[member(at: $0)]?.role == .leader })
+                ?? arrivals.last
+            {
+                findRound(after: arrival, &path)
             }
         } else if let known = path.known {
             findRound(requested..<max(requested, known), &path)
@@ -419,7 +440,7 @@ extension CausalHistory {
             } else if let reply = payload(RaftMessageReceived.self, at: event)?.message {
                 guard reply.type == .heartbeatResp, reply.round == path.round else { continue }
                 path.messages.append(partner(of: event) ?? event)
-                if event < path.roundConfirmed ?? event { path.confirming.append(reply.from) }
+                if event < path.roundConfirmed ?? .max { path.confirming.append(reply.from) }
             }
         }
     }

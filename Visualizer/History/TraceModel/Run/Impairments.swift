@@ -14,7 +14,7 @@
 // an injected fault already explains a symptom, the lane shows that instead.
 //
 // SHOWN BY   SymptomTests, test_real_faults.py
-// READ NEXT  Run.swift
+// READ NEXT  PhaseChanges.swift
 
 import Identifiers
 import Trace
@@ -157,6 +157,17 @@ struct ImpairmentFinder {
     private mutating func tidyMarks(of member: MemberID) {
         for index in phases.indices.dropFirst() where phases[index].value.members[member]?.impairment == .unanswered {
             if phases[index - 1].value.members[member]?.impairment == .silent { mark(member, as: .silent, at: index) }
+        }
+
+        // A member that hears nothing can't answer either, so a new leader will find it silent. If that took a while,
+        // the others were still hearing from it, and the first mark says more. Otherwise it was silent all along.
+        let runs = phases.joined { $0.members[member]?.impairment }
+        for (first, second) in zip(runs, runs.dropFirst())
+        where first.value == .unanswered && second.value == .silent && first.end == second.start {
+            let isBrief = first.length < Self.shortestMark
+            for index in indices(during: isBrief ? first : second) {
+                phases[index].value.members[member]?.impairment = isBrief ? .silent : .unanswered
+            }
         }
         for run in phases.joined(by: { $0.members[member]?.impairment }) where run.length < Self.shortestMark {
             for index in indices(during: run) { phases[index].value.members[member]?.impairment = nil }

@@ -66,6 +66,8 @@ package struct MemberState: Hashable, Sendable {
     /// The leader as far as this member knows, which may be out of date.
     package var leader = MemberID.none
     package var isLearner = false
+    /// Whether it runs but hasn't been added to the cluster yet, which only happens in the simulator.
+    package var isOutsider = false
     /// Whether we deduced this state instead of reading it in the member's own trace or log.
     package var isInferred = false
     /// What the members observed, unless one of the injected faults below explains it.
@@ -81,6 +83,7 @@ package struct MemberState: Hashable, Sendable {
 
     package var isUp: Bool { presence == .running || presence == .paused }
     package var leads: Bool { isUp && role == .leader }
+    package var isFrozen: Bool { presence == .paused || impairment == .stalled }
     var isTraced: Bool { isUp && !isInferred }
 }
 
@@ -155,7 +158,7 @@ extension CausalHistory {
         changes += symptoms.flatMap { [$0.start, $0.end] } + disappearances.map(\.start)
         let starts = Set(changes).filter { start <= $0 && $0 <= end }.sorted()
         let phases = zip(starts, starts.dropFirst() + [end]).map { Interval($0, $1, phase(at: $0)) }
-        return ImpairmentFinder(phases, symptoms).phases.joined { $0 }
+        return ImpairmentFinder(phases, symptoms.filter { !isDeliberate($0) }).phases.joined { $0 }
     }
 
     /// The cluster at one moment. It lacks the impairments, which depend on what came before and after.
@@ -169,6 +172,8 @@ extension CausalHistory {
             phase.members[member] = state(of: member, replicas[member], at: moment, faults)
             phase.members[member]?.unreachable = members.filter { Fault.isCut(member, from: $0, by: faults) }
             phase.members[member]?.isLearner = configuration.learners.contains(member)
+            phase.members[member]?.isOutsider =
+                !(voters + configuration.outgoing + configuration.learners).contains(member)
         }
         phase.inferLeader(among: phase.members.keys.filter { isInferred($0) || !members.contains($0) })
 

@@ -33,6 +33,8 @@ package struct Episode: Sendable {
     package var unavailableSince: Int64?
     /// For replication: whether they had to discard entries.
     package var discards = false
+    /// For replication: whether they are still unavailable when the traces end.
+    package var isOngoing = false
     /// The event at `start`. It lets us find the episode again in a history that has more detail.
     var anchor: (origin: TraceOrigin, sequence: EventSequence)?
 }
@@ -43,6 +45,11 @@ extension Episode {
         let start = kind == .election ? history.moment(of: event) : history.recordedMoment(of: event)
         self.init(kind: kind, members: members, start: start, end: end)
         anchor = (TraceOrigin(member: record.member, epoch: record.epoch), record.sequence)
+    }
+
+    /// The end of a silence can be reported just after the first message has had its effect.
+    fileprivate func isReturn(of member: MemberID, justBefore moment: Int64) -> Bool {
+        members == [member] && (-CausalHistory.noticeableTime..<3_000_000_000).contains(moment - start)
     }
 
     package func firstEvent(in history: CausalHistory) -> Int? {
@@ -61,7 +68,24 @@ package struct RunSummary {
     package let requests: RunRequests
     package private(set) var episodes: [Episode] = []
     /// The members that are still unavailable at the end, and missing entries.
-    package private(set) var absences: [Episode] = []
+    private var absences: [Episode] = []
+    /// The members that were unavailable while no client wrote. They can still have missed a new leader's first entry.
+    private var quietAbsences: [Episode] = []
+
+    /// Every occasion on which a log may have differed from the leader's. The one to draw by default comes last.
+    package var repairs: [Episode] {
+        // If a member discarded entries right after such an absence, that absence is what explains them.
+        let numbered = episodes.filter { $0.kind == .replication }.map { episode in
+            guard episode.unavailableSince == nil,
+                var absence = quietAbsences.last(where: {
+                    $0.isReturn(of: episode.members[0], justBefore: episode.start)
+                })
+            else { return episode }
+            absence.discards = true
+            return absence
+        }
+        return quietAbsences.sorted { $0.start < $1.start } + numbered + absences
+    }
 
     package init(_ history: CausalHistory) {
         // A request that reached no member may be the last thing that happened.
@@ -104,15 +128,17 @@ package struct RunSummary {
         for member in history.members {
             // Being unavailable only matters if it missed a write in the meantime.
             let growth = data.growth.filter { $0.leader != member }.map(\.moment) + ofLoad
-            for interval in unavailableIntervals(of: member)
-            where growth.contains(where: { interval.start <= $0 && $0 <= interval.end }) {
-                let next = phases.first { $0.start == interval.end }?.value.members[member]
+            for interval in unavailableIntervals(of: member) {
+                let isBack = phases.first { $0.start == interval.end }?.value.members[member]?.presence == .running
+                guard isBack || interval.end == phases.last?.end else { continue }
                 let episode = Episode(
                     kind: .replication, members: [member], start: interval.end, end: interval.end,
-                    unavailableSince: interval.start)
-                if next?.presence == .running {
+                    unavailableSince: interval.start, isOngoing: !isBack)
+                if !growth.contains(where: { interval.start <= $0 && $0 <= interval.end }) {
+                    quietAbsences.append(episode)
+                } else if isBack {
                     found.append(episode)
-                } else if interval.end == phases.last?.end {
+                } else {
                     absences.append(episode)
                 }
             }
@@ -121,7 +147,7 @@ package struct RunSummary {
         // Entries are usually discarded right after a return, but a leader that lost its followers has no such return.
         for event in Chronicle(history, only: EventKinds(EntriesTruncated.kind)).remainingEvents {
             let (member, moment) = (history.member(at: event), history.moment(of: event))
-            let known = found.lastIndex { $0.members == [member] && (0..<3_000_000_000).contains(moment - $0.start) }
+            let known = found.lastIndex { $0.isReturn(of: member, justBefore: moment) }
             if known == nil { found.append(Episode(kind: .replication, members: [member], start: moment, end: moment)) }
             found[known ?? found.count - 1].discards = true
             found[known ?? found.count - 1].end = moment
@@ -141,7 +167,8 @@ package struct RunSummary {
             // When the leader is isolated, its followers aren't unavailable, unless they had lost their link before.
             isCut =
                 phase.isInMinority(member) || (isCut ? state.unreachable : phase.lostLinks(of: member)).contains(leader)
-            return state.presence != .running || state.disk == .hangingDisk || isCut ? true : nil
+            let isImpaired = state.impairment != nil && state.impairment != .notApplying
+            return state.presence != .running || state.disk == .hangingDisk || isCut || isImpaired ? true : nil
         }
     }
 }

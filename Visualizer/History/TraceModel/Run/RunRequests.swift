@@ -191,9 +191,8 @@ package struct RunRequests {
             return (.cancelled, history.recordedMoment(of: last))
         }
         // A prompt knows the reply even if the member was killed before it recorded one.
-        let client = ClientRequest(arrival, end: last, in: history)
-        let typedEnd = history.typedRequest(at: arrival)?.time.upperBound
-        let replied = (client.isReplyRecorded ? last.map(history.moment) : typedEnd) ?? now
+        let client = ClientRequest(arrival, endingWith: last, in: history)
+        let replied = client.end.moment
         switch client.reply {
         case .success: return (.success, replied)
         case .failure(let message): return (.failure(message), replied)

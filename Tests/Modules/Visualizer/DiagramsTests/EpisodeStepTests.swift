@@ -1,0 +1,154 @@
+// EpisodeStepTests.swift: an episode's steps have the right order and times, and name what it waited for.
+//
+// In these simulated runs a message takes 2 ms, an fsync 1 ms and a tick 100 ms.
+
+import Diagrams
+import Identifiers
+import Simulation
+import TestSupport
+import Testing
+import Trace
+import TraceModel
+
+@Suite("Steps of episodes")
+struct EpisodeStepTests {
+    private func diagram(_ kind: DiagramKind, _ records: [TraceRecord], _ level: DiagramLevel = .plain) throws
+        -> Diagram
+    {
+        var request = DiagramRequest(Played.history(records))
+        request.level = level
+        return try kind.draw(request, width: 80)
+    }
+
+    private func words(_ kind: DiagramKind, _ records: [TraceRecord], _ level: DiagramLevel = .plain) throws -> String {
+        try diagram(kind, records, level).text.plain.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+    }
+
+    @Test(
+        "the longest wait of a write is on its critical path",
+        arguments: [
+            (
+                "disk n2 slow 200; disk n3 slow 400; put n1 x=1; tick 5",
+                "200 ms waiting for slow disks (fsync on n2 and n3)"
+            ),
+            ("crash n3; disk n1 slow 300; put n1 x=1; tick 5", "300 ms waiting for n1's disk (fsync)"),
+            ("disk n3 slow 400; put n1 x=1; tick 5", "2 ms waiting for messages between n1 and n2"),
+            ("crash n3; pause n2; put n1 x=1; tick 3; resume n2; tick 1", "waiting for n2, which wasn't running"),
+            ("partition n1 | n2 n3; run 5; put n1 x=1; tick 5", "waiting for a majority"),
+        ])
+    func longestWait(commands: String, wait: String) throws {
+        let text = try words(.write, Played.commands(commands))
+        #expect(
+            text.contains("\(wait).") && text.split(separator: "░").dropFirst().first?.contains(wait) == true, "\(text)"
+        )
+    }
+
+    @Test("every row of a ladder has its time, in order, and each term is introduced once")
+    func times() throws {
+        let text = try words(.write, Played.commands("put n2 x=1; tick 1"))
+        let times = text.matches(of: /(\d+) ms [│●]/).count
+        let steps = try #require(text.firstMatch(of: /(\d+) n2 replied/).flatMap { Int($0.1) })
+        #expect(times >= steps && text.contains(/1 0 ms .* 3 2 ms .* 9 ms │<╌+ OK/), "\(text)")
+        #expect(text.ranges(of: "write-ahead log (WAL)").count == 1 && text.contains("n2 applied entry 5"))
+    }
+
+    @Test("clocks that are minutes apart change no step and no time")
+    func offsetClocks() throws {
+        let records = try Played.commands("tick 2; put n2 x=1; tick 1")
+        #expect(try words(.write, records.withClocks(apart: 80)) == words(.write, records))
+    }
+
+    @Test("a disk that recovers after the client gave up is shown after that")
+    func gaveUp() throws {
+        var records = try Played.commands("crash n3; disk n2 hangs; put n1 x=1; tick 4; disk n2 normal; tick 1")
+        let request = try #require(records.last { RequestReceived.payload(of: $0.event) != nil })
+        let halfway = try #require(
+            records.firstIndex { $0.member == request.member && $0.time!.wall > request.time!.wall + 100_000_000 })
+        records[halfway].event = .requestCancelled(RequestCancelled(request: request.sequence))
+        let text = try words(.write, records)
+        #expect(
+            text.contains(
+                /got no reply in 1\d\d ms. It took effect anyway.*gave up waiting.*disk recovered.*committed it/),
+            "\(text)")
+    }
+
+    @Test("a new leader's first commit is that of its own entry, whenever the next client writes")
+    func firstCommit() throws {
+        let text = try words(.election, Played.commands("transfer n1 -> n2; tick 9; put n2 x=1; tick 1"))
+        #expect(text.contains("13 ms │ first commit"), "\(text)")
+    }
+
+    @Test("an election after a fault that nobody injected names that fault, and not an earlier one")
+    func observedFault() throws {
+        let records = try Played.commands("crash n3; tick 2; restart n3; tick 5; pause n1; tick 25; resume n1; tick 2")
+        #expect(try diagram(.election, records.unlabeled).canvas.title.hasPrefix("The leader n1 stalled. n"))
+    }
+
+    @Test("a member that catches up after a fault that nobody injected has a repair")
+    func observedAbsence() throws {
+        let records = try Played.commands("partition n3 | n1 n2; tick 3; put n1 x=1; tick 9; heal; tick 3")
+        #expect(try words(.replication, records.unlabeled).hasPrefix("n3 was out of contact. It missed 1 write."))
+    }
+
+    @Test("a write that comes after a member's return doesn't count as missed")
+    func nothingMissed() throws {
+        let records = try Played.commands("crash n3; tick 2; restart n3; tick 3; put n1 x=1; tick 1")
+        #expect(try words(.replication, records).hasPrefix("`put x 1` was copied to 3 of 3 members."))
+    }
+
+    @Test("a heartbeat that was repeated after a partition has a step of its own")
+    func repeatedHeartbeat() throws {
+        let text = try words(.read, Played.commands("partition n1 | n2 n3; run 5; read n1 x; tick 2; heal; tick 2"))
+        #expect(text.contains(/asked them.*network healed.*n1 asked again.*confirmed n1/), "\(text)")
+    }
+
+    @Test("a forwarded read is followed to a leader that never gets its majority")
+    func unconfirmedForwardedRead() throws {
+        let text = try words(
+            .read, Played.commands("partition n1 n2 | n3 n4 n5; run 5; read n2 x; tick 24", members: 5))
+        #expect(text.contains(/waiting for a majority.*n1 asked them/), "\(text)")
+    }
+
+    @Test("an entry conflicts even if the leader has compacted its own entry at that index")
+    func compactedConflict() throws {
+        let trace = ClusterTrace()
+        let puts = (1...8).map { "put n3 y=\($0)\nrun 20\n" }.joined()
+        let start = "snapshots every 5\nmembers n1 n2 n3\nelect n1\nrun 20\npartition n1 | n2 n3\nput n1 x=1\n"
+        _ = try Scenario(tracingTo: trace).run(start + "tick 25\n" + puts + "tick 3\nheal\ntick 5")
+        let text = try words(.replication, trace.records)
+        #expect(text.contains(/had to discard `put x`.*installed a snapshot/), "\(text)")
+    }
+
+    @Test("ignoring a pre-vote isn't a silence, but not answering the new leader is")
+    func ignoredPreVote() throws {
+        let marks = { (commands: String) in
+            RunSummary(Played.history(try Played.commands(commands).unlabeled)).phases.last?.value.members
+                .compactMapValues(\.impairment)
+        }
+        #expect(try marks("crash n1; campaign n2; run 870") == [:])
+        #expect(try marks("cut n1 -> n2; cut n1 -> n3; tick 30") == [1: .silent])
+    }
+
+    @Test("a repair shows the logs before and after, and in a lecture the rejection and the retry")
+    func repair() throws {
+        let records = try Played.records("follower-repair")
+        let text = try words(.replication, records, .lecture)
+        #expect(
+            text.contains(/Before.*n1 ⋯│term 2 ┃term 2 !.*After.*rejected.*accepted.*discarded its entries 6 to 8/),
+            "\(text)")
+        #expect(try !words(.replication, records).contains("rejected"))
+    }
+
+    @Test(
+        "in a space-time diagram, every message slopes forward in time",
+        arguments: [DiagramKind.election, .write, .read])
+    func slopes(kind: DiagramKind) throws {
+        let diagram = try diagram(kind, Played.commands("put n2 x=1; run 20; read n3 x; run 20"), .lecture)
+        let drawn = Crowding(diagram.canvas.dot)
+        #expect(drawn.arrows.count >= 6 && drawn.arrows.allSatisfy { $0.to.x > $0.from.x && $0.to.y != $0.from.y })
+
+        let name = kind == .election ? "RequestVote" : kind == .write ? "AppendEntries" : "ReadIndex"
+        #expect(drawn.words.contains { $0.words == name })
+        #expect(try diagram.mermaidSource().contains(": \(name)\n"))
+    }
+}

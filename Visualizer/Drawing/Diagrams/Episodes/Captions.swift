@@ -1,0 +1,360 @@
+// Captions.swift: the words for each kind of step.
+//
+// A caption is a fixed sentence with blanks for the step's own facts. It never looks at another step, so it can't
+// suggest a cause or an order that the traces don't show. Keep it that way: if a diagram needs to say more, add a kind
+// of step (EpisodeStep.swift) or draw it in a lane.
+//
+// READ NEXT  ChangeCaptions.swift
+
+import Identifiers
+import Trace
+import TraceModel
+
+struct Caption {
+    /// A word or two for the figure. It's empty if the step's arrows or the member's lane say it all.
+    let mark: String
+    let sentence: String
+    /// A rule or a definition. A diagram only includes it the first time.
+    let lesson: String
+
+    init(_ mark: String, _ sentence: String, lesson: String = "") {
+        self.mark = mark
+        self.sentence = sentence
+        self.lesson = lesson
+    }
+}
+
+extension PlainWords {
+    func caption(of step: EpisodeStep) -> Caption {
+        let name = names[step.member]
+        let fsyncTime = history.hasTimes ? step.fsync?.nanoseconds.map(Self.duration) : nil
+        let fsync = step.fsync.map(label) ?? ""
+        let queueing =
+            step.fsync?.ownNanoseconds.map { " It had to queue, and its own fsync took \(Self.duration($0))." } ?? ""
+        switch step.kind {
+        case .change(let change):
+            return Caption(
+                mark(of: change), sentence(about: change), lesson: lesson(about: change))
+
+        // A client's request.
+        case .request: return Caption("", "The client's request reached \(name).")
+        case .reply(.failure(let message)): return Caption("", "\(name) replied with \(Self.error(message)).")
+        case .reply: return Caption("", "\(name) replied to the client.")
+        case .gaveUp(nil): return Caption("gave up", "The client gave up waiting.")
+        case .gaveUp(let message): return Caption("gave up", "The client gave up with \(Self.error(message)).")
+        case .noReply: return Caption("no reply", "\(name) had recorded no reply by this point.")
+        case .unrecordedRequest where step.member == .none: return Caption("started", "The client started its request.")
+        case .unrecordedRequest: return Caption("started", "The client tried to reach \(name).")
+        case .unrecordedReply: return Caption("OK", "The client got its reply, which isn't in the traces.")
+
+        // A write.
+        case .forward(let leader):
+            return Caption("", "\(name) forwarded the write to its leader, \(names[leader]).")
+        case .append(let index, let term):
+            return Caption(
+                "entry \(index)",
+                say(
+                    "\(name) added it to its log (the list of all writes) as entry \(index).",
+                    or: "The leader \(name) appended it to its log at index \(index), in term \(term)."))
+        case .resend(let index, let follower): return Caption("", "\(name) sent entry \(index) to \(names[follower]).")
+        case .fsync: return Caption(fsync, "\(name) saved it to disk.\(queueing)", lesson: fsyncLesson)
+        case .fsyncStarted:
+            let end = fsyncTime.map { "which took \($0)" } ?? "with no end on record"
+            return Caption("saving", "\(name) began saving it to disk, \(end).", lesson: fsyncLesson)
+        case .commit(let index, let count) where count.isMajority:
+            return Caption(
+                say("committed", or: "commit"),
+                say(
+                    "\(name) knew of \(share(count)) copies, a majority, so it committed it (made it final).",
+                    or:
+                        "\(name) committed index \(index): a majority has it on disk (\(list(count.members))), and it's from \(name)'s own term (§5.3, §5.4.2)."
+                ), lesson: count.members.count == count.voters ? "" : say("It didn't wait for more.", or: ""))
+        case .commit(let index, let count):
+            return Caption(
+                say("committed", or: "commit"),
+                "\(name) committed entry \(index). Copies on disk in the traces: \(share(count)).")
+        case .lateCommit(let index, let term, let count) where count.isMajority:
+            return Caption(
+                say("committed", or: "commit"),
+                "\(list(count.members)) had entry \(index) on disk (\(share(count))), and \(name) committed it along with one of its own term, \(term)\(section("5.4.2"))."
+            )
+        case .lateCommit(let index, let term, _):
+            return Caption(
+                say("committed", or: "commit"),
+                "As leader of term \(term), \(name) committed entry \(index)\(section("5.4.2"))."
+            )
+        case .commitLearned(let index):
+            return Caption(
+                "",
+                "\(name) learned from \(say("a later message", or: "leaderCommit")) that entry \(index) is committed.")
+        case .apply(let index, let revision):
+            let effect = revision.map { "creating revision \($0)" } ?? "with no key change on record"
+            return Caption(
+                say("applied", or: "apply"),
+                "\(name) applied entry \(index) to its \(say("key-value store", or: "state machine")), \(effect).")
+        case .superseded(let index):
+            return Caption(
+                "moved on", "\(name) moved on without this entry \(index), and applied a newer leader's entry.")
+        case .databaseWritten: return Caption("B+tree file", "\(name) wrote its database file in the background.")
+
+        // A read.
+        case .readIndexRequest(let leader):
+            return Caption(
+                "",
+                say(
+                    "\(name) might be behind, so it asked \(names[leader]) how far the log (the list of all writes) is final.",
+                    or: "\(name) might be behind, so it asked its leader \(names[leader]) for a read index."))
+        case .leadershipCheck(let index):
+            return Caption(
+                say("", or: "read index \(index)"),
+                say(
+                    "The others might have elected a new leader, so \(name) asked them.",
+                    or:
+                        "\(name) noted its commit index, \(index), as the read index, and sent heartbeats in case it had been deposed (§8)."
+                ))
+        case .leadershipRecheck: return Caption("", "\(name) asked again.")
+        case .leadershipConfirmed(let count) where count.isMajority:
+            return Caption(
+                "still leader", "A majority (\(share(count)), including itself) confirmed \(name) as leader.")
+        case .leadershipConfirmed(let count):
+            return Caption("went ahead", "\(name) went ahead. Confirmations in the traces: \(share(count)).")
+        case .readIndex(let index, let applied) where applied >= index:
+            return Caption(
+                say("up to date", or: "ready"),
+                say(
+                    "By now \(name) had every write up to that point: entry \(index), called the read index.",
+                    or:
+                        "At \(name), lastApplied (\(applied)) had reached the read index (\(index)), so it did not have to wait."
+                ))
+        case .readIndex(let index, let applied):
+            return Caption(
+                "behind",
+                "\(name) had to apply the log up to entry \(index) (the read index), but was only at \(applied).")
+        case .readIndexApplied(let index): return Caption("applied \(index)", "\(name) had now applied entry \(index).")
+        case .read(let revision):
+            return Caption(
+                "read", "\(name) read its own copy of the data, at revision \(revision).",
+                lesson: "A read adds nothing to the log.")
+
+        // An election.
+        case .lastContact(let leader):
+            return Caption("", "\(name) last heard from \(names[leader]), and reset its election timer.")
+        case .repeatedTimeout: return Caption("timeout", "\(name)'s election timer ran out again.", lesson: timerLesson)
+        case .timeout(nil): return Caption("timeout", "\(name)'s election timer ran out.", lesson: timerLesson)
+        case .timeout(let silence?):
+            return Caption(
+                "timeout",
+                say(
+                    "\(name) no longer heard from \(names[silence.leader]), so its election timer ran out.",
+                    or:
+                        "\(name)'s election timer ran out, \(Self.duration(silence.nanoseconds)) after \(names[silence.leader])'s last message."
+                ),
+                lesson: silence.isShortened
+                    ? "This server waits less when a connection closes." : say("", or: timerLesson))
+        case .preVote:
+            return Caption(say("pre-vote", or: ""), "\(name) asked whether it could win.", lesson: preVoteLesson)
+        case .preVoteFailed:
+            return Caption(
+                "pre-vote fails", "\(name) asked whether it could win, and got no majority.", lesson: preVoteLesson)
+        case .campaign(let term, isTransfer: true):
+            return Caption(
+                "term \(term)", "At the leader's request, \(name) became a candidate for term \(term).",
+                lesson: campaignLesson)
+        case .campaign(let term, _):
+            return Caption("term \(term)", "\(name) became a candidate for term \(term).", lesson: campaignLesson)
+        case .vote(let candidate, _):
+            return Caption(
+                "votes for \(names[candidate])", "\(name) voted for \(names[candidate]).",
+                lesson: say(
+                    "A member votes once per term.",
+                    or: "A member votes once per term, for a log at least as up to date as its own (§5.4.1)."))
+        case .refusal(let candidate, let refusal):
+            return Caption("refuses \(names[candidate])", sentence(about: refusal, of: candidate, by: step.member))
+        case .voteSaved: return Caption(fsync, "\(name) had its vote on disk.\(queueing)", lesson: voteLesson)
+        case .voteUnsaved: return Caption("saving", "\(name) began saving its vote.", lesson: voteLesson)
+        case .won(let term, let count) where count.voters == nil: return Caption("wins", "\(name) won term \(term).")
+        case .won(let term, let count):
+            return Caption(
+                "wins, \(share(count))", "\(name) won term \(term) with \(share(count)) votes (\(list(count.members)))."
+            )
+        case .firstCommit(let index, _):
+            return Caption(
+                say("first commit", or: "commit"),
+                say(
+                    "\(name) committed (made final) its first entry. Writes had to wait for that.",
+                    or:
+                        "\(name) committed index \(index), an entry of its own term, and with it all earlier ones (§5.4.2)."
+                ))
+        case .stepDown(let motive): return Caption("steps down", "\(name) stepped down\(reason(motive)).")
+        case .transfer(let successor, let motive):
+            return Caption(
+                "hands over", "The leader \(name) started handing over to \(names[successor])\(reason(motive)).")
+        case .membership(let change, let configuration): return caption(of: change, to: configuration)
+
+        // A log repair.
+        case .appendRejected(let append, let found):
+            let own = found.map { "it has term \($0) there" } ?? "it has no such entry"
+            return Caption(
+                "no match", "\(name) rejected AppendEntries with \(Self.previous(append)): \(own).",
+                lesson: "The leader lowers nextIndex and retries.")
+        case .appendAccepted(let append) where append.index == .zero:
+            return Caption("", "\(name) received \(names[append.from])'s log, starting with entry 1.")
+        case .appendAccepted(let append):
+            return Caption(
+                "last match",
+                say(
+                    "Both logs agreed up to entry \(append.index), so \(name) accepted what \(names[append.from]) sent after that.",
+                    or: "\(name) accepted AppendEntries with \(Self.previous(append)), which matches its log (§5.3)."))
+        case .truncate(let first, let last):
+            let entries = first < last ? "entries \(first) to \(last)" : "entry \(first)"
+            return Caption(
+                first < last ? "discarded →" : "discarded", "\(name) discarded its \(entries).",
+                lesson: "In a conflict, the new leader's log wins.")
+        case .snapshot(let index):
+            return Caption(
+                "", "\(name) installed a snapshot, a copy of the data up to entry \(index)\(section("7")).",
+                lesson: "A leader sends one when it no longer has the missing entries.")
+        case .caughtUp(let index): return Caption("", "\(name) had everything up to entry \(index) on disk.")
+        }
+    }
+
+    /// The sentences of consecutive steps, with each lesson added once.
+    func sentences(of steps: [EpisodeStep]) -> [String] {
+        var taught: Set<String> = [""]
+        return steps.map { step in
+            let caption = caption(of: step)
+            return taught.insert(caption.lesson).inserted ? "\(caption.sentence) \(caption.lesson)" : caption.sentence
+        }
+    }
+
+    private var fsyncLesson: String {
+        say(
+            "Saving is an fsync of the write-ahead log (WAL).",
+            or: "A copy counts only after an fsync of the write-ahead log (WAL).")
+    }
+
+    private var timerLesson: String {
+        say("Timers are random, which breaks ties.", or: "Random timeouts break ties (§5.2).")
+    }
+
+    private var preVoteLesson: String { "This pre-vote doesn't change the term." }
+
+    private var campaignLesson: String {
+        say(
+            "It voted for itself. Each election is a new term.",
+            or: "A candidate votes for itself, and sends its last log index and term (§5.2).")
+    }
+
+    private var voteLesson: String { "It can't tell the others until that fsync is done." }
+
+    private func section(_ number: String) -> String { say("", or: " (§\(number))") }
+
+    private func share(_ count: EpisodeStep.Count) -> String {
+        "\(count.members.count)" + (count.voters.map { " of \($0)" } ?? "")
+    }
+
+    private func sentence(about refusal: Refusal, of candidate: MemberID, by voter: MemberID) -> String {
+        let start = "\(names[voter]) refused \(names[candidate])"
+        return switch refusal {
+        case .votedFor(let other, _): "\(start), because it had voted for \(other == voter ? "itself" : names[other])."
+        case .follows, .hearsLeader, .waitsOnceMore: "\(start), because it had not given up on its leader."
+        case .oldLog: "\(start), because its own log was newer."
+        case .leads: "\(start), because it was the leader."
+        case .unexplained: "\(start)."
+        }
+    }
+
+    private func reason(_ motive: Motive?) -> String {
+        switch motive {
+        case .askedByClient: ", as a client had asked"
+        case .stopping: ", before it stopped"
+        case .overdueDisk: ", because its disk did not finish a write"
+        case .lostMajority: ", because it no longer heard from a majority" + say("", or: " (CheckQuorum)")
+        case .laterTerm(let term, let sender):
+            ", because a message from \(names[sender]) showed that term \(term) had started"
+        case nil: ""
+        }
+    }
+
+    private func caption(of change: MemberChange?, to new: TraceConfiguration) -> Caption {
+        let voters = Lettering.counted(new.voters.count, "voter")
+        return switch change {
+        case .removal(let member):
+            Caption("removes \(names[member])", "\(names[member]) was removed.", lesson: "That left \(voters).")
+        case .newLearner(let member):
+            Caption(
+                "adds \(names[member])", "\(names[member]) was added as a learner.",
+                lesson: "A learner replicates the data but doesn't vote.")
+        case .newVoter(let member): Caption("\(names[member]) may vote", "\(names[member]) became a voting member.")
+        case nil where new.outgoing.isEmpty: Caption(voters, "The voting members became \(list(new.voters)).")
+        case nil:
+            Caption(
+                "joint", "A joint configuration began.",
+                lesson: "Decisions now needed a majority of \(list(new.outgoing)), and one of \(list(new.voters)).")
+        }
+    }
+
+    // MARK: Messages and waits
+
+    func label(of fsync: EpisodeStep.Fsync) -> String {
+        (fsync.ownNanoseconds == nil ? "fsync" : "queue + fsync")
+            + (fsync.nanoseconds.map { time(" ", $0) } ?? ", no end on record")
+    }
+
+    /// What a message says, or its name in the Raft paper or etcd.
+    func label(of message: TraceMessage, in step: EpisodeStep) -> String {
+        if case .apply = step.kind { return say("committed", or: "leaderCommit \(message.commit)") }
+        if case .lastContact = step.kind { return message.type == .heartbeat ? "last heartbeat" : "last message" }
+        if case .stepDown = step.kind { return "term \(message.term)" }
+        return switch message.type {
+        case .prop: say("write", or: "Propose")
+        case .app: say("save this", or: "AppendEntries")
+        case .appResp: message.reject ? "rejected" : say("I have it", or: "success")
+        case .heartbeat: say("am I leader?", or: "Heartbeat")
+        case .heartbeatResp: say("yes", or: "ack")
+        case .readIndex: say("how far?", or: "ReadIndex")
+        case .readIndexResp: say("up to \(message.index)", or: "index \(message.index)")
+        case .preVote: say("could I win?", or: "PreVote")
+        case .preVoteResp: message.reject ? "no" : "yes"
+        case .vote: say("vote for me?", or: "RequestVote")
+        case .voteResp: message.reject ? say("no", or: "rejected") : say("yes", or: "granted")
+        case .timeoutNow: say("take over", or: "TimeoutNow")
+        case .snap: say("snapshot", or: "InstallSnapshot")
+        case .transferLeader, .other: "message"
+        }
+    }
+
+    /// `211 ms waiting for n2's disk (fsync)`.
+    func phrase(waiting nanoseconds: Int64, for reason: Wait.Reason) -> String {
+        let activity =
+            switch reason {
+            case .fsync(let members) where members.count > 1: "waiting for slow disks (fsync on \(list(members)))"
+            case .fsync(let members): "waiting for \(list(members))'s disk (fsync)"
+            case .members(let running, let all): "with only \(running) of \(all) voters running"
+            case .discardedEntry: "waiting for an entry that was already discarded"
+            case .messages(let members): "waiting for messages between \(list(Array(members)))"
+            case .frozen(let member): "waiting for \(names[member]), which wasn't running"
+            case .processing(let member): "inside \(names[member])"
+            case .apply(let member): "waiting for \(names[member]) to apply entries"
+            case .sending(let member): "waiting to get the entry to \(names[member])"
+            case .commitNotice(let member): "waiting for \(names[member]) to learn of the commit"
+            case .leader: "waiting to reach a working leader"
+            case .majority: "waiting for a majority"
+            case .electionTimer(let member): "waiting for \(names[member])'s election timer"
+            case .winner: "without a successful election"
+            case .votes: "collecting votes"
+            case .unknown: "waiting"
+            }
+        return "\(Self.duration(nanoseconds)) \(activity)"
+    }
+}
+
+extension TraceMessage {
+    var isReply: Bool { [.appResp, .heartbeatResp, .readIndexResp, .preVoteResp, .voteResp].contains(type) }
+
+    /// Replies are dashed, and rejections are red.
+    var look: ArrowLook {
+        let look = reject ? Palette.refusal : Palette.message
+        return isReply ? look.reply : look
+    }
+}

@@ -1,0 +1,214 @@
+// EpisodeStep.swift: one thing that one member did at one moment.
+//
+// Every election, write, read and log repair is described by a list of these steps, in the order they happened:
+//
+//     0 ms     n1   request
+//     0.1 ms   n1   append(entry 5)    outgoing: AppendEntries to n2 and n3
+//     1.2 ms   n1   fsync
+//     1.9 ms   n2   fsync
+//     2.0 ms   n1   commit(entry 5)    incoming: n2's reply
+//
+// A step holds facts and no words. Each kind has one fixed caption (Captions.swift), which may only say what that step
+// knows. An unusual run therefore gives an unusual list of ordinary steps, and never needs a new sentence.
+//
+// READ NEXT  StepList.swift
+
+package import Identifiers
+package import Trace
+
+/// A position in the history. Many simulated events share a moment, so causal depth breaks the tie.
+package struct Instant: Hashable, Comparable {
+    package let moment: Int64
+    var depth = -1
+
+    package static func < (one: Instant, other: Instant) -> Bool {
+        (one.moment, one.depth) < (other.moment, other.depth)
+    }
+}
+
+package struct EpisodeStep {
+    package enum Kind {
+        /// A fault began or ended, or a role changed while a request waited.
+        case change(PhaseChange)
+
+        // A client's request.
+        case request, reply(ClientReply)
+        /// The client stopped waiting, with this error if we know it.
+        case gaveUp(String?)
+        /// The member's trace ends while the request is still open.
+        case noReply
+        /// Only the prompt at which the request was typed knows about these two.
+        case unrecordedRequest, unrecordedReply
+
+        // A write.
+        case forward(to: MemberID)
+        case append(LogIndex, Term)
+        case resend(LogIndex, to: MemberID)
+        case fsync
+        /// An fsync that outlasts the episode. Unlike `fsync`, this step marks its start.
+        case fsyncStarted
+        case commit(LogIndex, Count)
+        /// The leader of a later term committed the entry.
+        case lateCommit(LogIndex, Term, Count)
+        case commitLearned(LogIndex)
+        /// The revision is nil if no key changed.
+        case apply(LogIndex, Revision?)
+        /// A member applied an entry that rules this one out.
+        case superseded(LogIndex)
+        case databaseWritten
+
+        // A read.
+        case readIndexRequest(to: MemberID)
+        case leadershipCheck(readIndex: LogIndex)
+        /// The leader repeated heartbeats that had been lost.
+        case leadershipRecheck
+        case leadershipConfirmed(Count)
+        case readIndex(LogIndex, applied: LogIndex)
+        case readIndexApplied(LogIndex)
+        case read(Revision)
+
+        // An election.
+        case lastContact(leader: MemberID)
+        case timeout(Silence?), repeatedTimeout
+        case preVote, preVoteFailed
+        case campaign(Term, isTransfer: Bool)
+        case vote(for: MemberID, Term)
+        case refusal(of: MemberID, Refusal)
+        /// A vote reached the disk after a long time, or was still waiting for it.
+        case voteSaved, voteUnsaved
+        case won(Term, Count)
+        case firstCommit(LogIndex, Term)
+        case stepDown(Motive?)
+        case transfer(to: MemberID, Motive?)
+        case membership(MemberChange?, TraceConfiguration)
+
+        // A log repair. `found` is the term that the follower has where the append expects another.
+        case appendRejected(TraceMessage, found: Term?)
+        case appendAccepted(TraceMessage)
+        case truncate(first: LogIndex, last: LogIndex)
+        case snapshot(LogIndex)
+        case caughtUp(LogIndex)
+    }
+
+    /// A diagram that runs out of room omits the least important steps.
+    package enum Importance: Comparable {
+        /// Left out of the default diagram, however much room there is.
+        case detail
+        case minor, major
+        /// It explains the outcome.
+        case decisive
+        /// Never omitted.
+        case essential
+    }
+
+    /// The voters that agreed to something, out of how many.
+    package struct Count {
+        package let members: [MemberID]
+        /// Nil if the traces lack the configuration.
+        package let voters: Int?
+
+        package var isMajority: Bool { voters.map { 2 * members.count > $0 } ?? false }
+    }
+
+    /// How long a follower had heard nothing from its leader.
+    package struct Silence {
+        package let leader: MemberID
+        package let nanoseconds: Int64
+        /// Whether the leader's connection closed, after which a follower doesn't wait for the full timeout.
+        package let isShortened: Bool
+    }
+
+    /// A WAL write, from when it was issued until it was durable.
+    package struct Fsync {
+        package let start: Instant
+        package let end: Instant?
+        /// How long the fsync itself took, if the write spent a noticeable time waiting before it.
+        package var ownNanoseconds: Int64?
+
+        package var nanoseconds: Int64? { end.map { $0.moment - start.moment } }
+    }
+
+    package let kind: Kind
+    package let member: MemberID
+    package var instant: Instant
+    /// Nil if the evidence is an interval or a prompt's record, instead of a single event.
+    package var event: Int?
+    package var importance = Importance.essential
+    /// The messages that led to this step, and those that it sent.
+    package var incoming: [StepMessage] = []
+    package var outgoing: [StepMessage] = []
+    package var fsync: Fsync?
+
+    package var moment: Int64 { instant.moment }
+    package var change: PhaseChange? { if case .change(let change) = kind { change } else { nil } }
+}
+
+package struct StepMessage {
+    package let content: TraceMessage
+    package let sent: Instant
+    package var received: Instant?
+    package var fate: Fate
+    /// Whether it arrived after the outcome was decided.
+    package var isLate = false
+
+    func arrived(justBefore decision: Instant) -> Bool {
+        received.map { $0 <= decision && decision.moment - $0.moment <= CausalHistory.noticeableTime } ?? false
+    }
+
+    /// The message as it stood when an outcome was decided. One that arrived much later than `end`, which
+    /// defaults to the decision, was still on its way.
+    func asOf(_ decision: Instant?, shownUntil end: Instant? = nil) -> StepMessage {
+        guard let decision, let received, received > decision else { return self }
+        var message = self
+        message.isLate = true
+        if received.moment - (end ?? decision).moment > CausalHistory.noticeableTime {
+            message.received = nil
+            message.fate = .notRecorded
+        }
+        return message
+    }
+}
+
+extension CausalHistory {
+    func instant(of event: Int) -> Instant { Instant(moment: moment(of: event), depth: lamport(of: event)) }
+
+    func step(
+        _ kind: EpisodeStep.Kind, at event: Int, _ importance: EpisodeStep.Importance = .essential,
+        incoming: [Int] = [], outgoing: [Int] = []
+    ) -> EpisodeStep {
+        EpisodeStep(
+            kind: kind, member: member(at: event), instant: instant(of: event), event: event, importance: importance,
+            incoming: incoming.compactMap(stepMessage), outgoing: outgoing.compactMap(stepMessage))
+    }
+
+    func fsync(from issued: Int, to durable: Int?) -> EpisodeStep.Fsync {
+        var fsync = EpisodeStep.Fsync(start: instant(of: issued), end: durable.map(instant))
+        guard let durable,
+            let own = ([durable] + events(before: durable, limit: 2)).map(syncTime).first(where: { $0 > 0 })
+        else { return fsync }
+        if moment(of: durable) - moment(of: issued) - Self.noticeableTime > own { fsync.ownNanoseconds = own }
+        return fsync
+    }
+
+    /// The message that an event sends or receives. Nil if it never left its sender.
+    func stepMessage(at event: Int) -> StepMessage? {
+        guard let content = content(event) else { return nil }
+        guard let message = message(sentAt: event) ?? partner(of: event).flatMap(message(sentAt:)) else {
+            // Only the receipt is on record, so all we know is that it was sent earlier.
+            let sent = Instant(moment: moment(of: event), depth: lamport(of: event) - 1)
+            return StepMessage(content: content, sent: sent, received: instant(of: event), fate: .received)
+        }
+        guard message.departure != nil || message.receipt != nil, message.fate != .merged else { return nil }
+        return StepMessage(
+            content: content, sent: instant(of: message.departure ?? message.sending),
+            received: message.receipt.map(instant), fate: isUndeliverable(message) ? .lost : message.fate)
+    }
+
+    /// Whether a known fault shows that a message was lost, even though the receiver's trace doesn't.
+    private func isUndeliverable(_ message: SentMessage) -> Bool {
+        guard message.fate == .notRecorded, let departure = message.departure else { return false }
+        let receiver = message.content.to
+        return phase(at: moment(of: departure)).obstacle(of: receiver) == .down
+            || ownFaults(after: departure).contains { $0.target == .link(to: receiver) }
+    }
+}
