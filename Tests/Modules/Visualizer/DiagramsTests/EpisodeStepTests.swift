@@ -81,7 +81,8 @@ struct EpisodeStepTests {
     @Test("an election after a fault that nobody injected names that fault, and not an earlier one")
     func observedFault() throws {
         let records = try Played.commands("crash n3; tick 2; restart n3; tick 5; pause n1; tick 25; resume n1; tick 2")
-        #expect(try diagram(.election, records.unlabeled).canvas.title.hasPrefix("The leader n1 stalled. n"))
+        let text = try words(.election, records.unlabeled)
+        #expect(text.hasPrefix("The leader n1 stalled. n") && !text.contains("n3 crashed"), "\(text)")
     }
 
     @Test("a member that catches up after a fault that nobody injected has a repair")
@@ -122,11 +123,12 @@ struct EpisodeStepTests {
     @Test("ignoring a pre-vote isn't a silence, but not answering the new leader is")
     func ignoredPreVote() throws {
         let marks = { (commands: String) in
-            RunSummary(Played.history(try Played.commands(commands).unlabeled)).phases.last?.value.members
-                .compactMapValues(\.impairment)
+            RunSummary(Played.history(try Played.commands(commands).unlabeled)).phases.map {
+                $0.value.members.compactMapValues(\.impairment)
+            }
         }
-        #expect(try marks("crash n1; campaign n2; run 870") == [:])
-        #expect(try marks("cut n1 -> n2; cut n1 -> n3; tick 30") == [1: .silent])
+        #expect(try Set(marks("tick 3; crash n1; run 10; campaign n2; tick 15")) == [[:]])
+        #expect(try marks("cut n1 -> n2; cut n1 -> n3; tick 30").last == [1: .silent])
     }
 
     @Test("a repair shows the logs before and after, and in a lecture the rejection and the retry")
