@@ -10,7 +10,8 @@
 //
 //     role            width and outline of the bar: leader 20 wide, candidate 15, follower 9, down dotted and empty
 //     message type    line: entries thick, votes medium, heartbeats dotted
-//     direction       requests solid with a filled arrowhead, responses dashed with an open one
+//     direction       requests solid with a filled arrowhead, responses dashed with an open one (except in a
+//                     space-time diagram, where all arrows are solid)
 //     lost            a cross at the end
 //     term            the number is always printed; the tint only makes it easier to find
 //     an entry        dashed while it is only in memory, outlined on disk, thick or filled when it is committed

@@ -154,7 +154,6 @@ extension SpaceTimeLanes {
         marks.append(.init(center: point, width: 12, height: 12))
         inside.areas += marks.suffix(1)
     }
-
 }
 
 extension EpisodeStep {

@@ -216,5 +216,4 @@ extension ElectionEpisode {
                 incoming: acknowledgments),
         ]
     }
-
 }

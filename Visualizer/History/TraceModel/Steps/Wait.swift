@@ -7,8 +7,8 @@
 //                        \                /
 //     n2                  ===== fsync ====
 //
-// The longest leg is the answer. A slow network delays several messages in a row, so we add those up, which also
-// cancels out any offset between the members' clocks.
+// The longest leg is the answer. A slow network delays several messages in a row, so we add up the legs of one kind
+// that each took a noticeable time. In a healthy cluster none does, and the answer is a single leg.
 //
 // READ NEXT  WriteSteps.swift
 

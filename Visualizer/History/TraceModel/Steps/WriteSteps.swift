@@ -184,7 +184,6 @@ extension WriteEpisode {
 
     private var commitStep: EpisodeStep? {
         if isCommitted, let committed = led.committed {
-
             return history.step(.commit(led.index, members.count(holders)), at: committed, incoming: decisiveReplies)
         }
         guard let (event, term, copies) = lateCommit else { return nil }
