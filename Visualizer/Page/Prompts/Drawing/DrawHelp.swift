@@ -23,6 +23,7 @@ extension DrawGrammar {
         var sections = ["usage: \(usage(of: subcommand))\n    \(subcommand.about)"]
         sections.append(columns(listed.map { (usage(of: $0), $0.about(in: subcommand)) }))
         if tool == .visualizer { sections.append(notes(on: subcommand)) }
+        if tool == .draw, subcommand == .replay { sections.append("example: replay run.html") }
         return sections.joined(separator: "\n\n")
     }
 
@@ -74,7 +75,9 @@ extension DrawGrammar {
     private static let drawIntroduction = """
         usage: draw [COMMAND] [KEY|MEMBER] [FILE] [OPTIONS]
             show the timeline, or the latest episode of one kind; a FILE saves it
-        examples: `draw`, `draw 10-20`, `draw 3 --lecture`, `draw write color -o write.svg`
+        example: draw 3 --lecture
+                 draw 10-20
+                 draw write color -o write.svg
         """
 
     private static let visualizerIntroduction = """
