@@ -1,175 +1,129 @@
 #!/usr/bin/env python3
-"""plant.py: plants mistakes in modules, one at a time, and lists those that no test notices.
+"""plant.py: plants mistakes in the server's core, one at a time, and reports those that no test catches.
 
-    python3 Tests/Processes/WholeServer/plant.py Member StateMachine              30 random mistakes; about an hour
-    python3 Tests/Processes/WholeServer/plant.py MVCC --count 300 --sample 2      for a night
+    plant.py                            drop each clause in the safety-critical code: Raft, the WAL, storage, auth and leases
+    plant.py Elections.swift:456        which test fails without the clauses on this line?
+    plant.py Auth --tests AuthTests     one module, against some of the tests
+    plant.py rest --count 60            a random sample from the rest of the core
+    plant.py MVCC --kind delete         delete statements instead of clauses
 
-Coverage shows that code runs, but not that a test would notice if it were wrong. This script makes two kinds of
-mistakes: it negates a condition, or removes a statement. It never changes the checkout. A copy in .build/planted gets
-all mistakes at once, each with a switch, so one build serves them all:
-
-    guard isLeader else { return }      becomes      guard (isLeader) != (plantedMistake == 7) else { return }
-    waiting.take(id)                    becomes      if plantedMistake != 8 { waiting.take(id) }
-
-The simulators try each mistake first, and then other tests. A mistake that remains is either a gap in the tests,
-or harmless, for example because the statement only saves time. A person has to decide that.
+Coverage shows that code runs, but not that a test would notice if it were wrong. This script never changes your checkout. It exits with 1 if
+a mutant survives without an exemption. Tests/mutation.md explains what to do then.
 """
 import argparse
-import glob
 import os
 import random
-import re
-import shutil
-import subprocess
+import shlex
 import sys
-from dataclasses import dataclass
+from collections import Counter, defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
-import seeds
+from mutation import exemptions, scratch, trials
+from mutation.mutants import KINDS, core_mutants
 
-COPY = os.path.join(seeds.CHECKOUT, ".build/planted")
-#: Swift test targets, and files for pytest.
-TESTS = ["MembershipTests", "StateMachineTests", "AuthTests", "MVCCTests", "WatchTests", "MemberTests", "Tests/Processes/API/test_differential.py",
-         "EtcdServerTests"]
-#: The name of the variable does not begin with ETCD, because tests remove those from the environment of their servers.
-SWITCH = """import Glibc
-
-let plantedMistake = unsafe getenv("PLANTED_MISTAKE").flatMap { Int(unsafe String(cString: $0)) } ?? 0
-"""
-CONDITION = re.compile(r"(\s*(?:\} else if|if|guard) )([^{}]+?)( else \{.*| \{.*)")
-STATEMENT = re.compile(r"(\s{8,})((?:try )?[a-z][\w.?\[\]]*(?:\(.*\)| [-+]?= .*[\w)\]]))")
+#: Where data or access is at stake, every clause must be caught or exempt.
+SAFETY_CRITICAL = ["Raft", "WriteAheadLog", "MemberStorage", "Auth", "Leases"]
+#: What StorageThreadsTests starts, and what the process tests need as well.
+HELPER_BINARIES = ["crashwriter"]
+PROCESS_BINARIES = ["etcd", "etcdctl", "etcdutl", "whole-server"]
 
 
-@dataclass
-class Mistake:
-    path: str
-    line: int
-    description: str
-    #: The new line, in which %N% stands for the number of the mistake.
-    replacement: str
+def parse_options():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("targets", nargs="*", default=SAFETY_CRITICAL, metavar="TARGET", help="a module, FILE, FILE:LINE or `rest`")
+    parser.add_argument("--kind", choices=KINDS, default="drop", help="drop a clause (the default), negate one, or delete a statement")
+    parser.add_argument("--count", type=int, help="try only this many mutants, chosen at random")
+    parser.add_argument("--sample", type=int, default=1, help="the seed for --count")
+    parser.add_argument("--tests", default="", metavar="REGEX", help="run only the Swift tests whose ID matches")
+    parser.add_argument("--max-tests", type=int, metavar="N", help="give up on a mutant after its N quickest tests")
+    parser.add_argument("--pytest", type=shlex.split, metavar="ARGUMENTS", help="also try survivors against these process tests")
+    parser.add_argument("--exempt", action="store_true", help="also try the clauses that are exempt")
+    parser.add_argument("--list", action="store_true", help="only list the mutants")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="how many test processes to run at once")
+    return parser.parse_args()
 
 
-def is_whole_statement(before, line, after):
-    """False for a part of an expression, and for a line that may be the value of its function."""
-    is_value = before.endswith("{") and after.strip() == "}"
-    return line.count("(") == line.count(")") and not before.endswith(("(", ",", "=")) and not is_value
+def area(mutant):
+    """The mutant's module, except that the lease code counts as one area although it's spread over three modules."""
+    return "Leases" if "/Lease" in mutant.path else mutant.module
 
 
-def mistakes_in(path):
-    """Finds those that fit on one line. The compiler rejects some of them later."""
-    with open(os.path.join(seeds.CHECKOUT, path), encoding="utf-8") as file:
-        lines = file.read().split("\n")
-    is_in_init = False
-    for number, line in enumerate(lines):
-        if declaration := re.search(r"\b(init|func)[ (?]|\bvar .*\{$", line):
-            is_in_init = declaration[1] == "init"
-        if is_in_init or re.search(r"//|\btrace\b|precondition|\b(let|var|case)\b|^\s*return", line):
-            continue
-        if found := CONDITION.fullmatch(line):
-            # A comma outside of parentheses separates two conditions.
-            first, *rest = re.split(r", (?![^()]*\))", found[2])
-            condition = ", ".join([f"({first}) != (plantedMistake == %N%)", *rest])
-            yield Mistake(path, number, f"negated `{first}`", found[1] + condition + found[3])
-        elif (found := STATEMENT.fullmatch(line)) and is_whole_statement(*lines[number - 1:number + 2]):
-            yield Mistake(path, number, f"removed `{found[2]}`", f"{found[1]}if plantedMistake != %N% {{ {found[2]} }}")
+def matches(mutant, target):
+    if target == "rest":
+        return area(mutant) not in SAFETY_CRITICAL
+    file, _, line = target.partition(":")
+    return target == area(mutant) or (Path(mutant.path).match(file) and line in ("", str(mutant.line)))
 
 
-def plant(mistakes, folders):
-    """Writes only the files that change, so that the next build has little to do."""
-    listed = subprocess.check_output(["git", "ls-files", "-z", "-c", "-o", "--exclude-standard"], cwd=seeds.CHECKOUT, text=True)
-    files = {os.path.join(folder, "PlantedMistake.swift"): SWITCH.encode() for folder in folders}
-    for path in filter(os.path.isfile, (os.path.join(seeds.CHECKOUT, name) for name in listed.split("\0"))):
-        with open(path, "rb") as file:
-            files[os.path.relpath(path, seeds.CHECKOUT)] = file.read()
-    for number, mistake in mistakes.items():
-        lines = files[mistake.path].split(b"\n")
-        lines[mistake.line] = mistake.replacement.replace("%N%", str(number)).encode()
-        files[mistake.path] = b"\n".join(lines)
-    for old in glob.glob("Sources/**/*.swift", root_dir=COPY, recursive=True) + glob.glob("Tests/**/*.swift", root_dir=COPY, recursive=True):
-        if old not in files:
-            os.remove(os.path.join(COPY, old))
-    for path, content in files.items():
-        target = os.path.join(COPY, path)
-        os.makedirs(os.path.dirname(target), exist_ok=True)
-        with open(target, "a+b") as file:
-            file.seek(0)
-            if file.read() != content:
-                file.truncate(0)
-                file.write(content)
-        if os.path.exists(os.path.join(seeds.CHECKOUT, path)):
-            shutil.copymode(os.path.join(seeds.CHECKOUT, path), target)
-    for path in listed.split("\0"):
-        original, target = os.path.join(seeds.CHECKOUT, path), os.path.join(COPY, path)
-        if os.path.islink(original) and not os.path.lexists(target):
-            os.symlink(os.readlink(original), target)
+def select(mutants, options):
+    for target in options.targets:
+        if not any(matches(mutant, target) for mutant in mutants):
+            sys.exit(f"No mutant matches `{target}`. Name a file, a line with a mutant (see --list) or one of: "
+                     + ", ".join(sorted({area(mutant) for mutant in mutants})))
+    selected = [mutant for mutant in mutants if any(matches(mutant, target) for target in options.targets)]
+    if options.count is not None and options.count < len(selected):
+        sample = set(random.Random(options.sample).sample(selected, options.count))
+        return [mutant for mutant in selected if mutant in sample]
+    return selected
 
 
-def build(candidates, count, folders):
-    """Returns the program, and the mistakes in it by their numbers. Replaces those that the compiler rejects."""
-    while True:
-        mistakes = dict(list(candidates.items())[:count])
-        plant(mistakes, folders)
-        try:
-            return seeds.build(COPY, os.path.join(COPY, ".build")), mistakes
-        except seeds.BuildFailure as failure:
-            errors = re.findall(r"planted/(\S+\.swift):(\d+):\d+: \S*error", str(failure))
-            distances = [
-                sorted((abs(mistake.line + 1 - int(line)), number) for number, mistake in mistakes.items() if mistake.path == path)
-                for path, line in errors]
-            if not any(distances):
-                sys.exit(str(failure))
-            for nearest in filter(None, distances):
-                candidates.pop(nearest[0][1], None)
+def try_mutant(mutant, baselines, reason, options):
+    """Returns `caught`, `exempt` or `left`, and an explanation. `reason` is the mutant's exemption, if it has one."""
+    if reason and not options.exempt:
+        return "exempt", reason
+    relevant = trials.tests_for(mutant, baselines)
+    tried = relevant[:options.max_tests]
+    failure = trials.swift_failure(mutant, tried)
+    if not failure and options.pytest:
+        failure = trials.process_failure(mutant.switch, options.pytest)
+
+    if failure:
+        return "caught", failure + ("\n        Its exemption is no longer needed." if reason else "")
+    if reason:
+        return "exempt", reason
+    if not relevant:
+        return "left", "never decides anything in these Swift tests"
+    return "left", f"passes {len(tried)} of the {len(relevant)} Swift tests that it matters in, such as {relevant[0].test}"
 
 
-def failing_test(tests, number):
-    environment = {"ETCD_DEBIAN": os.path.join(seeds.CHECKOUT, ".debian"), **os.environ, "PLANTED_MISTAKE": str(number)}
-    for test in tests:
-        if test.endswith(".py"):
-            command = [os.path.join(seeds.CHECKOUT, ".venv/bin/pytest"), "-x", test]
-        else:
-            command = ["swift", "test", "-c", "release", "--skip-build", "--filter", f"^{test}[./]"]
-        # A mistake can cause an endless loop.
-        if subprocess.run(["timeout", "1200", *command], cwd=COPY, env=environment, capture_output=True, check=False).returncode:
-            return test
-    return None
+def print_table(counts):
+    print("\n| Module | Caught | Exempt | Left |\n|---|--:|--:|--:|")
+    for name, row in counts.items():
+        print(f"| {name} | {row['caught']} | {row['exempt']} | {row['left']} |")
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("modules", nargs="+", help="modules of the server, such as Member")
-    parser.add_argument("--count", type=int, default=30, help="how many mistakes")
-    parser.add_argument("--sample", type=int, default=1, help="another number chooses other mistakes")
-    parser.add_argument("--seeds", type=int, default=200, help="how many runs of each simulator try a mistake")
-    parser.add_argument("--tests", nargs="*", default=TESTS, help="the Swift test targets and files for pytest that try it afterwards")
-    options = parser.parse_args()
-    folders = [folder for name in options.modules for folder in glob.glob(f"Sources/*/{name}", root_dir=seeds.CHECKOUT)]
-    if len(folders) < len(options.modules):
-        parser.error("Tutorials/reference/modules.md lists the modules")
-    paths = sorted(path for folder in folders for path in glob.glob(f"{folder}/**/*.swift", root_dir=seeds.CHECKOUT, recursive=True))
-    # The files with flaws contain mistakes on purpose, and those with invariants are tests.
-    candidates = [mistake for path in paths if not path.endswith(("Flaws.swift", "Invariants.swift")) for mistake in mistakes_in(path)]
-    random.Random(options.sample).shuffle(candidates)
-    program, mistakes = build(dict(enumerate(candidates, 1)), options.count, folders)
+    options = parse_options()
+    mutants = core_mutants(options.kind)
+    selected = select(mutants, options)
+    if options.list:
+        print(*selected, sep="\n")
+        return 0
 
-    def simulated(number):
-        return next(seeds.failures(program, range(1, options.seeds + 1), PLANTED_MISTAKE=str(number)), None)
+    reasons = exemptions.read() if options.kind == "drop" else {}
+    stale = exemptions.stale(reasons, mutants)
+    for module, file, name in stale:
+        print(f"exemptions/{module}.txt: {file} no longer has the clause `{name}`")
 
-    if failure := simulated(0):
-        sys.exit(f"Without any mistake, {failure}")
-    left = []
-    for number, mistake in mistakes.items():
-        failure = simulated(number)
-        print(f"{number:3}  {mistake.path}:{mistake.line + 1}: {mistake.description}\n     {failure or 'no simulator notices it'}", flush=True)
-        left += [] if failure else [number]
-    print(f"\nThe simulators have noticed {len(mistakes) - len(left)} of {len(mistakes)}.")
-    if left and options.tests:
-        subprocess.run(["swift", "build", "-c", "release", "--build-tests"], cwd=COPY, check=True)
-        if failure := failing_test(options.tests, 0):
-            sys.exit(f"Without any mistake, {failure} fails.")
-    for number in left:
-        mistake, failure = mistakes[number], failing_test(options.tests, number)
-        print(f"{f'noticed by {failure}' if failure else 'NOT NOTICED'}: {mistake.path}:{mistake.line + 1}: {mistake.description}", flush=True)
+    # With a switch on every clause of the core, the next run can reuse the build whatever it selects. But a deleted statement may not compile,
+    # which costs another build, so we only plant the ones that were asked for.
+    binaries = HELPER_BINARIES + (PROCESS_BINARIES if options.pytest else [])
+    built = set(scratch.build(selected if options.kind == "delete" else mutants, binaries))
+    selected = [mutant for mutant in selected if mutant in built]
+    if options.pytest and (failure := trials.process_failure("", options.pytest)):
+        sys.exit(f"{failure} without any mutant")
+
+    counts = defaultdict(Counter)
+    with ThreadPoolExecutor(options.jobs) as pool:
+        baselines = trials.record_baselines(options.tests, pool)
+        results = pool.map(lambda mutant: try_mutant(mutant, baselines, reasons.get(exemptions.key(mutant)), options), selected)
+        for mutant, (outcome, explanation) in zip(selected, results):
+            print(f"{outcome:8}{mutant}\n        {explanation}", flush=True)
+            counts[area(mutant)][outcome] += 1
+    print_table(counts)
+    return 1 if stale or any(row["left"] for row in counts.values()) else 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -1,0 +1,151 @@
+"""trials.py: finds a test that fails with a mutant, while running as few tests as possible.
+
+A mutant can only fail a test in which it changes something. So we first run each test once without any mutant, while the probes record which
+mutants would have mattered. That's the test's baseline, and it's saved until the code or the test's module changes.
+
+For each mutant, we then run only the tests that it matters in, quickest first, and stop at the first failure.
+"""
+import hashlib
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from .mutants import CHECKOUT
+from .scratch import BINARIES, COPY, TEST_MODULES
+
+BASELINES = COPY / ".build/baselines"
+SWIFT_TESTS = [str(BINARIES / "etcdPackageTests.xctest"), "--testing-library", "swift-testing"]
+
+#: A mutant can loop or allocate forever. We limit CPU time rather than elapsed time, so that a busy machine can't make a test fail.
+MEMORY_LIMIT = 4 << 30
+CPU_LIMIT_FACTOR = 5
+MINIMUM_CPU_SECONDS = 5
+#: For a test that blocks without using the CPU.
+TIMEOUT_SECONDS = 600
+
+
+@dataclass
+class Baseline:
+    test: str
+    cpu_seconds: float
+    #: The switches of the mutants that matter in this test.
+    switches: list[str]
+
+
+def record_baselines(pattern, pool):
+    """Returns the baseline of every test whose ID matches the pattern."""
+    listed = subprocess.check_output([*SWIFT_TESTS, "--list-tests"], text=True).splitlines()
+    tests = [test for test in listed if re.search(pattern, test)]
+    print(f"Recording which mutants matter in each of {len(tests)} tests ...", flush=True)
+
+    sources = digest(COPY / "Sources")
+    versions = {module: sources + digest(directory) for module, directory in TEST_MODULES.items()}
+    BASELINES.mkdir(exist_ok=True)
+
+    def saved_or_new(test):
+        file = BASELINES / hashlib.sha256((test + versions[module_of(test)]).encode()).hexdigest()
+        if not file.exists():
+            file.write_text(json.dumps(asdict(record_baseline(test))))
+        return Baseline(**json.loads(file.read_text()))
+
+    return list(pool.map(saved_or_new, tests))
+
+
+def record_baseline(test):
+    with tempfile.TemporaryDirectory() as directory:
+        failure, cpu_seconds = run_swift_tests([test], TIMEOUT_SECONDS, MUTANT_RECORD=directory)
+        switches = [f"{file.name}:{number}" for file in Path(directory).iterdir() for number, byte in enumerate(file.read_bytes()) if byte]
+
+    # A test that only reads the source code may object to the probes, but no mutant matters in it anyway.
+    if failure and switches:
+        sys.exit(f"{test} fails without any mutant: {failure}")
+    return Baseline(test, cpu_seconds, switches)
+
+
+def tests_for(mutant, baselines):
+    """The tests that the mutant matters in. Those of its own module get a head start, since they're the likeliest to fail."""
+    def cost(baseline):
+        is_own = module_of(baseline.test) == f"{mutant.module}Tests"
+        return baseline.cpu_seconds / 10 if is_own else baseline.cpu_seconds
+
+    return sorted((baseline for baseline in baselines if mutant.switch in baseline.switches), key=cost)
+
+
+def swift_failure(mutant, baselines):
+    """Describes the first of these tests that fails with the mutant, or returns None."""
+    # Starting a process takes longer than most tests, but a process picks its own order for the tests it's given. Growing batches are a compromise.
+    batch_size = 4
+    while baselines:
+        batch = baselines[:batch_size]
+        cpu_limit = MINIMUM_CPU_SECONDS + CPU_LIMIT_FACTOR * sum(baseline.cpu_seconds for baseline in batch)
+        failure, _ = run_swift_tests([baseline.test for baseline in batch], cpu_limit, MUTANT=mutant.switch)
+        if failure:
+            return failure
+        baselines = baselines[batch_size:]
+        batch_size *= 2
+    return None
+
+
+def run_swift_tests(tests, cpu_limit, **variables):
+    """Runs the tests one at a time until one fails. Returns a description of that failure or None, and the CPU time used."""
+    limits = ["prlimit", "--core=0", f"--cpu={int(cpu_limit)}", f"--data={MEMORY_LIMIT}"]
+    pattern = "^(?:" + "|".join(re.escape(test) for test in tests) + ")"
+    environment = os.environ | variables | {"NO_COLOR": "1", "POISON_STALE_VIEWS": "1", "SWIFT_BACKTRACE": "enable=no"}
+    with subprocess.Popen([*limits, *SWIFT_TESTS, "--no-parallel", "--filter", pattern], cwd=COPY, env=environment, text=True, errors="replace",
+                          stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as process:
+        timer = threading.Timer(TIMEOUT_SECONDS, os.kill, [process.pid, signal.SIGKILL])
+        timer.start()
+        title, issue = read_until_issue(process.stderr)
+        timer.cancel()
+        if issue:
+            os.kill(process.pid, signal.SIGKILL)
+        _, status, usage = os.wait4(process.pid, 0)
+
+    cpu_seconds = usage.ru_utime + usage.ru_stime
+    if issue:
+        return f"{title} fails at {issue}", cpu_seconds
+    if status != 0:
+        was_stopped = os.waitstatus_to_exitcode(status) in (-signal.SIGKILL, -signal.SIGXCPU)
+        return f"{title} {'never finishes' if was_stopped else 'crashes'}", cpu_seconds
+    return None, cpu_seconds
+
+
+def read_until_issue(lines):
+    """Returns the title of the last test that started, and the location and text of its first failure, if any."""
+    title = "the test binary"
+    for line in lines:
+        if started := re.search(r'Test ("(?:.*)"|\S+\)) started', line):
+            title = started[1]
+        elif issue := re.search(r"recorded an issue.*?at (\w+\.swift:.{,200})|(\w+\.swift:\d+: (?:Fatal error|\w+ failed).{,200})", line):
+            return title, issue[1] or issue[2]
+    return title, None
+
+
+def process_failure(switch, arguments):
+    """Runs pytest against the mutated binaries, and returns the first test that fails or None."""
+    environment = os.environ | {"ETCD_PROGRAMS": str(BINARIES), "MUTANT": switch}
+    done = subprocess.run([CHECKOUT / ".venv/bin/pytest", "-x", "-rfE", f"--timeout={TIMEOUT_SECONDS}", *arguments], cwd=CHECKOUT, env=environment,
+                          capture_output=True, text=True, check=False)
+    failed = re.search(r"(?m)^(?:FAILED|ERROR) (\S+)", done.stdout)
+    if done.returncode != 0 and not failed:
+        sys.exit(done.stdout + done.stderr)
+    return failed and f"{failed[1]} fails"
+
+
+def module_of(test):
+    return test.split(".")[0]
+
+
+def digest(directory):
+    hasher = hashlib.sha256()
+    for file in sorted(directory.rglob("*")):
+        if file.is_file():
+            hasher.update(file.read_bytes())
+    return hasher.hexdigest()
