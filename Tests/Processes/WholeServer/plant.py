@@ -11,6 +11,7 @@ Coverage shows that code runs, but not that a test would notice if it were wrong
 a mutant survives without an exemption. Tests/mutation.md explains what to do then.
 """
 import argparse
+import math
 import os
 import random
 import shlex
@@ -36,7 +37,7 @@ def parse_options():
     parser.add_argument("--count", type=int, help="try only this many mutants, chosen at random")
     parser.add_argument("--sample", type=int, default=1, help="the seed for --count")
     parser.add_argument("--tests", default="", metavar="REGEX", help="run only the Swift tests whose ID matches")
-    parser.add_argument("--max-tests", type=int, metavar="N", help="give up on a mutant after its N quickest tests")
+    parser.add_argument("--seconds", type=float, default=math.inf, help="give up on a mutant after about this much CPU time")
     parser.add_argument("--pytest", type=shlex.split, metavar="ARGUMENTS", help="also try survivors against these process tests")
     parser.add_argument("--exempt", action="store_true", help="also try the clauses that are exempt")
     parser.add_argument("--list", action="store_true", help="only list the mutants")
@@ -73,7 +74,7 @@ def try_mutant(mutant, baselines, reason, options):
     if reason and not options.exempt:
         return "exempt", reason
     relevant = trials.tests_for(mutant, baselines)
-    tried = relevant[:options.max_tests]
+    tried = trials.within_budget(relevant, options.seconds)
     failure = trials.swift_failure(mutant, tried)
     if not failure and options.pytest:
         failure = trials.process_failure(mutant.switch, options.pytest)

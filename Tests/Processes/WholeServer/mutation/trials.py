@@ -78,6 +78,15 @@ def tests_for(mutant, baselines):
     return sorted((baseline for baseline in baselines if mutant.switch in baseline.switches), key=cost)
 
 
+def within_budget(baselines, seconds):
+    chosen = []
+    for baseline in baselines:
+        if baseline.cpu_seconds <= seconds:
+            chosen.append(baseline)
+            seconds -= baseline.cpu_seconds
+    return chosen
+
+
 def swift_failure(mutant, baselines):
     """Describes the first of these tests that fails with the mutant, or returns None."""
     # Starting a process takes longer than most tests, but a process picks its own order for the tests it's given. Growing batches are a compromise.
