@@ -45,6 +45,12 @@ final class AuthRig {
         for role in roles { #expect(try grant(role, to: user) == "") }
     }
 
+    /// Adds the root user and enables auth.
+    func enable() throws {
+        try add(user: "root", roles: ["root"])
+        #expect(try change { try $0.enable() } == "")
+    }
+
     func grant(_ role: String, to user: String) throws -> String {
         try change { try $0.grantRole(AuthUserGrantRoleRequest(user: user, role: role)) }
     }
@@ -167,6 +173,66 @@ struct AuthTests {
         #expect(rig.auth.userNames.isEmpty)
     }
 
+    @Test("while auth is enabled, other administrators and root's other roles can still be removed")
+    func otherAdministrators() throws {
+        let rig = try AuthRig()
+        try rig.enable()
+        try rig.add(role: "web")
+        try rig.add(user: "alice", roles: ["root"])
+        #expect(try rig.grant("web", to: "root") == "")
+        let changes: [(inout Auth) throws -> Void] = [
+            { try $0.revokeRole(AuthUserRevokeRoleRequest(name: "alice", role: "root")) },
+            { try $0.revokeRole(AuthUserRevokeRoleRequest(name: "root", role: "web")) },
+            { try $0.delete(AuthRoleDeleteRequest(role: "web")) },
+            { try $0.delete(AuthUserDeleteRequest(name: "alice")) },
+        ]
+        for change in changes {
+            #expect(try rig.change(change) == "")
+            #expect(rig.auth.rejectionUnlessRoot(Caller(name: "alice")) == .permissionDenied)
+            #expect(rig.auth.rejectionUnlessRoot(Caller(name: "root")) == nil)
+        }
+    }
+
+    @Test("Auth-P2: repeating a command that has already taken effect writes nothing and keeps the revision")
+    func repeatedCommands() throws {
+        let rig = try AuthRig()
+        try rig.add(user: "root")
+        let changes: [(inout Auth) throws -> Void] = [
+            { try $0.grantRole(AuthUserGrantRoleRequest(user: "root", role: "root")) },
+            { try $0.enable() },
+            { $0.disable() },
+        ]
+        for change in changes {
+            try rig.change(change)
+            let before = try Self.text(rig.auth)
+            let writes = rig.backend.changes
+            #expect(try rig.change(change) == "")
+            #expect(try Self.text(rig.auth) == before, "a new revision would reject writes that etcd members accept")
+            #expect(rig.backend.changes == writes)
+        }
+    }
+
+    @Test("a new database stores auth revision 1 as etcd does, and a revision of the wrong length is corrupt")
+    func storedRevision() throws {
+        let rig = try AuthRig()
+        let one: [UInt8] = [0, 0, 0, 0, 0, 0, 0, 1]
+        #expect(try rig.backend.get("authRevision", in: .auth)?.array == one)
+        let corrupt: [ByteView] = ["123456789", "1234567"]
+        for value in corrupt {
+            try rig.backend.put("authRevision", value, in: .auth)
+            let restored = try Auth(restoring: rig.backend, trace: .off)
+            #expect(restored?.revision == nil, "with a wrong revision, this member would reject different writes")
+        }
+    }
+
+    @Test("estimating the cost of a change stops at the limit")
+    func costLimit() throws {
+        let rig = try AuthRig()
+        for number in 0..<10 { try rig.add(role: "r\(number)", [AuthPermission(key: "a")]) }
+        let limit = rig.auth.costOfChange(limit: .max) - 5
+        #expect(rig.auth.costOfChange(limit: limit) == limit)
+    }
+
     @Test("a name that is not valid UTF-8 is stored and found as the same bytes")
     func names() throws {
         let rig = try AuthRig()
@@ -212,6 +278,53 @@ struct AuthTests {
         try rig.add(role: "web")
         #expect(try rig.grant("web", to: "alice") == "")
         #expect(rig.auth.rejection(of: Caller(name: "alice", revision: .max), .read, "a") == .permissionDenied)
+    }
+
+    // MARK: Logging in
+
+    @Test("a member only hashes a password itself if the entry has plain text and no hash")
+    func storedHashes() throws {
+        let rig = try AuthRig()
+        try rig.enable()
+        rig.auth.hashPassword = { _ in "local hash" }
+        let rows: [(plain: String, hashed: String, stored: ByteSlice, why: String)] = [
+            ("secret", "", "local hash", "etcd 3.4 only sends plain text"),
+            ("secret", "aGFzaA==", "hash", "all members should store the proposer's hash"),
+            ("", "", "", "hashing nothing would let anyone log in with an empty password"),
+        ]
+        for row in rows {
+            let request = AuthUserChangePasswordRequest(name: "root", password: row.plain, hashedPassword: row.hashed)
+            try rig.change { try $0.changePassword(request) }
+            #expect(try rig.auth.password(of: "root") == row.stored, "\(row.why)")
+        }
+    }
+
+    /// A login is checked twice, because auth can change between comparing the password and applying the entry.
+    @Test("logging in requires auth to be enabled, and an existing user who is allowed a password")
+    func rejectedLogins() throws {
+        let rig = try AuthRig()
+        try rig.enable()
+        try rig.change { try $0.add(AuthUserAddRequest(name: "tls-only", options: UserAddOptions(noPassword: true))) }
+        let rows: [(user: String, isEnabled: Bool, onArrival: APIError, onApply: APIError)] = [
+            ("nobody", true, .authenticationFailed, .authenticationFailed),
+            ("tls-only", true, .passwordNotAllowed, .authenticationFailed),
+            ("root", false, .authNotEnabled, .authNotEnabled),
+        ]
+        for row in rows {
+            if !row.isEnabled { try rig.change { $0.disable() } }
+            let login = InternalAuthenticateRequest(name: row.user, simpleToken: "abc")
+            #expect(throws: row.onArrival) { try rig.auth.password(of: row.user) }
+            #expect(throws: row.onApply, "\(row.user) must not get a token") { try rig.auth.logIn(login, at: 41) }
+        }
+    }
+
+    @Test("a login for a signed token doesn't create a simple token")
+    func signedLogin() throws {
+        let rig = try AuthRig()
+        try rig.enable()
+        let token = try rig.auth.logIn(InternalAuthenticateRequest(name: "root"), at: 41)
+        #expect(rig.auth.tokens.user(of: ".40") == nil, "anyone could guess a token that has no random part")
+        #expect(token.isEmpty)
     }
 
     // MARK: Tokens

@@ -1,8 +1,10 @@
 // PermissionTests.swift: the check of key ranges, compared with one that looks at every key.
 
 import Auth
+import Backend
 import Bytes
 import EtcdAPI
+import Protobuf
 import Testing
 
 @Suite("Permissions")
@@ -83,6 +85,39 @@ struct PermissionTests {
         #expect(rejection("alice", now, .write, "a") == nil)
         #expect(rejection("alice", now, .read, "a") == .permissionDenied, "WRITE does not include READ")
         #expect(rejection("alice", now, .write, "c") == .permissionDenied)
+    }
+
+    @Test("a caller without credentials is told that the user name is missing, so the client knows to log in")
+    func anonymousCaller() throws {
+        let auth = try AuthRig().auth
+        #expect(auth.rejectionUnlessRoot(Caller()) == .userEmpty)
+        #expect(auth.rejectionUnlessUser(Caller()) == .userEmpty)
+    }
+
+    @Test("a grant replaces the permission on the same range, and leaves other ranges alone")
+    func replacedPermission() throws {
+        let rig = try AuthRig()
+        let readB = AuthPermission(permType: .read, key: "b")
+        let writeA = AuthPermission(permType: .write, key: "a")
+        try rig.add(role: "web", [AuthPermission(permType: .readwrite, key: "b"), readB, writeA])
+        let permissions = try rig.auth.permissions(of: AuthRoleGetRequest(role: "web"))
+        #expect(permissions == [writeA, readB])
+        try rig.add(user: "alice", roles: ["web"])
+        let alice = Caller(name: "alice", revision: .max)
+        #expect(rig.auth.rejection(of: alice, .write, "b") == .permissionDenied, "b was downgraded to READ")
+    }
+
+    @Test("a stored permission without a key grants nothing")
+    func storedInvalidPermission() throws {
+        let rig = try AuthRig()
+        try rig.add(role: "web")
+        try rig.add(user: "alice", roles: ["web"])
+
+        // We'd reject this grant, but the database may come from an etcd release that didn't validate ranges.
+        let record = AuthRole(name: "web", keyPermission: [AuthPermission(key: "", rangeEnd: "z")]).encoded()
+        try rig.backend.put("web", record.view, in: .authRoles)
+        let alice = Caller(name: "alice", revision: .max)
+        #expect(try rig.restored().rejection(of: alice, .read, "secret") == .permissionDenied)
     }
 
     @Test("a permission must have a key, and its range must not be empty")
