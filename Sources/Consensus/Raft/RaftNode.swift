@@ -13,7 +13,7 @@
 // Unlike the server's network, the application's may deliver a message twice. Raft tolerates most duplicates, and this
 // type filters out the two kinds it doesn't: forwarded proposals and ReadIndex responses.
 //
-// SHOWN BY   Tests/Processes/Client/test_swift_package.py
+// SHOWN BY   RaftNodeTests, ForwardedProposalTests; Tests/Processes/Client/test_swift_package.py
 // READ NEXT  ForwardedProposals.swift
 
 import Bytes
