@@ -293,10 +293,16 @@ public struct RaftNode {
             // installed a newer membership that an old change mustn't be applied to.
             guard entry.index > raft.log.base.index else { return nil }
 
+            // For a membership change, save the commit index too. Otherwise a restart would bring back the old
+            // membership, and the node could wait forever for the vote of one that has been removed and shut down.
+            if let change = Raft.Change(entry) {
+                save(nil, [])
+                step(.appliedChange(change.asV2, at: entry.index))
+            }
+
             // We tell Raft that the entry is applied just before the application applies it. That's safe because
             // whatever Raft does in response is queued behind this action. The application only sees commands, not
             // membership changes or Raft's own empty entries.
-            if let change = Raft.Change(entry) { step(.appliedChange(change.asV2, at: entry.index)) }
             step(.applied(through: entry.index))
             if entry.type == .normal, !entry.data.isEmpty {
                 return .apply(command: entry.data.array, index: entry.index.rawValue)

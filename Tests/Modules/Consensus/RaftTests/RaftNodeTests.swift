@@ -199,6 +199,17 @@ struct RaftNodeTests {
         return cluster[1].run()
     }
 
+    @Test("after a restart, a node doesn't need the vote of a node it has removed")
+    func removalSurvivesRestart() throws {
+        let cluster = try NodeCluster(founders: 2)
+        try cluster.change(.remove(2))
+        try #require(cluster[1].node.voters == [1])
+        cluster[2].isPartitioned = true
+        try cluster[1].restart()
+        try cluster.elect(1)
+        #expect(cluster[1].node.leader == 1, "node 2 is gone for good, so the cluster would never recover")
+    }
+
     // MARK: Reads
 
     /// Starts a read on node 3, has node 2 confirm the leader, and intercepts the leader's response.
