@@ -65,6 +65,8 @@ public struct RaftNode {
 
     private var raft: Raft
     private var output = Raft.Output()
+    /// After a restart, the action that restores the saved snapshot, until the application takes it.
+    private var initialRestore: Action?
     /// The work queue. The steps before `position` have already been taken.
     private var steps: [Step] = []
     private var position = 0
@@ -90,7 +92,6 @@ public struct RaftNode {
 
     /// An item in the work queue. Most become an `Action` when they reach the front.
     private enum Step {
-        case action(Action)
         case save
         case send(Message, reportedBy: EventSequence)
         /// An input to give Raft once all earlier steps are done.
@@ -140,9 +141,9 @@ public struct RaftNode {
         raft = Raft(id: MemberID(rawValue: id), options: options, restoring: stored)
         hardState = stored.hardState
 
-        // Rebuild the state machine. Queue the snapshot first, then step Raft so that it hands over the committed
+        // Rebuild the state machine. Start with the snapshot, then step Raft so that it hands over the committed
         // entries that follow.
-        if hasSnapshot { steps = [.action(.restore(snapshot: snapshot.data.array))] }
+        if hasSnapshot { initialRestore = .restore(snapshot: snapshot.data.array) }
         if traces { startTrace() }
         step(.applied(through: stored.snapshot.index))
     }
@@ -237,7 +238,7 @@ public struct RaftNode {
     /// ``nextAction()`` has returned nil and before the next input. It traps if work is still queued, because the node
     /// couldn't be sure which entries the snapshot covers.
     public mutating func compact(snapshot data: [UInt8]) {
-        precondition(steps.isEmpty, "Raft-L1: execute all actions before `compact`")
+        precondition(steps.isEmpty && initialRestore == nil, "Raft-L1: execute all actions before `compact`")
         let index = raft.log.applied
         let last = raft.log.last.index
         guard index > raft.log.base.index, let term = raft.log.term(at: index) else { return }
@@ -255,6 +256,9 @@ public struct RaftNode {
 
     /// Returns the next action, or nil if there's nothing left to do. You must have finished the previous action.
     public mutating func nextAction() -> Action? {
+        // Raft considers the saved snapshot applied from the start, so it has to be restored before any read is served.
+        if let restore = initialRestore.take() { return restore }
+
         while true {
             // Release a confirmed read as soon as the state machine has reached its index. The application has finished
             // the previous action, so everything Raft considers applied really is.
@@ -275,7 +279,6 @@ public struct RaftNode {
     /// Runs one step, and returns an action if the application has to do something for it.
     private mutating func take(_ next: Step) -> Action? {
         switch next {
-        case .action(let action): return action
         case .save:
             guard let record = unsaved.take() else { return nil }
             return .save(record: record.encoded().array, replacesAll: record.snapshot != nil)

@@ -243,6 +243,18 @@ struct RaftNodeTests {
         #expect(cluster[3].reads.isEmpty)
     }
 
+    @Test("a read that's retried after a restart waits until the snapshot is restored")
+    func readAfterRestart() throws {
+        let cluster = try NodeCluster()
+        try cluster.write("a")
+        cluster[3].compact()
+        let response = try readResponseForNode3(in: cluster)
+        try cluster[3].restart()
+        cluster[3].node.read(id: 7)
+        try cluster.settle(delivering: response)
+        #expect(cluster[3].reads == ["a"], "the read must not see the empty state machine")
+    }
+
     // MARK: Tracing
 
     @Test("tracing is off by default, and each traced run has its own epoch")
