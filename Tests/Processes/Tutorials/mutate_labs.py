@@ -20,12 +20,15 @@ from dataclasses import dataclass
 from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[3]
-sys.path += [str(CHECKOUT / "Tutorials/scripts"), str(CHECKOUT / "Tests/Processes/WholeServer")]
+sys.path.append(str(CHECKOUT / "Tutorials/scripts"))
 
 from book import excerpts
 from labs.source import exercise, package, scripts
-from plant import SWITCH
 
+SWITCH = """import Glibc
+
+let plantedMistake = unsafe getenv("PLANTED_MISTAKE").flatMap { Int(unsafe String(cString: $0)) } ?? 0
+"""
 OPERAND = r"!?[a-z][\w.\[\]]*(?:\([^()]*\))?"
 CONDITION = rf"{OPERAND}(?: [<>=!]=? [\w.\[\]$]+)?"
 #: Each pattern with its replacements. Mutants that don't compile are dropped.

@@ -32,7 +32,7 @@ def llvm(name, *arguments):
 
 def measure(count):
     """Returns the regions of each file, as {path: [(line, column, was reached)]}."""
-    program = seeds.build(seeds.CHECKOUT, FOLDER, "--enable-code-coverage")
+    program = seeds.build(FOLDER, "--enable-code-coverage")
     counters, profile = os.path.join(FOLDER, "counters"), os.path.join(FOLDER, "all.profdata")
     # Each run writes 2 MB of counters. If runs shared a file, the counters of inlined functions would overflow.
     for first in range(1, count + 1, 50):

@@ -1,6 +1,7 @@
-"""seeds.py: builds the simulators and runs them with many seeds, for coverage.py and plant.py."""
+"""seeds.py: builds the simulators and runs them with many seeds, for coverage.py."""
 import os
 import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -9,17 +10,13 @@ CHECKOUT = str(Path(__file__).resolve().parents[3])
 os.environ["ETCD_TEST_PROGRAMS"] = "1"
 
 
-class BuildFailure(Exception):
-    """Has the compiler's output."""
-
-
-def build(package, folder, *flags):
+def build(folder, *flags):
     """Returns the path of the program whole-server."""
     print(f"Building the simulators in {os.path.relpath(folder)} ...", flush=True)
-    command = ["swift", "build", "-c", "release", "--product", "whole-server", "--package-path", package, "--scratch-path", folder]
+    command = ["swift", "build", "-c", "release", "--product", "whole-server", "--package-path", CHECKOUT, "--scratch-path", folder]
     done = subprocess.run([*command, *flags], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode != 0:
-        raise BuildFailure(done.stdout)
+        sys.exit(done.stdout)
     return os.path.join(folder, "release/whole-server")
 
 

@@ -2,7 +2,7 @@
 //
 //     whole-server SEED [--scenario NAME [--power-failures | --lying-disks]]
 //     whole-server SEED --liveness              steady load over slow links, and no other faults (Liveness.swift)
-//     whole-server SEED --only-members          the other simulator, so that one program serves coverage.py and plant.py
+//     whole-server SEED --only-members          the other simulator, so that coverage.py needs only one binary
 //
 // The simulator in Sources/Simulation runs the pure member. This program also runs everything around it, as it ships:
 // HTTP, gRPC, the gateway, peers, storage threads, startup, shutdown, and our client. A run has four parts:
