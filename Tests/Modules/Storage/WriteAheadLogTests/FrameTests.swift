@@ -78,6 +78,23 @@ struct FrameTests {
         #expect(throws: WireError.self) { try Record.View(decoding: slice.view) }
     }
 
+    @Test("after a hole, where checksums are no help, bytes only count as a frame if the whole header is right")
+    func headers() throws {
+        let cases: [(name: String, hex: String, isFrame: Bool)] = [
+            ("an entry", "0800000000000000 0802 1007 1a02 6162", true),
+            ("the end of the file", "080000", false),
+            ("no type tag", "0800000000000000 0902 1007 1a02 6162", false),
+            ("no checksum tag", "0800000000000000 0802 1107 1a02 6162", false),
+            ("no data tag", "0800000000000000 0802 1007 1b02 6162", false),
+            ("lengths that disagree", "1000000000000000 0802 1007 1a02 6162", false),
+            ("a length that overflows", "0800000000000000 0802 1007 1affffffffffffffffff01", false),
+        ]
+        for (name, hex, isFrame) in cases {
+            let bytes = try #require(ByteSlice(hex: hex))
+            #expect((FrameHeader(bytes.view) != nil) == isFrame, "\(name)")
+        }
+    }
+
     /// `offset` is the position of the body in the file. Sectors start at multiples of 512.
     @Test("a missing sector is detected; a shorter run of zeros does not count")
     func zeroSectors() {

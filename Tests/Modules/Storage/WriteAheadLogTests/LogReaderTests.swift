@@ -3,6 +3,7 @@
 import Bytes
 import Disk
 import Identifiers
+import Protobuf
 import RaftMessages
 import Simulation
 import Testing
@@ -85,6 +86,22 @@ struct LogReaderTests {
             try log.append(LogFixture.batch([LogFixture.entry(64, term: 3)]))
         }
         #expect(summary(contents) == "63@3 64@3")
+    }
+
+    @Test("the empty snapshot at index 0 discards no entries, even if another program recorded it after them")
+    func lateEmptySnapshot() throws {
+        let records: [(RecordType, ByteSlice)] = [
+            (.metadata, LogFixture.metadata), (.entry, LogFixture.entry(1).encoded()),
+            (.snapshot, SnapshotRecord().encoded()),
+        ]
+        var bytes = ByteBuffer()
+        var checksum: UInt32 = 0
+        bytes.appendFrame(.crc, nil, continuing: &checksum)
+        for (type, data) in records { bytes.appendFrame(type, data.view, continuing: &checksum) }
+        let disk = try LogFixture.disk()
+        try disk.createDirectories(LogFixture.directory)
+        try LogFixture.replace("0000000000000000-0000000000000000.wal", with: bytes.view.array, on: disk)
+        #expect(try summary(LogReader.read(LogFixture.directory, on: disk)) == "1@1")
     }
 
     @Test("a snapshot after the end of the log replaces all its entries")
@@ -181,6 +198,38 @@ struct LogReaderTests {
         guard case .inconsistent(.fileMissing(sequence: 2), _, _)? = error else {
             return #expect(Bool(false), "\(error!)")
         }
+    }
+
+    /// Reads a segment, and calls `interfere` once the reader has buffered the start of it.
+    private func walk(_ segment: SegmentName, on disk: SimulatedDisk, interfere: () throws -> Void) throws -> LogEnd {
+        try LogReader.walk([segment], in: LogFixture.directory, on: disk) { (_, record) throws(LogError) in
+            guard record.type == .snapshot else { return }
+            do { try interfere() } catch { Issue.record(error) }
+        }
+    }
+
+    @Test("a tool that reads a running member's WAL doesn't mistake new writes for corruption")
+    func appendedWhileReading() throws {
+        let disk = try LogFixture.disk()
+        var log = try LogFixture.create(on: disk)
+        let end = try walk(log.position.segment, on: disk) {
+            for index: UInt64 in 1...2 {
+                try log.append(LogFixture.batch([LogFixture.entry(index)]))
+                try log.sync()
+            }
+        }
+        #expect(end.row.verdict == .end)
+    }
+
+    @Test("a segment that's truncated while it's being read causes an error, not a read beyond the buffer")
+    func truncatedWhileReading() throws {
+        let disk = try LogFixture.disk()
+        var log = try LogFixture.create(on: disk)
+        let largerThanBuffer = ByteSlice([UInt8](repeating: 1, count: 300 << 10))
+        try log.append(LogFixture.batch([LogFixture.entry(1, data: largerThanBuffer)]))
+        let segment = log.position.segment
+        let file = try disk.open(joinPath(LogFixture.directory, segment.description), .writing)
+        #expect(throws: LogError.self) { try walk(segment, on: disk) { try file.truncate(to: 4096) } }
     }
 
     @Test("a file from another log is rejected")

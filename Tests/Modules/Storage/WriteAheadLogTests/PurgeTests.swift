@@ -69,5 +69,9 @@ struct PurgeTests {
                 "0000000000000001-0000000000000002.snap.broken", "0000000000000001-0000000000000009.snap",
                 "0000000000000002-000000000000000b.snap", "000000000000000c.snap.db", "db",
             ])
+
+        // An operator's backup isn't a received database, although its name also starts with a hex digit.
+        _ = try disk.open("/member/db.backup", .creatingNew)
+        #expect(try Purge.receivedDatabases(upTo: 100, in: "/member", on: disk) == ["000000000000000c.snap.db"])
     }
 }

@@ -30,7 +30,7 @@ struct RecoveryTableTests {
     /// Ways to damage a file. `last` is the start of its last record, `end` the end of that record.
     enum Corruption: String, CaseIterable {
         case none, cutAfterLast, cutInWord, cutInRecord, missingSector, flippedBit, absurdLength, longLengthIntoZeros
-        case unknownType, brokenChain, garbageAfterEnd, lengthWordLost
+        case unknownType, brokenChain, garbageAfterEnd, lengthWordLost, cutInPadding, zeroType, onlyLengthSaved
 
         func apply(to bytes: inout [UInt8], last: Int, end: Int) {
             switch self {
@@ -38,6 +38,7 @@ struct RecoveryTableTests {
             case .cutAfterLast: bytes.removeSubrange(end...)
             case .cutInWord: bytes.removeSubrange((last + 5)...)
             case .cutInRecord: bytes.removeSubrange((last + 40)...)
+            case .cutInPadding: bytes.removeSubrange((end - 1)...)
             case .missingSector:
                 // The first sector that is completely within the last record.
                 let start = (last + 8 + 511) / 512 * 512
@@ -50,10 +51,12 @@ struct RecoveryTableTests {
                 bytes += [UInt8](repeating: 0, count: 12 << 20)
                 bytes.replaceSubrange(last..<(last + 8), with: [0, 0, 0xB0, 0, 0, 0, 0, 0])
             case .unknownType: rewriteLast(&bytes, last: last, type: 9)
+            case .zeroType: rewriteLast(&bytes, last: last, type: 0)
             case .brokenChain: bytes[11] ^= 1
             case .garbageAfterEnd:
                 for index in (end + 8)..<(end + 80) { bytes[index] = UInt8(index & 255) | 1 }
             case .lengthWordLost: for index in last..<(last + 8) { bytes[index] = 0 }
+            case .onlyLengthSaved: for index in (last + 8)..<end { bytes[index] = 0 }
             }
         }
 
@@ -70,11 +73,14 @@ struct RecoveryTableTests {
         (.cutAfterLast, "end-of-file", "end-of-file"),
         (.cutInWord, "cut-length", "hole-in-earlier-file"),
         (.cutInRecord, "cut-record", "hole-in-earlier-file"),
+        (.cutInPadding, "cut-record", "hole-in-earlier-file"),
         (.missingSector, "torn-record", "hole-in-earlier-file"),
+        (.onlyLengthSaved, "torn-record", "hole-in-earlier-file"),
         (.flippedBit, "changed-bytes", "changed-bytes"),
         (.absurdLength, "absurd-length", "absurd-length"),
         (.longLengthIntoZeros, "absurd-length", "absurd-length"),
         (.unknownType, "unknown-type", "unknown-type"),
+        (.zeroType, "unknown-type", "unknown-type"),
         (.brokenChain, "broken-chain", "broken-chain"),
         (.garbageAfterEnd, "torn-length", "hole-in-earlier-file"),
         (.lengthWordLost, "torn-length", "hole-in-earlier-file"),
@@ -114,6 +120,15 @@ struct RecoveryTableTests {
             #expect(try LogFixture.bytes(of: file + ".broken", on: disk) == bytes, "T3: the copy is complete")
         }
         try appendsAgain(consume(opened), on: disk)
+    }
+
+    @Test("a wiped segment doesn't pass for an empty one")
+    func wiped() throws {
+        let disk = try LogFixture.disk()
+        try twoFiles(on: disk)
+        let zeros = [UInt8](repeating: 0, count: 8192)
+        try LogFixture.replace("0000000000000001-0000000000000015.wal", with: zeros, on: disk)
+        #expect(throws: LogError.self, "two entries and a vote are lost") { _ = try LogFixture.open(on: disk) }
     }
 
     @Test("a record of more than 10 MiB can be read back, and is removed if a crash has interrupted its write")

@@ -42,11 +42,14 @@ struct SnapshotFileTests {
         for (index, term) in [(5, 1), (9, 1), (7, 2), (30, 2)] as [(UInt64, UInt64)] {
             try SnapshotFiles.write(snapshot(index, term: term), in: directory, on: disk)
         }
+        // Only the suffix `.snap` makes a file a snapshot.
+        _ = try disk.open("/member/0000000000000003-0000000000000040.orig", .creatingNew)
         #expect(try SnapshotFiles.list(in: directory, on: disk).map(\.description) == ["30@2", "7@2", "9@1", "5@1"])
         func chosen(_ recorded: [LogPosition]) throws -> LogIndex? {
             try SnapshotFiles.newest(among: recorded, in: directory, on: disk)?.metadata.index
         }
         #expect(try chosen([]) == nil)
+        #expect(try SnapshotFiles.newest(among: [], in: "/missing", on: disk) == nil, "the WAL may be all there is")
         #expect(try chosen([LogPosition(), LogFixture.position(5, 1), LogFixture.position(9, 1)]) == 9)
         #expect(try chosen([LogFixture.position(5, 1), LogFixture.position(7, 2)]) == 7)
         // A record with another term belongs to another snapshot.
@@ -68,6 +71,8 @@ struct SnapshotFileTests {
         for (bytes, word) in [
             ([], "interrupted"), (Array(whole.prefix(4)), "not a snapshot"), (flipped, "corrupt"),
             (renamed, "renamed"), ([0x08, 0x00, 0x12, 0x00], "interrupted"), ([0x1F], "not a snapshot"),
+            // Only a checksum, and only data.
+            ([0x08, 0x07], "interrupted"), ([0x12, 0x01, 0x07], "interrupted"),
         ] {
             let file = try disk.open("/member/\(name)", .replacing)
             try file.write(bytes, at: 0)
@@ -79,7 +84,7 @@ struct SnapshotFileTests {
             #expect(reasons.count == 1 && reasons[0].contains(word) && reasons[0].contains(name), "\(reasons)")
             try SnapshotFiles.setAside(name, in: directory, on: disk)
         }
-        #expect(try disk.list(directory).count { $0.hasPrefix(name) && $0.hasSuffix(".broken") } == 6)
+        #expect(try disk.list(directory).count { $0.hasPrefix(name) && $0.hasSuffix(".broken") } == 8)
     }
 
     @Test("a crash does not damage a snapshot that is saved again")

@@ -88,6 +88,67 @@ struct SyncMarkTests {
                 syncing: true, data: ByteSlice([UInt8](repeating: 1, count: shift) + inner))
             try zero(starts[5]..<(starts[5] + 512), on: disk)
             #expect(try LogFixture.open(on: disk).contents.entries.count == 5)
+
+            // With the hole near the start of the segment, the marks in the value claim an fsync beyond it.
+            let (unsynced, _) = try sixWrites(
+                syncing: false, data: ByteSlice([UInt8](repeating: 1, count: shift) + inner))
+            try zero(512..<1024, on: unsynced)
+            #expect(try LogFixture.open(on: unsynced).contents.end.row.verdict == .repair)
+        }
+    }
+
+    @Test("a mark doesn't restart the checksum chain, which would hide that the write before it is missing")
+    func missingWrite() throws {
+        let disk = try LogFixture.disk()
+        var log = try LogFixture.create(on: disk)
+        let start = log.position.offset
+        try log.append(LogFixture.batch(state: LogFixture.state(term: 1, vote: 9)))
+        let end = log.position.offset
+        try log.append(LogFixture.batch([LogFixture.entry(1)]))
+        var bytes = try LogFixture.bytes(of: name, on: disk)
+        bytes.removeSubrange(start..<end)
+        try LogFixture.replace(name, with: bytes, on: disk)
+        #expect(throws: LogError.self, "the member forgot its vote") {
+            try LogReader.read(LogFixture.directory, on: disk)
+        }
+    }
+
+    /// Missing a proof loses acknowledged entries. Imagining one keeps a member down after a mere power failure.
+    @Test("without marks, only an entry, a hard state and one more record prove an fsync")
+    func withoutMarks() {
+        let cases: [(afterHole: [RecordType], mayBeTorn: Bool)] = [
+            ([.entry, .state, .entry], false),
+            ([.entry, .state], true),
+            ([.entry, .entry, .entry], true),
+            // etcd doesn't fsync a hard state that only advances the commit index.
+            ([.state, .state, .entry], true),
+        ]
+        let data: ByteSlice = "data"
+        for (types, mayBeTorn) in cases {
+            var file = ByteBuffer()
+            var checksum: UInt32 = 0
+            file.append(zeros: 512)
+            for type in types { file.appendFrame(type, data.view, continuing: &checksum) }
+            let found = Frame.mayBeTorn(at: 0, in: file.view)
+            #expect(found == mayBeTorn, "\(types)")
+        }
+    }
+
+    @Test("salvaging only blames a power failure for a frame with a missing sector")
+    func looksTorn() {
+        let cases: [(name: String, length: UInt64, fileBytes: Int, mayBeTorn: Bool)] = [
+            ("the second sector is missing", 1000, 2048, true),
+            ("the whole record was written, so it may have been acknowledged", 400, 2048, false),
+            ("the file ends inside the record", 1000, 900, false),
+            ("the file ends inside the length word", 1000, 5, false),
+        ]
+        for (name, length, fileBytes, mayBeTorn) in cases {
+            var file = ByteBuffer()
+            file.append(littleEndian: length)
+            file.append([UInt8](repeating: 7, count: 504))
+            file.append(zeros: 1536)
+            let found = Frame.mayBeTorn(at: 0, in: file.view.prefix(fileBytes))
+            #expect(found == mayBeTorn, "\(name)")
         }
     }
 

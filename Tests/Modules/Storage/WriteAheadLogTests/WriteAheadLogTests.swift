@@ -36,6 +36,16 @@ struct WriteAheadLogTests {
         #expect(try disk.list("/member") == ["wal"])
     }
 
+    @Test("two processes can't create the same WAL, where they would overwrite each other's records")
+    func createdTwice() throws {
+        let disk = try LogFixture.disk()
+        try disk.createDirectory("/member/wal.tmp", permissions: .privateDirectory)
+        let rival = try disk.open("/member/wal.tmp/0000000000000000-0000000000000000.wal", .creatingNew)
+        _ = try rival.tryLock(.openFileDescription)
+        #expect(throws: LogError.self) { _ = try LogFixture.create(on: disk) }
+        try rival.unlock(.openFileDescription)
+    }
+
     @Test("entries, terms, votes and snapshots need a sync; a commit index does not")
     func needsSync() throws {
         let disk = try LogFixture.disk()
@@ -63,6 +73,31 @@ struct WriteAheadLogTests {
         try log.append(LogFixture.batch([LogFixture.entry(4, term: 2)]))
         #expect(log.durable == LogFixture.position(9, 1))
         #expect(try log.sync() == LogFixture.position(4, 2))
+        try log.append(LogFixture.batch(snapshot: LogFixture.snapshot(2, term: 1)))
+        #expect(try log.sync() == LogFixture.position(4, 2), "the member's own snapshot doesn't shorten its log")
+    }
+
+    @Test("the log continues from a leader's snapshot even if the member's own, older one follows in the same write")
+    func mergedSnapshots() throws {
+        var log = try LogFixture.create(on: LogFixture.disk())
+        var batch = LogFixture.batch([LogFixture.entry(1)], snapshot: LogFixture.snapshot(50, term: 2))
+        batch.add(LogFixture.batch(snapshot: LogFixture.snapshot(1, term: 1)))
+        try log.append(batch)
+        #expect(try log.sync() == LogFixture.position(50, 2))
+    }
+
+    @Test("a batch that has been emptied for reuse writes nothing")
+    func emptiedBatch() throws {
+        let disk = try LogFixture.disk()
+        var log = try LogFixture.create(on: disk)
+        var batch = LogBatch()
+        batch.add(Snapshot())
+        batch.removeAll()
+        let snapshots = batch.snapshots
+        #expect(snapshots.isEmpty, "every later write would save this snapshot's file again, even after a purge")
+        let actions = disk.journal.count
+        try log.append(batch)
+        #expect(disk.journal.count == actions)
     }
 
     @Test("a full file is truncated after its last record, and the next one starts with a complete head")
@@ -75,7 +110,8 @@ struct WriteAheadLogTests {
                 LogFixture.batch(
                     [LogFixture.entry(UInt64(index), data: data)],
                     state: LogFixture.state(term: 1, vote: 1, commit: UInt64(index - 1))))
-            if index == 2 { log.prepareNextSegment() }
+            // The writer does this whenever it's idle, so a second call must not destroy the prepared segment.
+            if index <= 2 { log.prepareNextSegment() }
             try log.sync()
         }
         let names = try SegmentName.list(in: LogFixture.directory, on: disk)
@@ -159,6 +195,20 @@ struct WriteAheadLogTests {
         #expect(bytes.count == 16 << 10 && bytes[end...].allSatisfy { $0 == 0 })
     }
 
+    @Test("a segment that's truncated during startup stops the WAL, instead of counting lost entries as durable")
+    func truncatedAfterReading() throws {
+        let disk = try LogFixture.disk()
+        do {
+            var log = try LogFixture.create(on: disk)
+            try log.append(LogFixture.batch([LogFixture.entry(1)]))
+            try log.sync()
+        }
+        var log = try WriteAheadLog.open(LogFixture.directory, on: disk, segmentBytes: 16 << 10).takeLog()
+        let end = log.position
+        try disk.open(joinPath(LogFixture.directory, end.segment.description), .writing).truncate(to: end.offset - 16)
+        #expect(throws: LogError.self) { try log.prepareForAppending() }
+    }
+
     @Test("after a disk error, nothing more is written")
     func failing() throws {
         for call in [FailingDisk.Call.write, .sync, .truncate, .rename, .syncDirectory] {
@@ -182,6 +232,9 @@ struct WriteAheadLogTests {
                 guard case .stopped? = error else { return #expect(Bool(false), "\(call): \(error!)") }
             }
             #expect(disk.plan.calls == writes, "\(call): the disk was touched again")
+            let actions = inner.journal.count
+            log.prepareNextSegment()
+            #expect(inner.journal.count == actions, "\(call): a segment was preallocated on the failed disk")
         }
     }
 
