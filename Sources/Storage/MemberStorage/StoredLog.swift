@@ -52,6 +52,18 @@ struct LogStart {
 
     var metadata: SnapshotMetadata { snapshot?.metadata ?? SnapshotMetadata() }
     var position: LogPosition { LogPosition(metadata) }
+
+    /// Whether replaying the WAL from here brought back entries that a later snapshot had discarded.
+    ///
+    /// Say a follower had uncommitted entries 150 to 200 from term 3 when it received the leader's snapshot 180@5. If
+    /// that snapshot's file is lost, the WAL still replays from an older one without a gap. But the old entries 150 to
+    /// 180 would then count as committed, and the member could apply them or send them to others.
+    fileprivate func revivesDiscardedEntries(in contents: LogContents) -> Bool {
+        recorded.filter { $0.index > position.index }.contains { later in
+            let offset = Int(clamping: later.index.rawValue - position.index.rawValue - 1)
+            return offset < contents.entries.count && contents.entries[offset].term != later.term
+        }
+    }
 }
 
 extension DataDirectory {
@@ -107,9 +119,9 @@ extension DataDirectory {
 
         // We're about to skip the entries up to the snapshot, so a database must already contain them.
         let hasDatabase = try onDisk(hasContent(receivedDatabase(newest.index))) || applied.index >= newest.index
-        guard hasDatabase, (try? LogReader.read(logDirectory, on: disk, from: start.position)) == nil else {
-            return nil
-        }
+        guard hasDatabase else { return nil }
+        let contents = try? LogReader.read(logDirectory, on: disk, from: start.position)
+        if let contents, !start.revivesDiscardedEntries(in: contents) { return nil }
         var snapshot = Snapshot()
         snapshot.metadata.index = newest.index
         snapshot.metadata.term = newest.term
@@ -126,6 +138,12 @@ extension DataDirectory {
         // checks on a first read.
         if start.snapshot == nil { try checkHasRestoredKeys(applied, contents, start.recorded) }
         try checkIsNotOldLog(applied, contents)
+        if start.revivesDiscardedEntries(in: contents) {
+            throw StorageError(
+                "\(snapshotDirectory): the file of a leader's snapshot is missing or corrupt, and without it the WAL "
+                    + "contains entries that were never committed.",
+                fault: .logMissing, advice: Recovery.rebuild)
+        }
         try checkHoleWasNotApplied(applied, contents)
         let isEmpty = start.snapshot == nil && contents.entries.isEmpty && contents.state == nil
         if isEmpty, !acceptsAnyDatabase { try checkIsEmpty(applied.index, because: "the WAL contains no entries") }

@@ -69,6 +69,17 @@ struct StoredLogTests {
         #expect(throws: StorageError.self) { _ = try directory.checkLog(against: applied) }
     }
 
+    @Test("entries that a leader's snapshot discarded don't come back as committed when its file is lost")
+    func discardedEntries() throws {
+        // Entries 3 to 9 from term 2 were never committed. The snapshot replaced them, but they're still in the WAL.
+        func deposed(_ file: FileState) -> [Stored] {
+            [.entries(1...9, term: 2), .snapshot(8, term: 3, file: file), .entries(9...9, term: 3), .commit(9)]
+        }
+        try expect(.refuses(.logMissing), from: deposed(.corrupt), applied: 9, term: 3)
+        try expect(.refuses(.logMissing), from: deposed(.missing), applied: 2)
+        try expect(.starts(afterSnapshot: 8), from: deposed(.missing), applied: 9, term: 3)
+    }
+
     @Test("a restored member doesn't start without its database, which has the only copy of the restored keys")
     func restoredKeys() throws {
         let restored: [Stored] = [
