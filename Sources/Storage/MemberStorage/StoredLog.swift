@@ -171,16 +171,21 @@ extension DataDirectory {
                 + "snapshot. To continue with this database in a new cluster, start once with --force-new-cluster.")
     }
 
-    /// Throws if the database proves that a hole in the WAL is corruption rather than a torn write. This covers a lost
-    /// entry that had overwritten an earlier one. If the WAL is simply too short, `Member.checkLogCoversDatabase`
-    /// notices.
+    /// Throws if the database proves that a hole in the WAL is corruption rather than a torn write or a clean end. This
+    /// covers a lost entry that had overwritten an earlier one. If the WAL is simply too short,
+    /// `Member.checkLogCoversDatabase` notices.
     private func checkHoleWasNotApplied(_ applied: AppliedState, _ contents: LogContents) throws(StorageError) {
         // Say the WAL has entry 7 from term 2, but the database applied entry 7 from term 3. The database on disk never
         // gets an entry before the WAL on disk does (Member-M6), so the newer entry was fsynced and then lost at or
         // after the hole. Truncating the WAL there would bring back an entry that was never committed.
-        guard contents.end.row.verdict == .repair,
-            let entry = contents.entries.first(where: { $0.index == applied.index }), entry.term < applied.term
+        guard let entry = contents.entries.first(where: { $0.index == applied.index }), entry.term < applied.term
         else { return }
+
+        // A hole that swallows the last writes completely looks like a clean end, so we only trust a clean end if the
+        // WAL also says that its entry is committed. Then it's the database's term that is wrong: etcd 3.4 never
+        // updates that field, even when it restores a newer version's backup.
+        let commit = contents.state?.commit ?? .zero
+        if contents.end.row.verdict == .end, entry.index <= commit { return }
         throw StorageError(
             "\(contents.end.segment), byte \(contents.end.offset): the WAL has a hole, and the database contains entry "
                 + "\(applied.index)@\(applied.term), which was written after it.",

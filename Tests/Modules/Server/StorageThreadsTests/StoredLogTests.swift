@@ -80,6 +80,20 @@ struct StoredLogTests {
         try expect(.starts(afterSnapshot: 8), from: deposed(.missing), applied: 9, term: 3)
     }
 
+    @Test("an overwritten entry doesn't come back as committed when the WAL loses the entry that replaced it")
+    func overwrittenEntry() throws {
+        let stale: [Stored] = [.entries(1...7, term: 2), .commit(6)]
+        try expect(.starts(afterSnapshot: 0), from: stale + [.hole], applied: 7, term: 2)
+        try expect(.refuses(.logCorrupt), from: stale + [.hole], applied: 7, term: 3)
+
+        // If the last write is lost completely, the WAL seems to end cleanly.
+        try expect(.refuses(.logCorrupt), from: stale, applied: 7, term: 3)
+
+        // Only an intact WAL that has committed the entry outweighs the database's term.
+        try expect(.starts(afterSnapshot: 0), from: stale + [.commit(7)], applied: 7, term: 3)
+        try expect(.refuses(.logCorrupt), from: stale + [.commit(7), .hole], applied: 7, term: 3)
+    }
+
     @Test("a restored member doesn't start without its database, which has the only copy of the restored keys")
     func restoredKeys() throws {
         let restored: [Stored] = [
