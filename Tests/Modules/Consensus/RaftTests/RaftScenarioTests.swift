@@ -34,7 +34,8 @@ struct RaftScenarioTests {
         for (_, _, step) in script.steps {
             let happened = try runner.run(step)
             transcripts.append(happened)
-            #expect(!happened.contains { $0.hasPrefix("BROKEN") }, "\(name), line \(step.line)")
+            let violation = happened.first { $0.hasPrefix("BROKEN") }
+            #expect(violation == nil, "\(name), line \(step.line)")
         }
         try expectGolden(script.text(with: transcripts), at: url)
         #expect(!script.steps.isEmpty)

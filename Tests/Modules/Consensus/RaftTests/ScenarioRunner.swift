@@ -7,12 +7,18 @@
 //     members n1 n2 n3 [learners=n4] [key=value ...]   creates the members
 //     tick n1 [times]        campaign n1               forget n1
 //     elect n1               like `campaign` and `run`, without the details; for scripts about something else
+//     quietly                runs the commands on the following lines, and prints only alarms and broken invariants
 //     propose n1 text ...    read n1 name              transfer n1 to=n2
+//     pipeline n1            starts a round for its waiting reads without finishing the earlier rounds
 //     change n1 add=n4 remove=n2 learner=n5 [how=simple|auto|implicit|explicit]       leave n1
 //     sync n1 [count]        all its writes become durable, or the first `count`; messages that waited for them leave
 //     slow n1                from now on `run` does not sync its disk
+//     stall n1               from now on its state machine only works on `apply n1`, one batch or snapshot at a time
 //     deliver [n1->n2] [kind]    messages in flight arrive; the replies are then in flight
 //     drop [n1->n2] [kind]       messages in flight are lost
+//     delay [n1->n2] [kind]      messages in flight get stuck in the network; with `duplicate`, copies of them do
+//     release [n1->n2] [kind]    stuck messages arrive
+//     forge n1 n2 kind [key=value ...]    n2 receives a message that n1 never sent (see `forge` for the keys)
 //     run                    sync and deliver until nothing happens; prints only the outcome
 //     cut n1 | n2 n3         messages between the groups are lost from now on       heal
 //     crash n1               everything that is not durable is lost              start n1
@@ -39,6 +45,9 @@ final class ScenarioRunner {
         var isAlive = true
         /// If true, `run` does not finish its writes.
         var isSlow = false
+        /// If true, the state machine's work piles up in `backlog`.
+        var isStalled = false
+        var backlog: [Raft.Effect] = []
         /// The durable data.
         var disk: Raft.PersistentState
         /// The writes that are not durable yet.
@@ -57,6 +66,7 @@ final class ScenarioRunner {
 
     private var nodes: [Node] = []
     private var inFlight: [Message] = []
+    private var delayed: [Message] = []
     private var groups: [Set<MemberID>] = []
     private var transcript: [String] = []
     /// Whether only the outcome is printed.
@@ -81,23 +91,31 @@ final class ScenarioRunner {
         case "members": try members(step)
         case "tick": for _ in 0..<(words.count > 1 ? Int(words[1]) ?? 1 : 1) { act(try node(words, 0), .tick) }
         case "elect":
-            act(try node(words, 0), .campaign)
-            runUntilIdle()
+            try quietly(["campaign n\(node(words, 0).id)", "run"], at: step.line)
             let raft = try node(words, 0).raft
-            transcript = ["n\(raft.id) is \(TranscriptText.leadership(raft.leadership))"]
+            report("n\(raft.id) is \(TranscriptText.leadership(raft.leadership))")
+        case "quietly": try quietly(step.input, at: step.line)
         case "campaign": act(try node(words, 0), .campaign)
         case "forget": act(try node(words, 0), .forgetLeader)
         case "propose":
-            let entries = words.dropFirst().map { Entry(data: ByteSlice(utf8: $0)) }
+            let padding = String(repeating: " ", count: step.value("padding").flatMap { Int($0) } ?? 0)
+            let entries = words.dropFirst().map { Entry(data: ByteSlice(utf8: $0 + padding)) }
             act(try node(words, 0), .propose(Array(entries)))
         case "read": act(try node(words, 0), .readIndex(context: ByteSlice(utf8: words[1])))
+        case "pipeline": act(try node(words, 0), .pipelineReads)
         case "transfer": act(try node(words, 0), .transferLeadership(to: try id(step.value("to") ?? "")))
         case "change": act(try node(words, 0), .proposeChange(try change(step)))
         case "leave": act(try node(words, 0), .proposeChange(.several(ConfChangeV2())))
         case "sync": sync(try node(words, 0), count: words.count > 1 ? Int(words[1]) ?? 0 : nil)
         case "slow": try node(words, 0).isSlow = true
-        case "deliver": try deliver(words, isLost: false)
-        case "drop": try deliver(words, isLost: true)
+        case "stall": try node(words, 0).isStalled = true
+        case "apply": workOffBacklog(try node(words, 0))
+        case "deliver": deliver(try take(words, from: &inFlight), isLost: false)
+        case "drop": deliver(try take(words, from: &inFlight), isLost: true)
+        case "delay": delay(try take(words, from: &inFlight))
+        case "duplicate": delay(inFlight.filter(try matcher(words)))
+        case "release": deliver(try take(words, from: &delayed), isLost: false)
+        case "forge": arrive(try forge(words, step))
         case "run": runUntilIdle()
         case "cut": groups = try step.arguments.split(separator: "|").map { try Set($0.map(id)) }
         case "heal": groups = []
@@ -113,6 +131,14 @@ final class ScenarioRunner {
         case "progress": showProgress(try node(words, 0))
         default: throw Difference(description: "line \(step.line): there is no command \(step.command)")
         }
+    }
+
+    private func quietly(_ commands: [String], at line: Int) throws {
+        for words in commands.map(ScriptFile.words) {
+            let arguments = Array(words.dropFirst())
+            try execute(ScriptStep(line: line, command: words[0], arguments: arguments, input: [], expected: []))
+        }
+        transcript = transcript.filter { $0.hasPrefix("BROKEN") || $0.contains("ALARM") }
     }
 
     private func id(_ word: String) throws -> MemberID {
@@ -139,6 +165,7 @@ final class ScenarioRunner {
         var options = Raft.Options()
         options.flaws = flaws
         options.electionTicks = step.value("election-ticks").flatMap { Int($0) } ?? 10
+        options.heartbeatTicks = step.value("heartbeat-ticks").flatMap { Int($0) } ?? 1
         options.preVote = step.value("pre-vote") == "on"
         options.checkQuorum = step.value("check-quorum") == "on"
         if step.value("reads") == "lease" { options.readMode = .leaseBased }
@@ -148,6 +175,8 @@ final class ScenarioRunner {
         if let text = step.value("uncommitted-bytes") { options.maxUncommittedBytes = Int(text) ?? 1 }
         if let text = step.value("applying-bytes") { options.maxApplyingBytes = Int(text) ?? 1 }
         if step.value("forwarding") == "off" { options.forwardsProposals = false }
+        if step.value("validation") == "off" { options.validatesChanges = false }
+        options.stepsDownOnRemoval = step.value("step-down") == "on"
         let isNew = step.value("new") == "yes"
         for member in ids {
             var stored = Raft.PersistentState()
@@ -209,11 +238,14 @@ final class ScenarioRunner {
         case .sendSnapshot(let message, _):
             report(TranscriptText.message(message))
             inFlight.append(message)
+        case .apply(let from, let through) where node.isStalled:
+            report("\(name) asks its state machine to apply \(from)...\(through)")
+            node.backlog.append(effect)
+        case .restore(let snapshot) where node.isStalled:
+            report("\(name) asks its state machine to restore the snapshot at \(snapshot.metadata.index)")
+            node.backlog.append(effect)
         case .apply(let from, let through): apply(node, from, through)
-        case .restore(let snapshot):
-            report("\(name) restores the snapshot at \(snapshot.metadata.index)")
-            node.disk.applied = snapshot.metadata.index
-            act(node, .applied(through: snapshot.metadata.index))
+        case .restore(let snapshot): restore(node, snapshot)
         case .readIndexReady(let index, let context):
             report("\(name) answers the read \(context.lossyText) as of \(index)")
         case .rejectRead(let context): report("\(name) cannot answer the read \(context.lossyText)")
@@ -234,6 +266,22 @@ final class ScenarioRunner {
             report("n\(node.id) has \(node.raft.configuration)")
         }
         act(node, .applied(through: through))
+    }
+
+    private func restore(_ node: Node, _ snapshot: Snapshot) {
+        report("n\(node.id) restores the snapshot at \(snapshot.metadata.index)")
+        node.disk.applied = snapshot.metadata.index
+        act(node, .applied(through: snapshot.metadata.index))
+    }
+
+    /// Lets a stalled state machine finish its oldest job.
+    private func workOffBacklog(_ node: Node) {
+        guard !node.backlog.isEmpty else { return }
+        switch node.backlog.removeFirst() {
+        case .apply(let from, let through): apply(node, from, through)
+        case .restore(let snapshot): restore(node, snapshot)
+        default: break
+        }
     }
 
     private func report(_ line: String) { transcript.append(line) }
@@ -270,6 +318,7 @@ final class ScenarioRunner {
         report("n\(node.id) is down" + (lost.isEmpty ? "" : "; lost with it: \(lost)"))
         node.isAlive = false
         node.writes = []
+        node.backlog = []
         node.messagesAfterAppend = []
         inFlight.removeAll { $0.to == node.id }
     }
@@ -292,7 +341,8 @@ final class ScenarioRunner {
         return !groups.contains { $0.contains(message.from) && $0.contains(message.to) }
     }
 
-    private func deliver(_ words: [String], isLost: Bool) throws {
+    /// Turns the arguments `[n1->n2] [kind]` into a filter for messages.
+    private func matcher(_ words: [String]) throws -> (Message) -> Bool {
         var pair: (MemberID, MemberID)?
         var kind: String?
         for word in words {
@@ -302,19 +352,61 @@ final class ScenarioRunner {
                 kind = word
             }
         }
-        func isMatch(_ message: Message) -> Bool {
+        return { message in
             if let pair, pair != (message.from, message.to) { return false }
             return kind == nil || TranscriptText.kind(message.type) == kind
         }
-        let now = inFlight.filter(isMatch)
-        inFlight.removeAll(where: isMatch)
-        for message in now {
+    }
+
+    private func take(_ words: [String], from messages: inout [Message]) throws -> [Message] {
+        let isMatch = try matcher(words)
+        defer { messages.removeAll(where: isMatch) }
+        return messages.filter(isMatch)
+    }
+
+    private func delay(_ messages: [Message]) {
+        for message in messages { report("stuck: \(TranscriptText.message(message))") }
+        delayed += messages
+    }
+
+    private func deliver(_ messages: [Message], isLost: Bool) {
+        for message in messages {
             if isLost || isCut(message) {
                 report("lost: \(TranscriptText.message(message))")
             } else {
                 arrive(message)
             }
         }
+    }
+
+    /// Builds a message from its fields. `entries=(3:2)` is an entry with index 3 and term 2.
+    private func forge(_ words: [String], _ step: ScriptStep) throws -> Message {
+        func number(_ key: String) -> UInt64 { step.value(key).flatMap { UInt64($0) } ?? 0 }
+        let types = (Int32(0)..<32).map { MessageType(rawValue: $0) }
+        guard words.count == 3, let type = types.first(where: { TranscriptText.kind($0) == words[2] }) else {
+            throw Difference(description: "line \(step.line): forge needs a sender, a receiver and a kind of message")
+        }
+        var message = try Message(type: type, to: id(words[1]), from: id(words[0]))
+        message.term = Term(rawValue: number("term"))
+        message.commit = LogIndex(rawValue: number("commit"))
+        message.reject = step.value("reject") == "yes"
+        for entry in step.list("entries") ?? [] {
+            let parts = entry.split(separator: ":").compactMap { UInt64($0) }
+            message.entries.append(Entry(term: Term(rawValue: parts[1]), index: LogIndex(rawValue: parts[0])))
+        }
+
+        let index = LogIndex(rawValue: number("index"))
+        let logTerm = Term(rawValue: number("log-term"))
+        if type == .snap {
+            var members = ConfState()
+            members.voters = try (step.list("voters") ?? []).map(id)
+            members.learners = try (step.list("learners") ?? []).map(id)
+            message.snapshot = Snapshot(metadata: SnapshotMetadata(confState: members, index: index, term: logTerm))
+        } else {
+            message.index = index
+            message.logTerm = logTerm
+        }
+        return message
     }
 
     private func arrive(_ message: Message) {
@@ -359,6 +451,7 @@ final class ScenarioRunner {
             var line = "n\(progress.member): \(progress.mode), match \(progress.match), next \(progress.next)"
             if progress.inflights.count > 0 { line += ", \(progress.inflights.count) in flight" }
             if progress.isPaused { line += ", paused" }
+            if let index = progress.catchUpIndex { line += ", catching up from \(index)" }
             if raft.configuration.learners.contains(progress.member) { line += ", learner" }
             report(line)
         }
@@ -409,7 +502,9 @@ enum TranscriptText {
         case .vote, .preVote:
             text += ", my log ends at \(message.index)(\(message.logTerm))"
             if message.context == Raft.campaignTransfer { text += ", started by the leader" }
-        case .voteResp, .preVoteResp: text += message.reject ? ": no" : ": yes"
+        case .voteResp, .preVoteResp:
+            text += message.reject ? ": no" : ": yes"
+            if message.commit > .zero { text += "; \(message.commit)(\(message.logTerm)) is committed" }
         case .heartbeat:
             text += ", commit \(message.commit)" + (message.context.isEmpty ? "" : ", do I still lead?")
         case .heartbeatResp: text += message.context.isEmpty ? "" : ", confirms the leader"
@@ -435,7 +530,7 @@ enum TranscriptText {
             let verbs: [ConfChangeType: String] = [.addNode: "add", .addLearnerNode: "learner", .removeNode: "remove"]
             return change.asV2.changes.map { "\(verbs[$0.type] ?? "update")-n\($0.nodeID)" }.joined(separator: "+")
         }
-        return entry.data.isEmpty ? "nothing" : entry.data.lossyText
+        return entry.data.isEmpty ? "nothing" : entry.data.lossyText.trimmingCharacters(in: .whitespaces)
     }
 
     /// For example, `5(2) x=1` is the entry with index 5, term 2 and the data `x=1`.
