@@ -288,6 +288,12 @@ struct InvariantTests {
         options = Raft.Options()
         options.maxInflightBytes = 10
         #expect(options.problem?.contains("maxInflightBytes") == true)
+        options = Raft.Options()
+        options.heartbeatTicks = 0
+        #expect(options.problem?.contains("heartbeatTicks") == true)
+        options = Raft.Options()
+        options.maxInflightMessages = 0
+        #expect(options.problem?.contains("maxInflightMessages") == true, "the leader could never send an entry")
     }
 
     // MARK: - Errors of other members do not

@@ -71,7 +71,26 @@ struct PartsTests {
         }
     }
 
+    @Test("an empty set of voters holds back no commit")
+    func noVoters() {
+        #expect(Raft.Majority().committed { _ in .zero } == LogIndex(rawValue: .max))
+    }
+
     // MARK: Changes
+
+    @Test("a configuration without voters, which would win every vote, is neither valid nor half of a joint one")
+    func needsVoters() throws {
+        let window = Raft.Inflights(maxMessages: 4)
+        var empty = try Raft.ProgressTracker(ConfState(), next: 1, emptyInflights: window)
+        let additions = [ConfChangeSingle(type: .addNode, nodeID: 1), ConfChangeSingle(type: .addNode, nodeID: 2)]
+        #expect(throws: Raft.ChangeError.removesAllVoters) { try empty.validate() }
+        #expect(throws: Raft.ChangeError.noVoters) { try empty.enterJoint(additions, autoLeave: false, last: 1) }
+
+        // The error mustn't suggest that a joint change would be allowed to do this.
+        var pair = try Raft.ProgressTracker(ConfState(voters: [1, 2]), next: 1, emptyInflights: window)
+        let removals = additions.map { ConfChangeSingle(type: .removeNode, nodeID: $0.nodeID) }
+        #expect(throws: Raft.ChangeError.removesAllVoters) { try pair.applySimple(removals, last: 1) }
+    }
 
     @Test(
         "after each change the configuration is valid, and its quorums share a member with the earlier ones",
