@@ -21,7 +21,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from mutation import exemptions, scratch, trials
-from mutation.mutants import KINDS, core_mutants
+from mutation.mutants import clauses, core_mutants, statements
 
 #: Where data or access is at stake, every clause must be caught or exempt.
 SAFETY_CRITICAL = ["Raft", "WriteAheadLog", "MemberStorage", "Auth", "Leases"]
@@ -33,7 +33,7 @@ PROCESS_BINARIES = ["etcd", "etcdctl", "etcdutl", "whole-server"]
 def parse_options():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("targets", nargs="*", default=SAFETY_CRITICAL, metavar="TARGET", help="a module, FILE, FILE:LINE or `rest`")
-    parser.add_argument("--kind", choices=KINDS, default="drop", help="drop a clause (the default), negate one, or delete a statement")
+    parser.add_argument("--kind", choices=["drop", "force", "delete"], help="only drop clauses, only force branches, or delete statements")
     parser.add_argument("--count", type=int, help="try only this many mutants, chosen at random")
     parser.add_argument("--sample", type=int, default=1, help="the seed for --count")
     parser.add_argument("--tests", default="", metavar="REGEX", help="run only the Swift tests whose ID matches")
@@ -96,13 +96,13 @@ def print_table(counts):
 
 def main():
     options = parse_options()
-    mutants = core_mutants(options.kind)
-    selected = select(mutants, options)
+    mutants = core_mutants(statements if options.kind == "delete" else clauses)
+    selected = select([mutant for mutant in mutants if options.kind in (None, mutant.kind)], options)
     if options.list:
         print(*selected, sep="\n")
         return 0
 
-    reasons = exemptions.read() if options.kind == "drop" else {}
+    reasons = {} if options.kind == "delete" else exemptions.read()
     stale = exemptions.stale(reasons, mutants)
     for module, file, name in stale:
         print(f"exemptions/{module}.txt: {file} no longer has the clause `{name}`")

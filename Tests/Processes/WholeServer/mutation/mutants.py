@@ -3,11 +3,13 @@
 A mutant is the code with one deliberate mistake. Compiling each one separately would take days, so we wrap every candidate in a call to a
 probe (scratch.py), and an environment variable picks the active mutant when the tests start:
 
-    drop      guard isLeader, term == sent else {     guard mutantDrop(7, true, isLeader), mutantDrop(8, true, term == sent) else {
-    negate    if isLeader {                           if mutantNegate(7, isLeader) {
-    delete    waiting.take(id)                        if mutantKeep(7) { waiting.take(id) }
+    drop      guard isLeader, term == sent else {     guard mutantProbe(7, true, isLeader), mutantProbe(8, true, term == sent) else {
+    drop      if termMatches {                        if mutantProbe(7, false, termMatches) {
+    force     if termMatches {                        if mutantProbe(8, true, termMatches) {
+    delete    waiting.take(id)                        if mutantProbe(7, false, true) { waiting.take(id) }
 
-Dropping a clause makes it true, like deleting it from the list. If it's the only clause of an `if`, it becomes false, like deleting the branch.
+Dropping a clause makes it true, like deleting it from the list. There are two ways to get rid of an `if` with only one clause, so it has two
+mutants: `drop` removes the whole branch, and `force` keeps the body and always runs it.
 Clauses that bind a variable can't be dropped, since the code that follows needs the variable.
 
 This isn't a Swift parser. It relies on the layout that `swift format` enforces.
@@ -19,7 +21,6 @@ from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[4]
 CORE_LAYERS = ["Consensus", "Storage", "StateMachine", "Member"]
-KINDS = ["drop", "negate", "delete"]
 
 #: Invariants and assertions are tests themselves, flaws are deliberate bugs, and tracing only observes.
 IGNORED_FILES = re.compile(r"Invariants|Trac|Flaws|Generated")
@@ -32,15 +33,18 @@ STATEMENT = re.compile(r"(?m)^ {8,}((?:try )?[a-z][\w.?\[\]]*(?:\(.*\)| [-+]?= .
 
 @dataclass(frozen=True)
 class Mutant:
+    kind: str
     path: str
     line: int
     #: Identifies the mutant within its file, even if lines move: `function: code`, followed by ` #2` if that occurs again.
+    #: A forced branch is `function: always code`.
     name: str
     #: What the probe calls it. Each module counts from 0.
     number: int
     #: The offsets of the original code in the file.
     span: tuple[int, int]
-    replacement: str
+    #: The code that replaces it, where CODE stands for the original.
+    template: str
 
     @property
     def module(self):
@@ -54,7 +58,8 @@ class Mutant:
         return f"{self.path}:{self.line}: {self.name}"
 
 
-def core_mutants(kind):
+def core_mutants(find):
+    """Lists the mutants of the whole core. `find` is `clauses` or `statements`."""
     mutants = []
     for layer in CORE_LAYERS:
         for module in sorted((CHECKOUT / "Sources" / layer).glob("*/")):
@@ -62,36 +67,35 @@ def core_mutants(kind):
             for file in sorted(module.rglob("*.swift")):
                 path = str(file.relative_to(CHECKOUT))
                 if not IGNORED_FILES.search(path):
-                    found += mutants_in(path, file.read_text(encoding="utf-8"), kind, first_number=len(found))
+                    found += mutants_in(path, file.read_text(encoding="utf-8"), find, first_number=len(found))
             mutants += found
     return mutants
 
 
-def mutants_in(path, source, kind, first_number=0):
+def mutants_in(path, source, find, first_number=0):
     code = COMMENT_OR_STRING.sub(blank, source)
-    candidates = statements(code) if kind == "delete" else clauses(code)
     occurrences = Counter()
     mutants = []
-    for number, (start, end, dropped_value) in enumerate(candidates, first_number):
-        original = source[start:end]
-        name = f"{enclosing_function(code, start)}: {' '.join(original.split())}"
+    for number, (kind, span, template) in enumerate(find(code), first_number):
+        start, end = span
+        original = " ".join(source[start:end].split())
+        name = f"{enclosing_function(code, start)}: {'always ' if kind == 'force' else ''}{original}"
         occurrences[name] += 1
         if occurrences[name] > 1:
             name += f" #{occurrences[name]}"
-        replacements = {
-            "drop": f"mutantDrop({number}, {dropped_value}, {original})",
-            "negate": f"mutantNegate({number}, {original})",
-            "delete": f"if mutantKeep({number}) {{ {original} }}",
-        }
-        mutants.append(Mutant(path, source.count("\n", 0, start) + 1, name, number, (start, end), replacements[kind]))
+        line = source.count("\n", 0, start) + 1
+        mutants.append(Mutant(kind, path, line, name, number, span, template.replace("NUMBER", str(number))))
     return mutants
 
 
 def with_switches(source, mutants):
-    # Going backward keeps the offsets of the remaining mutants valid.
-    for mutant in sorted(mutants, key=lambda mutant: mutant.span, reverse=True):
-        start, end = mutant.span
-        source = source[:start] + mutant.replacement + source[end:]
+    # Going backward keeps the remaining offsets valid. If a clause has two mutants, one probe wraps the other.
+    for start, end in sorted({mutant.span for mutant in mutants}, reverse=True):
+        code = source[start:end]
+        for mutant in mutants:
+            if mutant.span == (start, end):
+                code = mutant.template.replace("CODE", code)
+        source = source[:start] + code + source[end:]
     return source
 
 
@@ -101,7 +105,7 @@ def blank(match):
 
 
 def clauses(code):
-    """Yields the start and end of each Boolean clause of an `if` or `guard`, and the value that it has when it's dropped."""
+    """Yields the kind, span and template of the mutants for each Boolean clause of an `if` or `guard`."""
     end_of_previous = 0
     for keyword in re.finditer(r"(?<![#.\w])(if|guard)\s(?!\w+:)", code):
         # Skip an `if` in a closure inside another condition, because replacements can't overlap.
@@ -112,10 +116,14 @@ def clauses(code):
         if IGNORED_CODE.search(code[keyword.end():code.index("\n", end_of_previous)]):
             continue
 
-        dropped_value = "false" if keyword[1] == "if" and len(spans) == 1 else "true"
         for start, end in spans:
-            if not re.match(r"(let|var|case)\b|#", code[start:end]):
-                yield start, end, dropped_value
+            if re.match(r"(let|var|case)\b|#", code[start:end]):
+                continue
+            if keyword[1] == "if" and len(spans) == 1:
+                yield "drop", (start, end), "mutantProbe(NUMBER, false, CODE)"
+                yield "force", (start, end), "mutantProbe(NUMBER, true, CODE)"
+            else:
+                yield "drop", (start, end), "mutantProbe(NUMBER, true, CODE)"
 
 
 def split_condition(code, start):
@@ -135,14 +143,14 @@ def split_condition(code, start):
 
 
 def statements(code):
-    """Yields the start and end of each one-line call or assignment. The compiler will reject a few of these mutants."""
+    """Like `clauses`, for each one-line call or assignment. The compiler will reject a few of these mutants."""
     for match in STATEMENT.finditer(code):
         before = code[:match.start()].rstrip()
         after = code[match.end():].lstrip()
         may_be_result = before.endswith("{") and after.startswith("}")
         is_fragment = before.endswith(("(", ",", "=")) or match[1].count("(") != match[1].count(")")
         if not (may_be_result or is_fragment or IGNORED_CODE.search(match[1]) or enclosing_function(code, match.start(1)) == "init"):
-            yield *match.span(1), None
+            yield "delete", match.span(1), "if mutantProbe(NUMBER, false, true) { CODE }"
 
 
 def enclosing_function(code, offset):

@@ -39,15 +39,11 @@ private let recordAddress: UInt = {
     return unsafe UInt(bitPattern: mmap(nil, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0))
 }()
 
-@usableFromInline func mutantDrop(_ number: Int, _ mutated: Bool, _ original: Bool) -> Bool {
+@usableFromInline func mutantProbe(_ number: Int, _ mutated: Bool, _ original: Bool) -> Bool {
     if mutated == original { return original }
     if recordAddress != 0 { unsafe UnsafeMutablePointer<UInt8>(bitPattern: recordAddress)![number] = 1 }
     return number == activeMutant ? mutated : original
 }
-
-@usableFromInline func mutantNegate(_ number: Int, _ original: Bool) -> Bool { mutantDrop(number, !original, original) }
-
-@usableFromInline func mutantKeep(_ number: Int) -> Bool { mutantDrop(number, false, true) }
 """
 
 #: Appended to Package.swift, so that we only compile what the tests need.
