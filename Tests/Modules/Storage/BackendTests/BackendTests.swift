@@ -235,6 +235,44 @@ struct BatchTests {
         withExtendedLifetime(file) {}
     }
 
+    @Test("deleting a missing key reports that, and doesn't start a batch")
+    func missingKey() throws {
+        var backend = try MemoryFile().open()
+        let before = backend.changes
+        #expect(try backend.delete(key.view, in: .key) == false)
+        #expect(backend.changes == before)
+    }
+
+    @Test("the server's hash skips the key `term` only in the `meta` bucket, so it notices other differences")
+    func skippedKeys() throws {
+        func hash(_ value: ByteSlice, in bucket: BackendBucket) throws -> UInt32 {
+            let file = MemoryFile()
+            defer { withExtendedLifetime(file) {} }
+            var backend = try file.open()
+            let key: ByteSlice = "term"
+            try backend.put(key.view, value.view, in: bucket)
+            try backend.commit(to: file)
+            var hash = try DatabaseHash(of: try file.version(), .server)
+            try hash.finish()
+            return hash.hash
+        }
+        for bucket in [BackendBucket.meta, .authUsers, .key] {
+            let isSkipped = try hash("1", in: bucket) == hash("2", in: bucket)
+            #expect(isSkipped == (bucket == .meta), "\(bucket)")
+        }
+    }
+
+    @Test("the stored configuration may have null for an empty list")
+    func nullList() throws {
+        let file = MemoryFile()
+        var backend = try file.open()
+        let key: ByteSlice = "confState"
+        let json: ByteSlice = #"{"voters":[1],"learners":null}"#
+        try backend.put(key.view, json.view, in: .meta)
+        try backend.commit(to: file)
+        #expect(try file.open().applied.confState == ConfState(voters: [1]))
+    }
+
     @Test("the applied index cannot decrease")
     func backwards() async {
         await #expect(processExitsWith: .failure) {

@@ -71,6 +71,32 @@ struct CorruptionTests {
         both.image.write(UInt8(7), at: 72)
         both.image.write(UInt8(7), at: 4096 + 72)
         #expect(error(both)?.kind == .noValidMeta)
+        both.length = both.mapping.count + 1
+        #expect(error(both)?.kind == .mappingTooSmall)
+    }
+
+    @Test("a meta page with a valid checksum is still refused if its fields are impossible")
+    func impossibleMeta() throws {
+        let rows: [(field: String, offset: Int, value: UInt32, error: BoltError.Kind)] = [
+            ("magic number", 16, 7, .notABoltFile), ("format version", 20, 3, .noValidMeta),
+            ("page size", 24, 512, .unsupportedPageSize), ("page size", 24, 3000, .unsupportedPageSize),
+            ("high-water mark", 56, 1, .fileTooShort),
+        ]
+        for row in rows {
+            let disk = MemoryFile(reserve: 1 << 16)
+            disk.image.zero(4096..<8192)
+            disk.image.write(littleEndian: row.value, at: row.offset)
+            disk.image.write(littleEndian: FNV1a.checksum64(disk.mapping[16..<72]), at: 72)
+            #expect(try errorKind { _ = try disk.version() } == row.error, "\(row.field) \(row.value)")
+        }
+    }
+
+    @Test("the search for the second meta page skips a stale one at the wrong offset")
+    func misplacedMeta() throws {
+        let disk = try numbered(pageSize: 4096, commits: 2)
+        disk.write(try #require(try disk.version().metas.first), at: 1024)
+        disk.image.zero(0..<1024)
+        #expect(try number(in: disk) == "3", "the last commit is lost")
     }
 
     @Test("a stored freelist is not read, and no page of it is reused before a newer meta page is durable")
@@ -127,6 +153,11 @@ struct CorruptionTests {
         #expect(throws: BoltError(.elementIsNotBucket)) { _ = try file.createBucket(key.view) }
         let large = ByteSlice([UInt8](repeating: 2, count: 300 << 10))
         #expect(throws: BoltError(.fileFull)) { try file.put(key.view, large.view, in: bucket) }
+        #expect(throws: BoltError(.keySize)) { _ = try file.createBucket(none.view) }
+        #expect(!BoltError(.keySize).description.contains("corrupt"))
+        try file.commit(to: disk)
+        #expect(try file.get(name.view, in: .root) == nil, "a bucket isn't a value")
+        #expect(try file.tree(of: .root).bucket(key.view) == nil, "a value isn't a bucket")
         withExtendedLifetime(disk) {}
     }
 

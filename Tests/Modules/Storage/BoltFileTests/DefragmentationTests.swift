@@ -128,6 +128,36 @@ struct DefragmentationTests {
         #expect(file.transaction - written < 6)
     }
 
+    @Test("a bucket whose only leaf was moved still has its keys after a restart")
+    func singleLeaf() throws {
+        let disk = MemoryFile()
+        var file = try disk.open()
+        let filler: ByteSlice = "filler"
+        try file.put(filler, bytes: 100_000)
+        var bucket = try file.createBucket(name.view)
+        try file.put(key(1), bytes: 2000, in: bucket)
+        try file.commit(to: disk)
+        try file.delete(filler.view, in: .root)
+        try file.commit(to: disk)
+        try defragment(&file, on: disk)
+
+        file = try disk.open()
+        bucket = try file.createBucket(name.view)
+        #expect(try file.tree(of: bucket).count() == 1)
+    }
+
+    @Test("a deleted value isn't written to disk with the rest of its leaf")
+    func holes() throws {
+        let disk = MemoryFile()
+        var file = try disk.open()
+        try file.put(name, bytes: 100, of: 0xEE)
+        try file.put(key(1), bytes: 100)
+        try file.delete(name.view, in: .root)
+        try file.commit(to: disk)
+        let hasSecret = (2 * 4096..<disk.length).contains { disk.mapping[$0] == 0xEE }
+        #expect(!hasSecret)
+    }
+
     @Test("values of many pages are moved, too")
     func largeValues() throws {
         let disk = MemoryFile()
@@ -208,6 +238,8 @@ struct DefragmentationTests {
         let version = file.pin()
         let before = version.byteCount
         var work = Defragmentation()
+        _ = try slice(of: &work, &file, on: disk)
+        #expect(work.pause != .forReaders, "a reader blocks the work before it holds back any pages")
         while work.pause != .forReaders { _ = try slice(of: &work, &file, on: disk) }
         #expect(disk.length >= before && version.check() == [])
         #expect(try version.root.bucket(name.view)?.count() == 2000)

@@ -97,5 +97,10 @@ struct GoldenTests {
             if cursor.isValid { #expect(cursor.key.array == keys[index + 1]) }
             #expect(try tree.get(after.view) == nil)
         }
+
+        // A cursor that has run off the end stays there, even if it last stood on the first of several keys.
+        let pastEnd: ByteSlice = [0xFF]
+        cursor = try file.version().root.cursor()
+        #expect(try [cursor.first(), cursor.seek(pastEnd.view), cursor.next()] == [true, false, false])
     }
 }

@@ -31,9 +31,18 @@ final class MemoryFile {
     func open() throws -> BoltFile { try BoltFile(simulated: image, fileLength: length) }
     func version() throws -> FrozenVersion { try FrozenVersion(mapping: mapping, fileLength: length) }
 
+    /// Overwrites a meta page, with a valid checksum.
+    func write(_ meta: Meta, at offset: Int? = nil) {
+        let bytes = meta.encoded(asPage: meta.page)
+        image.write(bytes.view.prefix(80), at: offset ?? Int(meta.page) * meta.pageSize)
+    }
+
     /// Executes steps 1 to 5 of a batch (PageBatch.swift).
     func execute(_ batch: PageBatch) {
-        if let fileLength = batch.fileLength { length = fileLength }
+        if let fileLength = batch.fileLength {
+            if fileLength < length { image.zero(fileLength..<length) }
+            length = fileLength
+        }
         var end = 0
         for write in batch.pages {
             precondition(write.offset >= end && write.offset + write.bytes.count <= length, "a page outside the file")
@@ -72,6 +81,12 @@ extension MemoryFile {
 }
 
 extension BoltFile {
+    /// Puts a value of this many bytes.
+    mutating func put(_ key: ByteSlice, bytes: Int, of byte: UInt8 = 7, in bucket: BucketHandle = .root) throws {
+        let value = ByteSlice([UInt8](repeating: byte, count: bytes))
+        try put(key.view, value.view, in: bucket)
+    }
+
     /// Commits and writes the batch.
     mutating func commit(to file: MemoryFile) throws {
         if let batch = try freeze() {
@@ -144,6 +159,12 @@ struct Finding: Error, CustomStringConvertible {
 /// Like `#expect`, but throws, so that the first failure ends a random test.
 func must(_ holds: Bool, _ what: @autoclosure () -> String) throws {
     if !holds { throw Finding(description: what()) }
+}
+
+/// The kind of error that `body` throws, or nil if it succeeds.
+func errorKind(of body: () throws -> Void) throws -> BoltError.Kind? {
+    do { try body() } catch let error as BoltError { return error.kind }
+    return nil
 }
 
 /// Throws if a check of the file's structure has found any problem. Reports the first one and the total number.
