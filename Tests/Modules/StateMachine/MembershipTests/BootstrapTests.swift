@@ -57,6 +57,31 @@ struct BootstrapTests {
         #expect(Bootstrap(own: "gp4", cluster: initialMembers, token: "tok-gp", sha1: sha1) == nil)
     }
 
+    @Test("a mistake in --initial-cluster is rejected, and the error says how to correct it")
+    func initialCluster() {
+        let rows: [(flag: String, outcome: String)] = [
+            ("m1=http://a:1,m2=http://[::1]:1,m1=unix://a", "2 members"),
+            ("m1", "write m1=http://ADDRESS:2380"), ("http://a:1", "write NAME=http://a:1,"),
+            ("m1=http:/host:1", "URL scheme must be"), ("m1=http://a:x", "invalid port"),
+            ("m1=http://a", "host:port"), ("m1=http://a:1/b", "must not contain a path"),
+            ("m1=http://a:1,m2=http://a:1", "duplicate url"),
+        ]
+        for row in rows {
+            var outcome: String
+            do {
+                let members = try Bootstrap.InitialMember.list(row.flag)
+                try Bootstrap.InitialMember.checkDistinct(members)
+                outcome = "\(members.count) members"
+            } catch { outcome = "\(error)" }
+            #expect(outcome.contains(row.outcome), "\(row.flag)")
+        }
+    }
+
+    @Test("a socket has no port, so a colon is part of its name")
+    func socketName() throws {
+        #expect(try MemberURL("unix://a:1").host == "a:1")
+    }
+
     @Test("the order of a member's URLs does not change its ID")
     func sorted() {
         let one = Bootstrap.memberID(peerURLs: ["http://b:1", "http://a:1"], token: "t", sha1: sha1)
@@ -102,6 +127,19 @@ struct AnnouncementTests {
         #expect(
             membership.attributesCommand(name: "m1", clientURLs: ["http://127.0.0.1:27179"], requestID: 1, as: .v2)
                 == nil)
+        for (name, url) in [("renamed", "http://127.0.0.1:27179"), ("m1", "http://moved:1")] {
+            let command = membership.attributesCommand(name: name, clientURLs: [url], requestID: 1, as: .v2)
+            #expect(command != nil, "the cluster never learns of \(name) at \(url)")
+        }
+    }
+
+    @Test("only a normal entry with data can be an announcement")
+    func otherEntries() throws {
+        var membership = try founded()
+        let data = Membership.versionCommand(.v3_6, requestID: 1, as: .v3)
+        let entries = [Entry(), Entry(type: .confChange, data: data), Entry(data: data)]
+        let forms = entries.map { membership.readAnnouncement($0) }
+        #expect(forms == [nil, nil, .v3])
     }
 
     @Test("each version reads what it and its neighbours write")

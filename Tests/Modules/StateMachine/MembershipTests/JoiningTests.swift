@@ -213,5 +213,9 @@ struct ReconfigurationTests {
         _ = local.apply(.init(type: .updateNode, nodeID: 1, context: moved.json))
         let advice = try #require(local.quorumWarning)
         #expect(advice.contains("run `etcdctl member update 1 --peer-urls=") && !advice.contains("Start it now"))
+        // It works if both members are on the same machine.
+        let neighbor = ClusterPeer(id: 2, peerURLs: ["http://localhost:2381"])
+        _ = local.apply(.init(type: .updateNode, nodeID: 2, context: neighbor.json))
+        #expect(local.quorumWarning?.contains("Start it now") == true)
     }
 }

@@ -164,7 +164,8 @@ struct ChangeTests {
         "requests to unsupported paths fail with an error that names the path",
         arguments: [
             "/1/foo", "/0/members/zz/attributes", "/0/members/a/attributes/x", "/0/members/a",
-            "/2/members/a/attributes",
+            "/2/members/a/attributes", "x/0/members/a/attributes", "/3/members/a/attributes", "/0/others/a/attributes",
+            "/0/members/a/raftAttributes",
         ])
     func foreignPaths(path: String) {
         var membership = family()
@@ -173,6 +174,23 @@ struct ChangeTests {
             Issue.record("\(path) was passed over")
         } catch {
             #expect(error.description.contains(path))
+        }
+    }
+
+    @Test("only a v2 PUT changes the membership, and a v2 read is skipped")
+    func v2Methods() {
+        let rows: [(method: String, path: String, value: String, outcome: String)] = [
+            ("QGET", "/1/foo", "", "skipped"), ("PUT", "/1/foo", "", "--enable-v2"),
+            ("DELETE", "/0/version", "3.5.0", "not a request"),
+            ("DELETE", "/0/members/a/attributes", "{}", "not a request"),
+        ]
+        for row in rows {
+            var membership = family()
+            var request = put(row.path, row.value)
+            request.method = row.method
+            var outcome = "skipped"
+            do { try membership.apply(request) } catch { outcome = error.description }
+            #expect(outcome.contains(row.outcome), "\(row)")
         }
     }
 
@@ -198,6 +216,7 @@ struct ChangeTests {
         let json = peer.json
         #expect(json.lossyText == text)
         #expect(try ClusterPeer(json: json.view) == peer)
+        #expect(ClusterPeer(id: 1).json == #"{"id":1,"peerURLs":null}"#)
     }
 
     @Test("versions can have two or three parts and are compared by number")
@@ -205,7 +224,7 @@ struct ChangeTests {
         #expect(ClusterVersion("3.5.1-rc.0") == .v3_5)
         #expect(ClusterVersion("3.5") == .v3_5)
         #expect(ClusterVersion("3.10.0")! > ClusterVersion("3.9.0")!)
-        for text in ["", "3", "3.x.0", "-3.5.0", "not_decided"] { #expect(ClusterVersion(text) == nil) }
+        for text in ["", "3", "3.x.0", "-3.5.0", "3.-5.0", "not_decided"] { #expect(ClusterVersion(text) == nil) }
     }
 }
 
@@ -280,5 +299,85 @@ struct SavingTests {
         let changes = backend.changes
         try membership.repair(&backend)
         #expect(backend.changes == changes)
+    }
+
+    /// A database with the members of `family` and this cluster version.
+    private func saved(version: String) throws -> Backend {
+        var backend = try emptyBackend()
+        var membership = family()
+        try membership.apply(put("/0/version", version))
+        try membership.save(to: &backend)
+        return backend
+    }
+
+    @Test("with an empty snapshot, the members come from the database, unless its list could give a wrong quorum")
+    func storedMembers() throws {
+        let rows: [(version: String, own: MemberID, removed: [ByteSlice], lost: [ByteSlice], outcome: String)] = [
+            ("3.6.0", 10, [], [], "2 voters"),
+            ("3.5.0", 10, [], [], "only reliable from storage version 3.6"),
+            ("3.99.0", 10, [], [], "does not support"),
+            ("3.6.0", 99, [], [], "does not include member 63"),
+            ("3.6.0", 10, ["14"], [], "is corrupt"),
+            ("3.6.0", 30, [], ["a", "14"], "is corrupt"),
+        ]
+        for row in rows {
+            var backend = try saved(version: row.version)
+            for id in row.removed { try backend.put(id.view, ByteView(), in: .membersRemoved) }
+            for id in row.lost { try backend.delete(id.view, in: .members) }
+            var outcome: String
+            do {
+                let membership = try Membership(of: Metadata(nodeID: row.own), Snapshot(), orStoredIn: backend)
+                outcome = "\(membership.voters.count) voters"
+            } catch { outcome = error.description }
+            #expect(outcome.contains(row.outcome))
+        }
+    }
+
+    @Test("a member inherits the database's version only if it knows none and its own setting allows it")
+    func inheritedVersion() throws {
+        let backend = try saved(version: "3.6.0")
+        let rows: [(known: String?, setting: ClusterVersion?, result: ClusterVersion?)] = [
+            (nil, nil, .v3_6), ("3.5.0", nil, .v3_5), (nil, .v3_5, nil),
+        ]
+        for row in rows {
+            var membership = family()
+            if let known = row.known { try membership.apply(put("/0/version", known)) }
+            try membership.inheritVersion(from: backend, upTo: row.setting)
+            #expect(membership.version == row.result)
+        }
+    }
+
+    @Test("`repair` corrects the cluster version, but the placeholder 3.0 leaves the storage version alone")
+    func repairedVersion() throws {
+        var backend = try saved(version: "3.6.0")
+        var membership = family()
+        try membership.apply(put("/0/version", "3.0.0"))
+        membership.forgetUnsaved()
+        try membership.repair(&backend)
+        #expect(try Membership.storedVersion(in: backend) == .oldest)
+        #expect(try Membership.storageVersion(in: backend) == .v3_6)
+    }
+
+    @Test("a downgrade ends when it's canceled, or when the database is restored as a new cluster")
+    func downgrade() throws {
+        var backend = try emptyBackend()
+        var membership = family()
+        for isEnabled in [false, true] {
+            membership.apply(DowngradeInfoSetRequest(enabled: isEnabled, ver: "3.5.0"))
+            try membership.save(to: &backend)
+            #expect(try Membership.storedDowngrade(in: backend) == (isEnabled ? .v3_5 : nil))
+        }
+        try Membership.setVersionOfNewCluster(.v3_6, in: &backend)
+        #expect(try Membership.storedDowngrade(in: backend) == nil)
+    }
+
+    @Test("a raised learner limit applies to new entries, while a replayed one is rejected as it was before")
+    func learnerLimit() throws {
+        var backend = try saved(version: "3.6.0")
+        backend.setApplied(5, term: 1)
+        var membership = family()
+        try membership.limitLearners(to: 2, after: backend)
+        #expect(!membership.admitsLearner(40, at: 5))
+        #expect(membership.admitsLearner(40, at: 6))
     }
 }

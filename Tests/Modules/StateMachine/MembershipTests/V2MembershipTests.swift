@@ -89,7 +89,7 @@ struct V2MembershipTests {
     @Test(
         "invalid snapshots are errors",
         arguments: [
-            "", "{}", "[]", #"{"Root":{"Children":{}}}"#,
+            "", "{}", "[]", #"{"Root":{"Children":{}}}"#, #"{"Root":{"Children":{"0":{},"2":{}}}}"#,
             #"{"Root":{"Children":{"0":{"Children":{"members":{"Children":{"xyz":{}}}}}}}}"#,
             #"{"Root":{"Children":{"0":{"Children":{"version":{"Value":"?"}}}}}}"#,
             #"{"Root":{"Children":{"0":{"Children":{"members":{"Children":{"a":{"Children":{"attributes":{"Value":"{"}}}}}}}}}}"#,

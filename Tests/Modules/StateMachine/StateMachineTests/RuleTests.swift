@@ -8,6 +8,7 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import MVCC
+import Protobuf
 import RaftMessages
 import StateMachine
 import Testing
@@ -110,6 +111,43 @@ struct RuleTests {
             let isUnchanged = rig.state.store.revision == revision && rig.state.auth.revision == now
             #expect(isUnchanged == (row.error != nil), "since \(row.since)")
         }
+    }
+
+    @Test("a transaction without a user is told so, since retrying with a new token wouldn't help")
+    func anonymousTransaction() throws {
+        let txn = Self.txn(.requestPut(PutRequest(key: "a")))
+        #expect(try Self.guarded().apply(.txn(txn)) == "etcdserver: user name is empty")
+    }
+
+    @Test("a read-only transaction isn't evaluated when it's applied, so even a future revision passes")
+    func readOnlyTransaction() throws {
+        let txn = TxnRequest(success: [RequestOp(request: .requestRange(RangeRequest(key: "a", revision: 99)))])
+        #expect(try StateMachineTests.Rig().apply(.txn(txn)) == "applied")
+    }
+
+    @Test("from 3.6 on, only the root role is shown with access to every key")
+    func rolePermissions() throws {
+        let rig = try Self.guarded()
+        _ = try rig.apply(.clusterVersionSet(ClusterVersionSetRequest(ver: "3.6.0")))
+        _ = try rig.apply(.authRoleAdd(AuthRoleAddRequest(name: "root")), by: "root", at: rig.state.auth.revision)
+        for (role, end) in [("web", "b"), ("root", [0])] as [(String, ByteSlice)] {
+            _ = try rig.apply(.authRoleGet(AuthRoleGetRequest(role: role)), by: "root", at: rig.state.auth.revision)
+            #expect(try AuthRoleGetResponse(decoding: rig.response).perm.map(\.rangeEnd) == [end])
+        }
+    }
+
+    @Test("a transaction's cost includes only the work that applying it takes")
+    func transactionCost() throws {
+        let rig = try Self.guarded()
+        func cost(_ operation: Operation, by user: String) throws -> Int {
+            _ = try rig.apply(.txn(Self.txn(operation)), by: user, at: rig.state.auth.revision)
+            return rig.cost.spent
+        }
+        let put = Operation.requestPut(PutRequest(key: "a", lease: 7))
+        #expect(try cost(put, by: "alice") > cost(put, by: "root"), "root skips the check of the lease's keys")
+        #expect(try cost(.requestRange(RangeRequest(key: "a")), by: "root") == 0)
+        rig.last = 0
+        #expect(try cost(put, by: "root") == 0, "a replayed entry is skipped")
     }
 
     @Test("a transaction with many puts checks the keys of their lease once")

@@ -25,6 +25,8 @@ struct StateMachineTests {
         var last: UInt64 = 0
         /// The estimate for the last command.
         var cost = Budget.unlimited
+        /// The encoded response to the last command.
+        var response = ByteSlice()
 
         init() throws {
             let file = BoltFile.newFile(pageSize: 4096)
@@ -55,6 +57,7 @@ struct StateMachineTests {
             cost = .unlimited
             try state.estimate(command, &cost)
             let outcome = try state.apply(command, header: HeaderFields(), into: &bytes)
+            response = bytes.slice()
             if case .applied = outcome { return "applied" }
             let count = bytes.count
             guard case .rejected(let error) = outcome else { return "\(outcome)" }
@@ -135,6 +138,43 @@ struct StateMachineTests {
             #expect(rig.state.membership.version == members.version)
             #expect(rig.state.store.revision == 3 && rig.state.backend.applied.index == 7)
         }
+    }
+
+    @Test("replaying an old membership change doesn't overwrite newer state, in the database or loaded from it")
+    func staleReplay() throws {
+        let rig = try Rig()
+        let first = Self.add(1, at: 1)
+        let version = Entry(term: 1, index: 2, data: Membership.versionCommand(.v3_5, requestID: 1, as: .v3))
+        let upgrade = Entry(term: 1, index: 3, data: Membership.versionCommand(.v3_6, requestID: 2, as: .v3))
+        for entry in [first, version, upgrade, Self.add(2, at: 4)] { _ = try rig.apply(entry) }
+        try rig.commit()
+        try rig.reopen()
+        for entry in [first, version] { _ = try rig.apply(entry) }
+        #expect(rig.state.backend.applied.confState == ConfState(voters: [1, 2]))
+        #expect(try Membership.storedVersion(in: rig.state.backend) == .v3_6)
+
+        // Members that were loaded from the database already reflect the change. Announcements are still replayed.
+        let backend = try Backend(try BoltFile(simulated: rig.image, fileLength: rig.length))
+        let members = try Membership(clusterID: 1, ownID: 1, storedIn: backend)
+        rig.state = try StateMachine(restoring: backend, membership: members, seeds: .fixed, trace: .off)
+        #expect(try [rig.apply(first), rig.apply(upgrade)] == ["repeated", "applied"])
+    }
+
+    @Test("the startup check accepts an unknown command that's already applied, and a put that resembles a v2 write")
+    func startupCheck() throws {
+        let rig = try Rig()
+        _ = try rig.apply(Self.add(1, at: 1))
+        try rig.state.check([Entry(term: 1, index: 1, data: [0xea, 0x07, 0x00])])
+        // A put's value has the same field number as a v2 request's method.
+        let put = InternalRaftRequest(command: .put(PutRequest(value: "SYNC")))
+        try rig.state.check([Entry(term: 1, index: 2, data: put.encoded())])
+    }
+
+    @Test("an alarm of an unknown type doesn't block writes")
+    func unknownAlarm() throws {
+        let rig = try Rig()
+        _ = try rig.apply(.alarm(AlarmRequest(action: .activate, memberID: 5, alarm: .unrecognized(9))))
+        #expect(try rig.apply(.put(PutRequest(key: "a"))) == "applied")
     }
 
     @Test("StateMachine-2: a rejected command changes nothing but the applied index")
