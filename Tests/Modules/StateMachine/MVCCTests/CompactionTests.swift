@@ -8,6 +8,7 @@ import MVCC
 import Protobuf
 import RandomGenerator
 import Testing
+import Work
 
 @Suite("Compaction")
 struct CompactionTests {
@@ -149,6 +150,52 @@ struct CompactionTests {
         for revision in [Int64(10), 14, 59] {
             #expect(try rejection { _ = try fixture.hash(revision) } == .compacted)
         }
+    }
+
+    @Test("a compaction resumed after a restart saves no hash, which would differ and look like corruption")
+    func resumedHash() throws {
+        let fixture = try Fixture()
+        for _ in 0..<20 { try fixture.put("a", "1") }
+        try fixture.beginCompaction(21)
+        while fixture.store.compactedChanges == 0 { try fixture.compactionStep(budget: 4) }
+        #expect(fixture.store.compactedChanges <= 4, "one slice deleted more than its budget allows")
+        try fixture.commit()
+        let again = try fixture.restarted()
+        while again.store.isCompacting { try again.compactionStep() }
+        #expect(again.store.compactionHashes == [])
+    }
+
+    @Test("a hash at revision 0 covers the latest revision, even after a compaction at 0")
+    func hashAtZero() throws {
+        let fixture = try Fixture()
+        try fixture.compact(0)
+        try fixture.put("a", "1")
+        #expect(try fixture.hash(0).hash == fixture.hash(2).hash)
+    }
+
+    @Test("each slice of a hash stays within its budget, even if it only finds deleted keys")
+    func hashSlices() throws {
+        let fixture = try Fixture()
+        for number in 0..<20 { try fixture.put("k\(number)", "1") }
+        try fixture.delete("k", "l")
+        let cursor = try fixture.store.openHash(at: 0)
+        var completion = Completion.unfinished
+        while completion != .finished {
+            var budget = Budget(5)
+            completion = try fixture.store.runSlice(cursor, from: fixture.backend, &budget)
+            #expect(budget.spent <= 5)
+        }
+    }
+
+    @Test("a compacted value can't be looked up, even on a member that hasn't deleted it yet")
+    func notDeletedYet() throws {
+        let fixture = try Fixture()
+        try fixture.put("key", "1")
+        try fixture.put("key", "2")
+        try fixture.beginCompaction(3)
+        var budget = Budget.unlimited
+        let isFound = try fixture.store.keyValue("key", at: 2, in: fixture.backend, &budget) != nil
+        #expect(!isFound)
     }
 
     @Test("a compaction waits for reads at older revisions, and only for those")

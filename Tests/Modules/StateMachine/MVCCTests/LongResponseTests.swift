@@ -7,6 +7,7 @@ import MVCC
 import Protobuf
 import RandomGenerator
 import Testing
+import Work
 
 @Suite("Long responses")
 struct LongResponseTests {
@@ -52,6 +53,57 @@ struct LongResponseTests {
         #expect(try paced.txn(request) == whole.txn(request))
         let isWaiting = paced.store.isCompactionWaiting
         #expect(slices > 10 && !isWaiting)
+    }
+
+    /// A store with four values of 200 KB.
+    private func largeValues() throws -> Fixture {
+        let fixture = try Fixture()
+        let value = ByteSlice([UInt8](repeating: 1, count: 200_000))
+        for number in 0..<4 { try fixture.put(PutRequest(key: key(number), value: value)) }
+        return fixture
+    }
+
+    @Test("a single key is returned even if its value is too large for a short response")
+    func largeValue() throws {
+        #expect(try largeValues().range(RangeRequest(key: key(0))).kvs.map(\.value.count) == [200_000])
+    }
+
+    @Test("a long response holds no values between slices, and its budget limits each piece")
+    func memory() throws {
+        let fixture = try largeValues()
+        try fixture.put("k", String(repeating: "v", count: 5_000))
+        let receiver = try fixture.begin(RangeRequest(key: "k", rangeEnd: "l"))
+        for _ in 0..<2 { _ = try fixture.runSlice(receiver, budget: 100) }
+        #expect(receiver.response.heldBytes < 5_000)
+        #expect(receiver.bytes.count < 400_000)
+    }
+
+    @Test("a streamed range fills each message before sending it")
+    func streamed() throws {
+        let fixture = try largeValues()
+        let request = RangeRequest(key: "k", rangeEnd: key(3)).encoded()
+        let response = try fixture.store.stream(RangeRequest.View(decoding: request.view), fixture.header)
+        var buffer = ByteBuffer()
+        var outputs: [SliceOutput] = []
+        while outputs.last != .whole {
+            var budget = Budget(1)
+            outputs.append(try response.runSlice(in: &fixture.store, fixture.backend, &budget, into: &buffer))
+        }
+        outputs.removeAll { $0 == .nothing }
+        #expect(outputs == [.message, .whole])
+    }
+
+    @Test("a long buffered message announces its size and then arrives in pieces, however short the last one is")
+    func parts() {
+        let message = ByteSlice([UInt8](repeating: 1, count: 300_000))
+        let parts = ReplyParts(copying: message.view)
+        var buffer = ByteBuffer()
+        var budget = Budget.unlimited
+        let expected: [SliceOutput] = [.size(300_000, excess: 256 << 10), .piece(isLast: false), .piece(isLast: true)]
+        let outputs = expected.map { _ in parts.takeNext(&budget, into: &buffer) }
+        let received = buffer.slice()
+        #expect(outputs == expected)
+        #expect(received == message)
     }
 
     @Test("a sort is right across many runs, and no slice does much more than its budget", arguments: [0, 7, 100])

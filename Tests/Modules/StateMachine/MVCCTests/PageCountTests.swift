@@ -45,6 +45,24 @@ struct PageCountTests {
         #expect(work < 5 * members * keys)
     }
 
+    @Test("a page read in the middle of a transaction doesn't lend its count to later reads of that revision")
+    func insideTransaction() throws {
+        let fixture = try filled(10)
+        let page = RangeRequest(key: "k", rangeEnd: "l", limit: 1)
+        let put = RequestOp(request: .requestPut(PutRequest(key: "k8")))
+        let laterPut = RequestOp(request: .requestPut(PutRequest(key: "k9")))
+        try fixture.txn(TxnRequest(success: [put, RequestOp(request: .requestRange(page)), laterPut]))
+        #expect(try fixture.range(page).count == 12)
+    }
+
+    @Test("a read of a single key doesn't take its count from an open-ended list")
+    func singleKey() throws {
+        let fixture = try filled(10)
+        _ = try fixture.range(RangeRequest(key: "k", rangeEnd: [0], limit: 1))
+        var work = 0
+        #expect(try page(RangeRequest(key: "k100000"), of: fixture, work: &work).count == 1)
+    }
+
     @Test("the count of any page is that of its whole range, whatever pages came before")
     func exact() throws {
         let fixture = try filled(60)

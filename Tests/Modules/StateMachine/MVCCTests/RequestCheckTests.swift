@@ -44,11 +44,37 @@ struct RequestCheckTests {
         #expect(try check(PutRequest(key: "k", value: "v", ignoreValue: true)) == .valueProvided)
         #expect(try check(PutRequest(key: "k", lease: 1, ignoreLease: true)) == .leaseProvided)
         #expect(try check(PutRequest(key: "k")) == nil)
+        #expect(try check(PutRequest(key: "k", lease: 1, ignoreValue: true)) == nil)
+        #expect(try check(PutRequest(key: "k", value: "v", ignoreLease: true)) == nil)
         #expect(try check(RangeRequest(rangeEnd: "a")) == .emptyKey)
         #expect(try check(RangeRequest(key: "k", sortTarget: .unrecognized(9))) == .invalidSortOption)
         #expect(try check(RangeRequest(key: "k", sortOrder: .unrecognized(7))) == .invalidSortOption)
         let empty = DeleteRangeRequest().encoded()
         #expect(RequestCheck.check(try DeleteRangeRequest.View(decoding: empty.view)) == .emptyKey)
+    }
+
+    @Test("a key too long for the index is rejected, since applying it would stop every member")
+    func hugeKey() throws {
+        // Field 1 with a length of 256 MiB. Nothing reads the key itself, so its pages are never touched.
+        let start = ByteSlice([0x0A, 0x80, 0x80, 0x80, 0x80, 0x01])
+        let message = StableBytes(zeros: start.count + 1 << 28)
+        defer { withExtendedLifetime(message) {} }
+        message.write(start.view, at: 0)
+        let error = RequestCheck.check(try PutRequest.View(decoding: message.view))
+        #expect(error == .requestTooLarge)
+    }
+
+    @Test("a streamed range can't be sorted or filtered")
+    func streams() throws {
+        let cases: [(RangeRequest, APIError?)] = [
+            (RangeRequest(key: "k", sortOrder: .ascend), nil),
+            (RangeRequest(key: "k", sortOrder: .descend), .sortedStream),
+            (RangeRequest(key: "k", minModRevision: 2), .filteredStream),
+        ]
+        for (request, error) in cases {
+            let bytes = request.encoded()
+            #expect(RequestCheck.checkStream(try RangeRequest.View(decoding: bytes.view)) == error)
+        }
     }
 
     @Test("a transaction must not write a key twice, with etcd's special cases")
@@ -64,6 +90,11 @@ struct RequestCheckTests {
             [delete("a", "c"), txn([put("b")])],
             [txn([delete("a", "c")]), put("b")],
             [txn([delete("a", "c")]), txn([put("b")])],
+            [txn([put("a"), put("a")])],
+            [txn([], else: [put("a"), put("a")])],
+            [delete("a"), txn([], else: [put("a")])],
+            [delete("a", "c"), delete("b", "e"), put("d")],
+            [delete("a", "e"), delete("b", "c"), put("d")],
             [txn([txn([put("a")])]), put("a")],
         ]
         for operations in rejected {
@@ -80,6 +111,7 @@ struct RequestCheckTests {
             [delete("a", open), put("b")],
             [delete("c", "a"), put("b")],
             [delete("a", "b"), put("b")],
+            [delete("a", "b"), delete("d", "e"), put("c")],
             [range("a"), put("a")],
         ]
         for operations in fine {

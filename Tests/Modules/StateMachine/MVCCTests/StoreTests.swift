@@ -4,7 +4,9 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import MVCC
+import Protobuf
 import Testing
+import Work
 
 @Suite("Put, get and delete")
 struct StoreTests {
@@ -101,6 +103,9 @@ struct StoreTests {
         // value is the smallest.
         #expect(try keys(.value, .unordered, limit: 1) == "b+")
         #expect(try keys(.value, .ascend, limit: 1) == "c+")
+        // A filter also makes etcd sort all the keys.
+        let filtered = RangeRequest(key: "a", rangeEnd: "z", limit: 1, sortTarget: .value, minModRevision: 1)
+        #expect(try fixture.range(filtered).kvs.map(\.key) == ["c"])
     }
 
     @Test("reads at future and compacted revisions are rejected")
@@ -146,6 +151,59 @@ struct StoreTests {
         #expect(fixture.store.changes.map { fixture.store.key(of: $0).lossyText } == ["a", "b"])
         try fixture.store.deleteKeys([], in: &fixture.backend)
         #expect(fixture.store.revision == 5)
+    }
+
+    @Test("listing the leased keys leaves out those without a lease, now or at an earlier revision")
+    func leasedKeys() throws {
+        let fixture = try Fixture()
+        fixture.leases = [5]
+        for _ in 0..<2 {
+            try fixture.put("leased", "1", lease: 5)
+            try fixture.put("permanent", "1")
+        }
+        var leases: [LeaseID] = []
+        try fixture.store.forEachKeyWithLease(in: fixture.backend) { _, lease in leases.append(lease) }
+        #expect(leases == [5])
+
+        var next: ByteSlice = "a"
+        var budget = Budget.unlimited
+        var found: [(key: ByteView, lease: LeaseID)] = []
+        _ = try fixture.store.findLeasedKeys(from: &next, at: 3, in: fixture.backend, &budget, into: &found) { _ in 5 }
+        let keys = found.map { $0.key.lossyText }
+        #expect(keys == ["leased"])
+    }
+
+    @Test("the metrics count range requests, transactions and keys the way etcd does")
+    func metrics() throws {
+        let compare = Compare(result: .greater, target: .version, key: "a")
+        let get = RequestOp(request: .requestRange(RangeRequest(key: "a")))
+        let put = RequestOp(request: .requestPut(PutRequest(key: "a")))
+        let swap = RequestOp(request: .requestPut(PutRequest(key: "a", prevKV: true)))
+        let take = RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: "a", prevKV: true)))
+        let cases: [(TxnRequest, String)] = [
+            (TxnRequest(compare: [compare], success: [get]), "gets 2, txns 1, keys 1"),
+            (TxnRequest(compare: [compare], success: [put]), "gets 1, txns 0, keys 1"),
+            (TxnRequest(success: [swap]), "gets 1, txns 1, keys 1"),
+            (TxnRequest(success: [take]), "gets 1, txns 1, keys 0"),
+        ]
+        for (request, expected) in cases {
+            let fixture = try Fixture()
+            try fixture.put("a", "1")
+            try fixture.txn(request)
+            let counts = fixture.store.operations
+            let actual = "gets \(counts.gets), txns \(counts.transactions), keys \(fixture.store.existingKeyCount)"
+            #expect(actual == expected)
+        }
+    }
+
+    @Test("comparing one key's value is estimated to cost less than a write")
+    func cheapComparison() throws {
+        let fixture = try Fixture()
+        try fixture.put("a", "1")
+        let request = TxnRequest(compare: [Compare(result: .equal, target: .value, key: "a")]).encoded()
+        var budget = Budget.unlimited
+        fixture.store.estimate(try TxnRequest.View(decoding: request.view), &budget)
+        #expect(budget.spent < Store.costOfChange)
     }
 
     @Test("a restart restores the whole history")
