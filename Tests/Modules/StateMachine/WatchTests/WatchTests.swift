@@ -55,6 +55,19 @@ struct WatchTests {
         }
     }
 
+    @Test("a watcher doesn't receive another key's events just because their hashes collide")
+    func collidingKeys() throws {
+        let watched: ByteSlice = "k/029537"
+        let other: ByteSlice = "k/131415"
+        let hashes = [watched, other].map { UInt32(truncatingIfNeeded: $0.view.fingerprint(seed: 1)) }
+        try #require(hashes[0] == hashes[1], "the hash function has changed, so search for a new pair")
+        let rig = try WatchRig()
+        rig.open(1)
+        try rig.watch(watching(watched))
+        try rig.put(other, "secret")
+        #expect(rig.take().flatMap(\.events).isEmpty)
+    }
+
     @Test("an invalid watch request gets a response with created, canceled, ID -1 and the reason")
     func rejections() throws {
         let rig = try WatchRig()
@@ -290,6 +303,22 @@ struct WatchFragmentTests {
     @Test("are sent whole to other watchers")
     func whole() throws { #expect(try nine(fragment: false).map(\.events.count) == [9]) }
 
+    @Test("a response just below the limit isn't split, and an event above it gets a fragment to itself")
+    func boundaries() throws {
+        func responses(limit: Int) throws -> [WatchResponse] {
+            var limits = WatchHub.Limits()
+            limits.fragmentBytes = limit
+            let rig = try WatchRig(limits)
+            rig.open(1)
+            try rig.watch(watching("a", to: "z", fragment: true))
+            try rig.write([.put("a", "1"), .put("b", "2")])
+            return rig.take().filter { !$0.created }
+        }
+        let limit = try responses(limit: .max)[0].encodedSize + 1
+        #expect(try responses(limit: limit).map(\.events.count) == [2])
+        #expect(try responses(limit: 1).map(\.events.count) == [1, 1])
+    }
+
     @Test("fragments are as large as the limit allows", arguments: 90...130)
     func sizes(limit: Int) throws {
         var limits = WatchHub.Limits()
@@ -396,6 +425,16 @@ struct WatchProgressTests {
         try rig.watch(WatchCreateRequest(key: "a", progressNotify: true))
         try rig.advance(1_000_000)
         #expect(rig.take().map(\.header?.revision) == [2])
+    }
+
+    @Test("a watcher that is behind gets no periodic notification, or its client would resume past unsent events")
+    func periodicWhileBehind() throws {
+        let rig = try WatchRig()
+        rig.open(1)
+        try rig.put("a")
+        try rig.watch(watching("a", from: 2, progress: true))
+        try rig.advance(1_000_000)
+        #expect(rig.take().map(\.created) == [true])
     }
 
     @Test("on request: a cancelled watcher no longer holds it back")

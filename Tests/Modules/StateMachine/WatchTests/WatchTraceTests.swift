@@ -55,6 +55,20 @@ struct WatchTraceTests {
             ])
     }
 
+    @Test("a blocked stream is reported once, however many responses follow")
+    func blockedOnce() throws {
+        var limits = WatchHub.Limits()
+        limits.streamBytes = 1
+        let rig = try WatchRig(limits)
+        let memory = TraceMemory()
+        rig.hub.trace = Tracer(to: TraceRecorder(TraceOrigin(member: 1, epoch: BootEpoch(rawValue: 1)), sink: memory))
+        rig.open(1)
+        rig.blocked = [1]
+        for _ in 0..<3 { try rig.watch(watching("a")) }
+        let reports = memory.events.count { if case .watchStreamBlocked = $0 { true } else { false } }
+        #expect(reports == 1)
+    }
+
     @Test("the events say whether a compaction or a closed stream ended a watcher")
     func ends() throws {
         let rig = try WatchRig()
