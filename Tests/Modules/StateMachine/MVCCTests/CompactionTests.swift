@@ -241,6 +241,23 @@ struct CompactionTests {
         }
     }
 
+    @Test("no key goes missing when a three-level index shrinks and then grows into its freed nodes")
+    func regrowth() throws {
+        let first = try Fixture()
+        for number in 1_000..<4_700 { try first.put("k\(number)", "") }
+        try first.commit()
+        let fixture = try first.restarted()
+        try fixture.delete("k1010", "k4690")
+
+        // This key doesn't have the prefix that the others share.
+        try fixture.put("a", "")
+        #expect(fixture.store.check() == nil)
+        try fixture.compact(fixture.store.revision.rawValue)
+        #expect(fixture.store.check() == nil)
+        for number in 1_000..<5_000 { try fixture.put("m\(number)", "") }
+        #expect(try fixture.range(RangeRequest(key: "a", rangeEnd: "z", countOnly: true)).count == 4_021)
+    }
+
     @Test("after many insertions and deletions, order and history are still correct")
     func many() throws {
         let fixture = try Fixture(MemoryFile(capacity: 512 << 20))

@@ -68,6 +68,15 @@ struct LongResponseTests {
         #expect(try largeValues().range(RangeRequest(key: key(0))).kvs.map(\.value.count) == [200_000])
     }
 
+    @Test("the responses after a transaction's last range are sent once, with the last piece")
+    func trailingPut() throws {
+        let fixture = try largeValues()
+        fixture.budget = 100
+        let get = RequestOp(request: .requestRange(RangeRequest(key: "k", rangeEnd: "l")))
+        let put = RequestOp(request: .requestPut(PutRequest(key: "z")))
+        #expect(try fixture.txn(TxnRequest(success: [get, put])).responses.count == 2)
+    }
+
     @Test("a long response holds no values between slices, and its budget limits each piece")
     func memory() throws {
         let fixture = try largeValues()

@@ -63,6 +63,17 @@ struct PageCountTests {
         #expect(try page(RangeRequest(key: "k100000"), of: fixture, work: &work).count == 1)
     }
 
+    @Test("abandoned lists can't grow the cache without bound, so the oldest has to be counted again")
+    func evicted() throws {
+        let fixture = try filled(20)
+        for number in 0..<300 {
+            _ = try fixture.range(RangeRequest(key: "k", rangeEnd: ByteSlice(utf8: "l\(number)"), limit: 1))
+        }
+        var work = 0
+        _ = try page(RangeRequest(key: "k", rangeEnd: "l0", limit: 1), of: fixture, work: &work)
+        #expect(work >= 20)
+    }
+
     @Test("the count of any page is that of its whole range, whatever pages came before")
     func exact() throws {
         let fixture = try filled(60)

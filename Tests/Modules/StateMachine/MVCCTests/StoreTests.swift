@@ -57,6 +57,24 @@ struct StoreTests {
         #expect(try fixture.range(RangeRequest(key: "a", rangeEnd: ByteSlice([0]))).kvs.map(\.key) == ["x"])
     }
 
+    @Test("only a single zero byte makes a range open-ended, so a longer end doesn't delete every key")
+    func zeroPrefix() throws {
+        let fixture = try Fixture()
+        try fixture.put("a", "1")
+        #expect(try fixture.delete("\0a", "\0b").deleted == 0)
+    }
+
+    @Test("a comparison that pauses is finished before the next one starts, or a false one could pass")
+    func pausedComparison() throws {
+        let fixture = try Fixture()
+        for key in ["a", "b", "c", "c"] { try fixture.put(key, "1") }
+        let isNew = Compare(result: .equal, target: .version, key: "a", targetUnion: .version(1))
+        var allAreNew = isNew
+        allAreNew.rangeEnd = "d"
+        fixture.budget = 1
+        #expect(try fixture.txn(TxnRequest(compare: [allAreNew, isNew])).succeeded == false)
+    }
+
     @Test("limit, count, keys only and filters")
     func options() throws {
         let fixture = try Fixture()

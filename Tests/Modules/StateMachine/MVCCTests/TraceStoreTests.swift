@@ -135,6 +135,21 @@ struct TraceStoreTests {
             expected.contains(0) && expected.contains { $0 > 1 }, "histories were never long, or never had a deletion")
     }
 
+    @Test("a compaction counts neither deleted keys nor newer ones as kept")
+    func kept() throws {
+        let fixture = try Fixture()
+        let memory = TraceMemory()
+        fixture.store.trace = Tracer(
+            to: TraceRecorder(TraceOrigin(member: 8, epoch: BootEpoch(rawValue: 1)), sink: memory))
+        try fixture.put("deleted", "1")
+        try fixture.delete("deleted")
+        try fixture.put("kept", "1")
+        try fixture.put("newer", "1")
+        try fixture.compact(4)
+        let expected = Trace.Event.compactionIndexDone(CompactionIndexDone(revision: 4, keys: 2, kept: 1))
+        #expect(memory.events.contains(expected))
+    }
+
     @Test("a restart reports what was restored, and the compaction that is resumed")
     func start() throws {
         let fixture = try Fixture()

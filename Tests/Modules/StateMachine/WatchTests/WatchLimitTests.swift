@@ -199,6 +199,17 @@ struct WatchLimitTests {
         #expect(rig.takeKeys() == ["a"])
     }
 
+    @Test("a transaction with more events than fit in the batch still arrives whole, one watcher at a time")
+    func oversizedTransaction() throws {
+        let rig = try makeRig { $0.eventsInBatch = 2 }
+        for _ in 0..<2 { try rig.watch(watching("a", to: "d")) }
+        try rig.write([.put("a", "v"), .put("b", "v"), .put("c", "v")])
+        for _ in 0..<2 {
+            try rig.catchUpOnce()
+            #expect(rig.takeKeys() == ["a", "b", "c"])
+        }
+    }
+
     @Test("a backlog of new revisions is sent in slices, and even a replay with no budget makes progress")
     func slices() throws {
         let rig = try makeRig()
