@@ -50,9 +50,20 @@ struct LeaseTests {
                 "#9 renewed, 100 s", "#10 renewed, 0 s", "#11 revoked at 5",
                 "#12 rejected: etcdserver: requested lease not found", "#13 [] at 5",
             ])
+        #expect(shell.member.leaseCounts.renewed == 1)
         shell.send(.leaseGrant, LeaseGrantRequest(ttl: 5))
         shell.runUntilIdle()
         #expect(last(shell)?.hasSuffix(", 5 s") == true)
+    }
+
+    @Test("a lease isn't granted if the database is full")
+    func quota() throws {
+        var options = TestShell.options
+        options.quotaBytes = 1
+        let shell = try FirstStepsTests.ready(options)
+        grant(shell, 7, ttl: 100)
+        shell.runUntilIdle()
+        #expect(last(shell) == "rejected: etcdserver: mvcc: database space exceeded" && shell.member.leaseIDs == [])
     }
 
     @Test("a long list of leases is sorted in several turns")

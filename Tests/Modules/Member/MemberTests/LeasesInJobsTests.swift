@@ -6,6 +6,7 @@ import Identifiers
 import Member
 import MemoryShell
 import Protobuf
+import RaftMessages
 import StateMachine
 import TestSupport
 import Testing
@@ -132,6 +133,59 @@ struct LeasesInJobsTests {
         #expect(leader.responses().contains { $0.hasSuffix("renewed, 0 s") } && leader.member.leaseIDs == [2])
     }
 
+    @Test("Member-L1: a leader expires no lease until it has searched all committed entries for revocations")
+    func revocationInBacklog() throws {
+        // The leader can't apply entries during its job. Lease 2 is about to expire by its clock, and lease 1's
+        // keepalive has just confirmed its leadership, so it won't have to wait for a quorum.
+        try beginJob(at: leader)
+        group.wait(milliseconds: 2_800)
+        try #require(try renew(at: leader) == 3)
+
+        // A client replaces lease 2 with a longer one and takes a lock with it. Its entries come after more puts than
+        // the leader searches in one turn, and they all commit at once:
+        //
+        //     applied | job | put ... put | put ... put, revoke 2, grant 2, put lock | committed
+        //                                 ^ searched when the old lease's timer runs out
+        group.holding = .appResp
+        for _ in 0..<250 { follower.put("a", "v") }
+        follower.revokeLease(2)
+        follower.grantLease(2, ttl: 5, keys: ["lock"])
+        group.runUntilIdle()
+        group.holding = nil
+        for message in group.held { leader.member.received(message, into: &leader.output) }
+
+        // A revocation only names an ID. If the leader appended one now, it would end the new lease.
+        group.wait(milliseconds: 100)
+        endJobs()
+        let lock = follower.leaseTimeToLive(2, keys: true)
+        group.runUntilIdle()
+        #expect(follower.leaseReply(to: lock) == #"4 of 5 s, keys ["lock"]"#, "the old lease's timer freed the lock")
+
+        group.wait(milliseconds: 5_200)
+        #expect(follower.member.leaseIDs == [], "the new lease should still expire after its own TTL")
+    }
+
+    @Test("a TimeToLive request waits for a job, but it can time out and doesn't keep its lease alive")
+    func timeToLive() throws {
+        try beginJob(at: leader)
+        let id = leader.leaseTimeToLive(1)
+        group.wait(milliseconds: 4_000)
+        #expect(follower.member.leaseIDs == [])
+        group.wait(milliseconds: 3_000)
+        #expect(leader.errors[id] == .timeout)
+    }
+
+    @Test("a follower keeps a limited number of TimeToLive responses during its job, and relays them afterward")
+    func heldResponses() throws {
+        try beginJob(at: follower)
+        for _ in 0..<40 { follower.leaseTimeToLive(1) }
+        group.wait(milliseconds: 1_200)
+        #expect(leader.leaseResponses.count == 32, "each response can list a million keys")
+        #expect(follower.responses() == [], "no keepalive is delayed, so there's nothing to warn about")
+        endJobs()
+        #expect(follower.leaseResponses.count == 40)
+    }
+
     // MARK: With users
 
     /// Logs in alice, who may write the key "b", and those with the prefixes "locks/" and "services/".
@@ -171,6 +225,17 @@ struct LeasesInJobsTests {
         #expect(!follower.responses().contains { $0.contains("leases may expire") })
         group.wait(milliseconds: 2_000)
         #expect(follower.responses().count { $0.contains("leases may expire: their permissions") } == 1)
+    }
+
+    @Test("a keepalive whose permissions were checked before a job can be forwarded again during it")
+    func checkedBefore() throws {
+        let id = follower.renewLease(1, as: try logIn())
+        follower.turn()
+        follower.leaseForwards = []
+        try beginJob(at: follower)
+        follower.finishLeaseForward(id, status: 0)
+        group.wait(milliseconds: 200)
+        #expect(follower.leaseReply(to: id) == "renewed, 3 s")
     }
 
     @Test("a renewal with an invented token does not keep a lease alive")
@@ -220,6 +285,7 @@ struct LeasesInJobsTests {
         let id = leader.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 1), from: alice)
         group.wait(milliseconds: 10_000)
         #expect(leader.leaseResponses[id] == nil)
+        #expect(!leader.responses().contains { $0.contains("leases may expire") })
         #expect(follower.member.leaseIDs == [1], "the abandoned lease must not wait for this renewal")
         endJobs()
         #expect(leader.responses().contains("#\(id.rawValue) renewed, 3 s") && leader.member.leaseIDs == [1])

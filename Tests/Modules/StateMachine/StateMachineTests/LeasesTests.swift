@@ -6,6 +6,7 @@ import EtcdAPI
 import Identifiers
 import Leases
 import MVCC
+import Protobuf
 import StateMachine
 import Testing
 
@@ -36,6 +37,7 @@ struct LeasesTests {
         #expect(rig.state.leases[7]?.ttl == 2 && rig.state.leases[8]?.ttl == 9_000_000_000)
         #expect(try rig.apply(grant(7)) == "etcdserver: lease already exists")
         #expect(try rig.apply(grant(9, ttl: 9_000_000_001)) == "etcdserver: too large lease TTL")
+        #expect(try rig.apply(grant(.none)) == "etcdserver: requested lease not found", "it would own unleased keys")
         #expect(try rig.apply(revoke(9)) == "etcdserver: requested lease not found")
         #expect(try rig.apply(revoke(0)) == "etcdserver: requested lease not found")
         #expect(rig.state.leases.ids == [7, 8] && rig.state.store.revision == 1)
@@ -101,5 +103,15 @@ struct LeasesTests {
         rig.last = rig.state.backend.applied.index.rawValue
         #expect(try rig.apply(revoke(7)) == "applied")
         #expect(rig.state.store.changes.count == 1)
+    }
+
+    @Test("Leases-L1: a lease that's stored under another ID is corruption, since revoking it wouldn't delete it")
+    func misplacedLease() throws {
+        let rig = try Rig()
+        let key = ByteSlice([0, 0, 0, 0, 0, 0, 0, 8])
+        let lease = StoredLease(id: 7, ttl: 10).encoded()
+        try rig.state.backend.put(key.view, lease.view, in: .lease)
+        try rig.commit()
+        #expect(throws: StopReason.self) { try rig.reopen() }
     }
 }
