@@ -71,6 +71,8 @@ struct LeaseExpiry {
     private var revocations: [LeaseID: LogIndex] = [:]
     /// The log index that `findUnappliedRevocations` has reached.
     private var searched = LogIndex.zero
+    /// The log index of each revocation that this leader has proposed but not yet applied.
+    private var ownRevocations: [LeaseID: LogIndex] = [:]
 
     private var nextCheckpoint = Int64.max
     /// The leases that the current round of checkpoints has yet to visit, or nil between rounds.
@@ -142,6 +144,7 @@ struct LeaseExpiry {
         leasesToAdd = nil
         revocations = [:]
         searched = .zero
+        ownRevocations = [:]
         leasesToCheckpoint = nil
         checkpointsToDelete = []
         lastCheckpoint = .zero
@@ -164,7 +167,12 @@ struct LeaseExpiry {
             if clock.term != .zero { clock.add(lease, until: now + ttl * 1000) }
         case .revocation(let lease, let index, let error):
             if revocations[lease] == index { revocations[lease] = nil }
+            if ownRevocations[lease] == index { ownRevocations[lease] = nil }
             if let error {
+                // If this was a client's revocation and the leader's own is still to come, the lease mustn't become
+                // renewable again. We'd acknowledge a keepalive just before deleting its keys (Member-L1).
+                guard ownRevocations[lease] == nil else { return }
+
                 // The revocation was rejected, so if the lease had expired the leader has to try again. A stale auth
                 // revision only needs a fresh proposal. Otherwise back off, because an alarm can last for hours and the
                 // Raft log would fill up with rejected entries.
@@ -251,7 +259,9 @@ struct LeaseExpiry {
         _ leases: [LeaseID], _ state: AppliedLeases, _ consensus: inout ConsensusHalf, into output: inout Output
     ) {
         guard !leases.isEmpty else { return }
+        let first = consensus.status.last.next
         if propose(leases.map { .leaseRevoke(LeaseRevokeRequest(id: $0)) }, state, &consensus, into: &output) {
+            for (offset, lease) in leases.enumerated() { ownRevocations[lease] = first + offset }
             counts.expired += leases.count
         } else {
             clock.putBack(leases, at: consensus.now)

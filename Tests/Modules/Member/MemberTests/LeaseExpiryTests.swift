@@ -71,6 +71,32 @@ struct LeaseExpiryTests {
         #expect(shell.member.leaseIDs == [7], "carol ended a lease without permission")
     }
 
+    @Test("Member-L1: an expired lease can't be renewed just because someone else's revocation was rejected")
+    func rejectedDuringExpiry() throws {
+        let (group, leader, _) = try ReadTests.three()
+        CallerTests.addUsers(at: leader, group.runUntilIdle)
+        leader.grantLease(7, ttl: 2, keys: ["b"])
+        group.runUntilIdle()
+        group.wait(milliseconds: 2000)
+
+        // Carol's revocation is still uncommitted when the lease expires, so the leader appends its own.
+        group.holding = .appResp
+        let forbidden = leader.revokeLease(7, as: .certificate("carol"))
+        group.runUntilIdle()
+        let acknowledgments = group.held
+        group.wait(milliseconds: 100)
+
+        // A keepalive arrives after hers has been rejected, but before the leader's commits.
+        for message in acknowledgments { leader.member.received(message, into: &leader.output) }
+        leader.runUntilIdle()
+        try #require(leader.errors[forbidden] == .permissionDenied)
+        let keepAlive = leader.renewLease(7)
+        group.holding = nil
+        group.wait(milliseconds: 200)
+        #expect(leader.member.leaseIDs == [])
+        #expect(leader.leaseReply(to: keepAlive) == "renewed, 0 s", "the client relies on a lease that's gone")
+    }
+
     // MARK: Leader changes
 
     @Test("a leader revokes nothing until a quorum has confirmed that it's still the leader")
