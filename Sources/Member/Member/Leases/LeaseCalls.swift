@@ -179,8 +179,9 @@ extension Member {
 
         // The leader may have listed the keys at a revision this follower hasn't reached. Catch up first, because a
         // read must never see data newer than the permissions it's checked against (Member-C3). Otherwise a user who
-        // just lost access could see keys that were added afterward.
-        if state.authRevision != nil, case .found(_, let revision)? = call.response, revision > state.revision {
+        // just lost access could see keys that were added afterward. This applies even if auth is disabled here, since
+        // one of the missing entries may enable it.
+        if case .found(_, let revision)? = call.response, revision > state.revision {
             return .waits(for: .apply)
         }
         servingIfAvailable?.answer(call, lessor.expiry.clock, &lessor.budget, into: &output)

@@ -174,4 +174,22 @@ struct WaitingReadTests {
         group.wait(milliseconds: 500)
         #expect(follower.errors[here] == .invalidAuthToken)
     }
+
+    @Test("the keys of a lease, at a follower that doesn't know yet that auth is enabled")
+    func forwardedKeysBeforeAuth() throws {
+        let (group, leader, follower) = try ReadTests.three()
+        group.isolated = [follower.member.id.rawValue]
+        CallerTests.addUsers(at: leader, group.runUntilIdle)
+        leader.grantLease(1, ttl: 100, keys: ["secret"])
+        group.runUntilIdle()
+
+        // The follower can reach the leader again, but its entries are still on their way.
+        group.isolated = []
+        group.holding = .app
+        let anonymous = follower.leaseTimeToLive(1, keys: true)
+        group.runUntilIdle()
+        group.holding = nil
+        group.wait(milliseconds: 500)
+        #expect(follower.leaseReply(to: anonymous) == "rejected: etcdserver: user name is empty")
+    }
 }
