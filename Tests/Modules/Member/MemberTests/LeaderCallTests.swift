@@ -42,6 +42,44 @@ struct LeaderCallTests {
         #expect(leader.member.revision == 2)
     }
 
+    @Test("a failed transfer isn't started again, which would block writes a second time")
+    func transferOnce() throws {
+        let (group, leader, follower) = try ReadTests.three()
+        group.isolated = [follower.member.id.rawValue]
+        leader.send(.moveLeader, MoveLeaderRequest(targetID: follower.member.id))
+        group.wait(milliseconds: 1500)
+        // Another request makes the leader recheck the one that's still waiting.
+        leader.send(.memberPromote, MemberPromoteRequest(id: 9))
+        leader.put("a", "1")
+        group.runUntilIdle()
+        #expect(leader.responses().last == "#3 put at 2")
+    }
+
+    @Test("a deposed leader doesn't disturb its successor with a late transfer or by shutting down")
+    func deposed() throws {
+        let (group, old, new) = try ReadTests.three()
+        group.connect()
+        let third = try #require(group.shells.values.first { $0 !== old && $0 !== new })
+        old.send(.moveLeader, MoveLeaderRequest(targetID: third.member.id))
+        old.member.stop()
+        old.member.received(
+            Message(type: .heartbeat, to: old.member.id, from: new.member.id, term: 9), into: &old.output)
+        old.runUntilIdle()
+        #expect(old.outbox.map(\.type) == [.heartbeatResp])
+    }
+
+    @Test("a leader that shuts down waits for its successor's election, but only until the request timeout")
+    func endlessElection() throws {
+        let (group, leader, _) = try ReadTests.three()
+        group.connect()
+        group.holding = .voteResp
+        leader.member.stop()
+        group.wait(milliseconds: 6900)
+        #expect(!leader.isClosed)
+        group.wait(milliseconds: 300)
+        #expect(leader.isClosed)
+    }
+
     @Test("a leader that shuts down first hands over to the voter with the longest connection")
     func shutdown() throws {
         let (group, leader, _) = try MemberChangeTests.connected()
@@ -150,6 +188,40 @@ struct LeaderCallTests {
         follower.send(.memberPromote, MemberPromoteRequest(id: learner.member.id))
         group.wait(milliseconds: 7100)
         #expect(follower.responses().last == "#2 rejected: etcdserver: no leader")
+    }
+
+    @Test("a forwarded promotion that gets an HTTP error is retried after a pause, whatever the body says")
+    func forwardingError() throws {
+        let (_, leader, follower) = try ReadTests.three()
+        let request = follower.send(.memberPromote, MemberPromoteRequest(id: 9))
+        follower.turn()
+        let members = leader.member.membership.peersJSON
+        follower.member.promotionForwarded(request, status: 500, body: members.view, into: &follower.output)
+        follower.turn()
+        #expect(follower.responses().isEmpty && follower.forwards.count == 1)
+        follower.wait(milliseconds: 100)
+        #expect(follower.forwards.count == 2)
+    }
+
+    @Test("the strict check rejects a promotion if too few voters have started", arguments: [true, false])
+    func promotionWithoutQuorum(isStrict: Bool) throws {
+        var options = TestShell.options
+        options.checksReconfiguration = isStrict
+        let (group, leader, _) = try ReadTests.three(options)
+        group.connect()
+        group.wait(milliseconds: 5100)
+        let learner = try learner(group, leader)
+
+        // A member counts as started once it has a name. Erase the followers' names, and don't let them publish again.
+        group.holding = .prop
+        for id: UInt64 in 1...3 where group[id] !== leader {
+            let erase = group[id].member.membership.attributesCommand(name: "", clientURLs: [], requestID: id, as: .v2)
+            leader.member.operate(.propose([Entry(data: try #require(erase))]), into: &leader.output)
+        }
+        group.runUntilIdle()
+        let request = leader.send(.memberPromote, MemberPromoteRequest(id: learner.member.id))
+        group.runUntilIdle()
+        #expect(leader.errors[request] == (isStrict ? .notEnoughStartedMembers : nil))
     }
 
     // MARK: The cluster version

@@ -132,6 +132,38 @@ struct MemberChangeTests {
         #expect(leader.errors[allowed] == nil)
     }
 
+    @Test("a member needs peer URLs that every other member can parse", arguments: [[], ["foo"], ["unix://socket"]])
+    func badURLs(urls: [String]) throws {
+        let shell = try FirstStepsTests.ready()
+        let update = shell.send(.memberUpdate, MemberUpdateRequest(id: 1, peerURLs: urls))
+        let add = shell.send(.memberAdd, MemberAddRequest(peerURLs: urls))
+        shell.runUntilIdle()
+        #expect(shell.errors == [update: .badMemberURLs, add: .badMemberURLs])
+    }
+
+    @Test("with one of three voters not started, only changes that keep the quorum are accepted")
+    func missingVoter() throws {
+        let group = try Group(2)
+        let leader = try group.elect()
+        group.connect()
+        group.wait(milliseconds: 5100)
+        func error(_ method: Member.Method, _ request: some WireMessage) -> APIError? {
+            let id = leader.send(method, request)
+            group.runUntilIdle()
+            return leader.errors[id]
+        }
+        _ = error(.memberAdd, MemberAddRequest(peerURLs: [Self.url(7)], isLearner: true))
+        _ = error(.memberAdd, MemberAddRequest(peerURLs: [Self.url(8)]))
+        let learner = leader.member.membership.learners[0]
+        let missing = leader.member.membership.voters[2]
+        leader.member.peer(learner, isConnected: true, into: &leader.output)
+
+        #expect(error(.memberRemove, MemberRemoveRequest(id: 1)) == .notEnoughStartedMembers)
+        #expect(error(.memberRemove, MemberRemoveRequest(id: learner)) == nil)
+        #expect(error(.memberAdd, MemberAddRequest(peerURLs: [Self.url(9)], isLearner: true)) == .unhealthy)
+        #expect(error(.memberRemove, MemberRemoveRequest(id: missing)) == nil)
+    }
+
     @Test("without the strict check, only the rules for applying remain")
     func unchecked() throws {
         var options = TestShell.options
@@ -140,6 +172,14 @@ struct MemberChangeTests {
         leader.send(.memberAdd, MemberAddRequest(peerURLs: [Self.url(9)]))
         group.runUntilIdle()
         #expect(leader.responses() == ["#1 added [\"http://127.0.0.1:9\"], members m1 m2 m3 ?"])
+        leader.send(.memberRemove, MemberRemoveRequest(id: leader.member.id))
+        group.runUntilIdle()
+        #expect(leader.errors.isEmpty)
+
+        let alone = try FirstStepsTests.ready(options)
+        let request = alone.send(.memberRemove, MemberRemoveRequest(id: 1))
+        alone.execute()
+        #expect(alone.errors[request] == .notEnoughStartedMembers, "the last voter's removal is never proposed")
     }
 
     @Test("a second voter that does not run blocks all writes, and the log says what to do")

@@ -12,6 +12,8 @@ import Raft
 import RaftMessages
 import StateMachine
 import Testing
+import Trace
+import Work
 
 @Suite("Versions")
 struct VersionTests {
@@ -73,6 +75,65 @@ struct VersionTests {
         #expect(unchecked.announced.version == .v3_6 && unchecked.downgrade == .v3_6)
         let ended = try start(disks, nil).member.versions
         #expect(ended.cluster == .v3_6 && ended.downgrade == nil)
+    }
+
+    @Test("Member-V2: a downgrade lowers the storage version only once a snapshot has replaced the one from 3.7")
+    func downgradeSnapshot() throws {
+        let disks = MemoryDisks(initialMembers: 1)
+        _ = try start(disks, nil) { $0.snapshotCount = 0 }
+        let shell = try start(disks, nil) { $0.downgradeCheckMilliseconds = 0 }
+        shell.send(.downgrade, DowngradeRequest(action: .enable, version: "3.6"))
+        shell.turn()
+        while !shell.writes.isEmpty { shell.syncLog() }
+        #expect(shell.member.versions.cluster == .v3_6)
+        #expect(shell.member.versions.storage == .v3_7, "etcd 3.6 can't start from this directory yet")
+        shell.counts = [:]
+        shell.runUntilIdle()
+        #expect(shell.member.versions.storage == .v3_6)
+        #expect(shell.counts["membership"] == 1, "the server is told, so that it can report the new version")
+    }
+
+    @Test("Member-V1: before replay, a member announces the version in its database, or else the one in its WAL")
+    func beforeReplay() throws {
+        let disks = MemoryDisks(initialMembers: 1)
+        var options = TestShell.options
+        options.version = nil
+        func announced(by id: MemberID) throws -> ClusterVersion {
+            let shell = try MemoryShell(disks, id: id, options: options, limits: .init(), requestSeed: 1, trace: .off)
+            return shell.member.versions.announced.version
+        }
+        try append(Membership.versionCommand(.v3_6, requestID: 7, as: .v3), to: disks)
+        #expect(try announced(by: 1) == .v3_6)
+        _ = try start(disks, nil)
+        try append(Membership.versionCommand(.v3_7, requestID: 8, as: .v3), to: disks)
+        #expect(try announced(by: 1) == .v3_6, "the upgrade may never be committed")
+        #expect(try announced(by: 9) == .v3_5, "a member that's still joining may have an outdated version on disk")
+    }
+
+    @Test("a member that replays its log doesn't go back to a version that the cluster used to have")
+    func duringReplay() throws {
+        let disks = MemoryDisks(initialMembers: 1)
+        _ = try start(disks, .v3_6)
+        _ = try start(disks, .v3_7)
+        var options = TestShell.options
+        options.version = nil
+        options.work.turn = 1
+        let shell = try TestShell(disks, options: options)
+        for _ in disks.entries {
+            shell.turn()
+            #expect(shell.member.versions.announced.version == .v3_7)
+        }
+    }
+
+    @Test("while the cluster version is undecided, a member that sees entries from 3.5 announces 3.5 too")
+    func olderPeer() throws {
+        var options = TestShell.options
+        options.version = nil
+        let group = try Group(3)
+        group.shells[2] = try TestShell(MemoryDisks(initialMembers: 3), id: 2, options: options)
+        group.isolated = [3]
+        _ = try group.elect()
+        #expect(group[2].member.versions.announced.version == .v3_5)
     }
 
     @Test("from 3.6 on, a checkpoint is stored without a flag", arguments: [ClusterVersion.v3_5, .v3_6, .v3_7])
@@ -160,12 +221,27 @@ struct VersionTests {
         group.answersVersionRequests = true
         group.wait(milliseconds: 500)
         #expect(group[1].member.membership.version == .v3_7)
+        group.isolated = []
+        group.wait(milliseconds: 4000)
+        #expect(group[1].member.membership.agreedVersion == .v3_7, "once all have answered, the leader confirms it")
+    }
+
+    @Test("a restored member with a lower --cluster-version doesn't have to wait for a member that's down")
+    func lowerVersionWithoutAll() throws {
+        let group = try restoredGroup(lastMemberAt: .v3_6)
+        group.isolated = [3]
+        group.isolated = try group.elect() === group[1] ? [2] : [1]
+        group.answersVersionRequests = true
+        group.wait(milliseconds: 500)
+        #expect(group[3].responses() == ["ready"])
     }
 
     @Test("a restored member with a lower --cluster-version says why it's waiting, until the leader lowers the version")
     func lowerVersion() throws {
         let group = try restoredGroup(lastMemberAt: .v3_6)
-        group.wait(milliseconds: 18_000)
+        group.wait(milliseconds: 10_000)
+        #expect(group[3].responses().isEmpty, "a short wait is no reason for a warning")
+        group.wait(milliseconds: 8000)
         #expect(group[3].responses().map { $0.hasPrefix("warning: not serving clients") } == [true])
         group.answersVersionRequests = true
         group.wait(milliseconds: 500)
