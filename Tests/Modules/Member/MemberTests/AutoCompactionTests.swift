@@ -6,6 +6,8 @@ import EtcdAPI
 import Identifiers
 import MVCC
 import Member
+import MemoryShell
+import RaftMessages
 import Testing
 
 @Suite("Automatic compactions")
@@ -18,7 +20,9 @@ struct AutoCompactionTests {
     ) throws -> [(minute: Int64, revision: Revision)] {
         var options = TestShell.options
         options.retention = retention
-        let shell = try FirstStepsTests.ready(options)
+        // The period counts from the member's start, not from when the clock was zero.
+        let shell = try TestShell(MemoryDisks(initialMembers: 1), options: options, now: 1000 * Self.minute)
+        shell.runUntilIdle()
         let start = shell.now
         var found: [(Int64, Revision)] = []
         var last = shell.member.compacted
@@ -55,16 +59,29 @@ struct AutoCompactionTests {
         #expect(try compactions(.everything, minutes: 600, interval: 6).isEmpty)
     }
 
+    @Test("a compaction that hasn't taken effect is retried at the next check, not a whole period later")
+    func retry() throws {
+        var options = TestShell.options
+        options.retention = .period(1000)
+        let shell = try FirstStepsTests.ready(options)
+        let last = shell.member.lastEntry
+        // The WAL isn't fsynced during this wait, so nothing is committed.
+        shell.wait(milliseconds: 1100)
+        #expect(shell.member.lastEntry == last.next.next)
+    }
+
     @Test("only the leader compacts, and a new leader continues")
     func leaders() throws {
         var options = TestShell.options
         options.retention = .period(10_000)
         let group = try Group(3, options: options)
         let first = try group.elect()
+        group.delivered = [:]
         for _ in 0..<25 {
             first.put("a", "1")
             group.wait(milliseconds: 1000)
         }
+        #expect(group.delivered[.prop] == nil, "the followers propose nothing")
         let compacted = first.member.compacted
         #expect(compacted > 1 && group.shells.values.allSatisfy { $0.member.compacted == compacted })
         group.isolated = [first.member.id.rawValue]

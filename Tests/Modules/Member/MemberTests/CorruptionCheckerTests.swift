@@ -79,6 +79,65 @@ struct CorruptionCheckerTests {
         #expect(group.shells.values.allSatisfy { $0.member.alarms.isEmpty })
     }
 
+    @Test("only a leader with peers starts a check, and only one that's enabled", arguments: [1, 3], [false, true])
+    func starting(members: Int, isFullCheckOn: Bool) throws {
+        var options = TestShell.options
+        options.compactionCheckMilliseconds = 500
+        options.corruptCheckMilliseconds = isFullCheckOn ? 500 : 0
+        let group = try Group(members, options: options)
+        _ = try group.elect()
+        group.wait(milliseconds: 500)
+        for shell in group.shells.values {
+            let hasCompared = shell.counts["compareHash"] != nil
+            let shouldCompare = isFullCheckOn && shell.isLeader && members > 1
+            #expect(hasCompared == shouldCompare)
+        }
+    }
+
+    @Test("a hash that takes longer than the check interval is finished, and only then compared")
+    func longHash() throws {
+        var options = TestShell.options
+        options.corruptCheckMilliseconds = 100
+        options.work.slice = 10
+        let (group, leader, _) = try ReadTests.three(options)
+        for number in 0..<30 { leader.put("k\(number)", "1") }
+        group.runUntilIdle()
+        leader.wait(milliseconds: 100)
+        #expect(leader.hasWork, "the next slice doesn't wait for a tick")
+        for _ in 0..<50 where leader.comparisons.isEmpty {
+            leader.now += 100
+            leader.member.advance(toMilliseconds: leader.now, into: &leader.output)
+            leader.turn()
+        }
+        let whole = try leader.member.keyspaceHash()
+        #expect(leader.comparisons == [whole], "a partial hash would raise a false alarm")
+    }
+
+    @Test("missing answers raise no alarm, and only an undecided compaction check tries the previous compaction")
+    func missingAnswers() throws {
+        let (group, leader, follower) = try ReadTests.three()
+        for _ in 0..<3 { leader.put("a", "1") }
+        for revision: Revision in [2, 3] {
+            leader.send(.compact, CompactionRequest(revision: revision))
+            group.runUntilIdle()
+        }
+        func followUps(to own: KeyspaceHash, _ reports: [MemberID: HashReport]) -> [Revision] {
+            leader.member.hashesReported(reports, comparedWith: own)
+            leader.turn()
+            defer { group.runUntilIdle() }
+            return leader.comparisons.map(\.revision)
+        }
+        let full = try leader.member.keyspaceHash()
+        let compaction = try leader.member.keyspaceHash(at: 3)
+        let same = HashReport(hash: compaction.hash, compacted: 2, revision: 4)
+        let different = HashReport(hash: ~compaction.hash, compacted: 2, revision: 4)
+        #expect(followUps(to: compaction, [:]) == [2])
+        #expect(followUps(to: full, [:]).isEmpty)
+        #expect(followUps(to: compaction, [1: same, 2: same, 3: same]).isEmpty)
+        #expect(leader.member.alarms.isEmpty)
+        #expect(followUps(to: compaction, [follower.member.id: different]).isEmpty)
+    }
+
     // MARK: Members that are ahead of the leader
 
     @Test(

@@ -7,7 +7,9 @@ import EtcdAPI
 import Identifiers
 import MVCC
 import Member
+import Membership
 import MemoryShell
+import RaftMessages
 import Testing
 
 @Suite("Making the database file smaller")
@@ -67,6 +69,69 @@ struct DefragmentingTests {
             if shell.batches.isEmpty { shell.turn() } else { shell.syncPages() }
         }
         #expect(shell.responses().contains("#\(request.rawValue) done"))
+    }
+
+    @Test("a defragmentation sleeps while it waits for the disk or a backup, and more requests don't restart it")
+    func waiting() throws {
+        let shell = try FirstStepsTests.ready()
+        shell.send(.snapshot, SnapshotRequest())
+        shell.runUntilIdle()
+        shell.put("a", "1")
+        shell.turn()
+        shell.syncLog()
+        shell.send(.defragment, DefragmentRequest())
+        for _ in 0..<5 { shell.turn() }
+        #expect(shell.batches.count == 1 && !shell.hasWork)
+
+        func requestRepeatedly() {
+            for _ in 0..<20 {
+                shell.send(.defragment, DefragmentRequest())
+                shell.turn()
+                shell.syncPages()
+            }
+        }
+        requestRepeatedly()
+        #expect(shell.counts["defragmented"] == nil && !shell.hasWork)
+        shell.member.unpin(shell.pinned[0].1)
+        requestRepeatedly()
+        #expect(shell.responses().contains("#3 done"))
+    }
+
+    @Test("a defragmentation doesn't touch a database that has been closed")
+    func closing() throws {
+        let shell = try FirstStepsTests.ready()
+        shell.member.stop()
+        shell.runUntilIdle()
+        shell.send(.defragment, DefragmentRequest())
+        for _ in 0..<5 { shell.turn() }
+        #expect(shell.isClosed && !shell.hasWork)
+    }
+
+    @Test("a defragmentation starts over if the leader's database replaces the file at any step")
+    func replaced() throws {
+        for steps in 1... {
+            let shell = try FirstStepsTests.ready()
+            shell.put("a", String(repeating: "x", count: 400_000))
+            shell.put("a", "1")
+            shell.put("b", String(repeating: "x", count: 40_000))
+            shell.runUntilIdle()
+            shell.wait(milliseconds: 100)
+            shell.send(.compact, CompactionRequest(revision: 4, physical: true))
+            shell.runUntilIdle()
+            let fragmented = shell.disks.database
+            var snapshot = Snapshot()
+            snapshot.metadata.index = shell.member.applied
+            snapshot.data = shell.member.membership.snapshotData
+
+            shell.send(.defragment, DefragmentRequest())
+            for _ in 0..<steps {
+                if shell.batches.isEmpty { shell.turn() } else { shell.syncPages() }
+            }
+            guard shell.member.isDefragmenting else { break }
+            shell.adopt(fragmented, snapshot)
+            shell.runUntilIdle()
+            #expect(shell.member.backendBytes < 200_000, "after \(steps) steps")
+        }
     }
 
     @Test("a compaction is followed by a defragmentation if enough space is free")

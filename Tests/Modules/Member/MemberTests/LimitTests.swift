@@ -376,6 +376,7 @@ struct PlumbingTests {
             shell.syncLog()
             shell.syncPages()
             isCompacting = shell.member.isCompacting
+            if turns == 99 { #expect(!shell.hasWork, "the member sleeps until the next slice is due") }
         }
         // It needs about 50 slices. During the writes there was time for 32 of them, and one per 10 ms.
         #expect(turns > 100 && turns < 150)

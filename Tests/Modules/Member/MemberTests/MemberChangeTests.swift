@@ -1,5 +1,6 @@
 // MemberChangeTests.swift: adding, removing, updating and promoting members.
 
+import Backend
 import Bytes
 import EtcdAPI
 import Foundation
@@ -8,6 +9,7 @@ import Member
 import Membership
 import MemoryShell
 import Protobuf
+import Raft
 import RaftMessages
 import TestSupport
 import Testing
@@ -219,6 +221,22 @@ struct MemberChangeTests {
         group.wait(milliseconds: 7100)
         #expect(leader.responses() == ["#3 rejected: etcdserver: request timed out"])
         #expect(leader.member.membership[2]?.peerURLs != [Self.url(12)] && leader.member.revision == 2)
+    }
+
+    @Test("Member-M1: a joint change reaches the database, and replaying it doesn't repeat the writes after it")
+    func jointReplay() throws {
+        var options = TestShell.options
+        options.appliesJointChanges = true
+        let shell = try FirstStepsTests.ready(options)
+        let change = ConfChangeV2(changes: [ConfChangeSingle(type: .addLearnerNode, nodeID: 2)])
+        shell.member.operate(.propose([Entry(type: .confChangeV2, data: change.encoded())]), into: &shell.output)
+        shell.put("a", "1")
+        shell.runUntilIdle()
+        shell.member.stop()
+        shell.runUntilIdle()
+        let stored: ConfState? = try shell.disks.openDatabase().applied.confState
+        #expect(stored?.learners == [2])
+        #expect(try shell.crashed(options: options).member.revision == 2)
     }
 
     // MARK: Removal

@@ -24,6 +24,7 @@ struct PublishingTests {
             #expect(shell.responses().contains("ready") == shell.isLeader, "the followers' proposals are held back")
             #expect(shell.counts["requestVersions"] == (shell.isLeader ? 1 : nil), "only the leader polls, and once")
         }
+        #expect(group.held.count == 2, "each follower has one proposal in flight")
     }
 
     @Test(

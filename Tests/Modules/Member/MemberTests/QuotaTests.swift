@@ -5,6 +5,7 @@ import EtcdAPI
 import Identifiers
 import Member
 import MemoryShell
+import RaftMessages
 import Testing
 
 @Suite("Quota")
@@ -92,6 +93,9 @@ struct QuotaTests {
         #expect(group[1].responses() == ["#2 rejected: etcdserver: requested lease not found"])
         #expect(group.shells.values.allSatisfy { $0.member.alarms.isEmpty })
         group[1].put("a", "1")
+        // A write that needs no space doesn't hide the put in the same page batch.
+        group[1].send(
+            .txn, TxnRequest(success: [RequestOp(request: .requestDeleteRange(DeleteRangeRequest(key: "b")))]))
         group.wait(milliseconds: 500)
         #expect(group[1].responses().first == "#3 put at 2")
         #expect(group.shells.values.allSatisfy { $0.member.alarms == [AlarmMember(memberID: 2, alarm: .nospace)] })
@@ -116,5 +120,50 @@ struct QuotaTests {
         group.wait(milliseconds: 500)
         #expect(group[1].responses().last == "#3 txn yes, 1 at 3")
         #expect(group[1].member.alarms.isEmpty)
+    }
+
+    @Test("a full member adds no alarm of its own if another one already stops all puts")
+    func secondAlarm() throws {
+        let group = try Group(3)
+        group.shells[2] = try TestShell(MemoryDisks(initialMembers: 3), id: 2, options: Self.small)
+        _ = try group.elect()
+        group[1].put("a", "1")
+        group[1].send(.alarm, AlarmRequest(action: .activate, memberID: 1, alarm: .nospace))
+        group.wait(milliseconds: 500)
+        #expect(group[1].member.alarms == [AlarmMember(memberID: 1, alarm: .nospace)])
+    }
+
+    @Test("attempts to clear an alarm don't pile up while they get no answer or there's no leader")
+    func clearing() throws {
+        var options = TestShell.options
+        options.quotaCountsPagesInUse = true
+        let (group, leader, follower) = try ReadTests.three(options)
+        group.holding = .prop
+        leader.send(.alarm, AlarmRequest(action: .activate, memberID: follower.member.id, alarm: .nospace))
+        group.wait(milliseconds: 300)
+        follower.wait(milliseconds: 15_000)
+        group.wait(milliseconds: 300)
+        #expect(group.held.map(\.entries.count) == [1, 1], "one before losing the leader, and one after")
+    }
+
+    @Test("a member defragments unasked only if that could clear its alarm, and only once")
+    func defragmenting() throws {
+        let rows: [(countsPagesInUse: Bool, quota: Int, alarmOf: MemberID, runs: Int, alarmsLeft: Int)] = [
+            (true, 1, 1, 1, 1), (false, 1, 1, 0, 1), (true, 1, 9, 0, 1), (true, 1_000_000, 1, 0, 0),
+        ]
+        for row in rows {
+            var options = TestShell.options
+            options.quotaCountsPagesInUse = row.countsPagesInUse
+            options.quotaBytes = row.quota
+            let shell = try FirstStepsTests.ready(options)
+            shell.send(.alarm, AlarmRequest(action: .activate, memberID: row.alarmOf, alarm: .nospace))
+            for _ in 0..<30 {
+                shell.turn()
+                shell.syncLog()
+                shell.syncPages()
+            }
+            #expect(shell.counts["defragmented", default: 0] == row.runs, "\(row)")
+            #expect(shell.member.alarms.count == row.alarmsLeft, "\(row)")
+        }
     }
 }

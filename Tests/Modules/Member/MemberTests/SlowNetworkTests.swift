@@ -159,7 +159,12 @@ struct SlowNetworkTests {
         group.wait(milliseconds: 500)
         #expect(leader.member.raft.log.sizeBytes <= options.catchUpBytes)
 
+        // The log outgrows the bound again while the snapshot is in transit, but its oldest entries aren't needed.
         group.isolated = []
+        group.wait(milliseconds: 200)
+        leader.put("k", String(repeating: "v", count: 2_000))
+        group.wait(milliseconds: 300)
+        #expect(!leader.responses().joined().contains("will need a new snapshot"))
         #expect(group.catchUp(follower, from: leader) == (exceedsBound ? 1 : 0))
         #expect(follower.member.applied == leader.member.applied)
     }

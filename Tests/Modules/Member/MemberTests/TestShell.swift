@@ -92,7 +92,7 @@ final class TestShell {
 
     init(
         _ disks: MemoryDisks, id: UInt64 = 1, options: Member.Options = TestShell.options,
-        limits: Backend.Limits = .init(), seed: UInt64 = 1, trace: Tracer = .off
+        limits: Backend.Limits = .init(), seed: UInt64 = 1, trace: Tracer = .off, now: Int64 = 0
     ) throws {
         var options = options
         options.name = "m\(id)"
@@ -106,6 +106,8 @@ final class TestShell {
                 of: Metadata(nodeID: members.ownID, clusterID: members.clusterID), disks.snapshot,
                 disks.persistentState.entries, disks.openDatabase(), version: options.version)
         }
+        self.now = now
+        member.advance(toMilliseconds: now, into: &output)
         member.start(into: &output)
         execute()
     }

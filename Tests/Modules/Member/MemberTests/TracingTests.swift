@@ -75,6 +75,7 @@ struct TracingTests {
         #expect(lines.contains("request-rejected <- request-received"))
         #expect(lines.contains("request-cancelled <- request-received"))
         #expect(lines.contains { $0.hasPrefix("pages-issued") })
+        #expect(!lines.joined().contains("member-stopped"))
         #expect(lines.contains { $0.hasPrefix("pages-durable <- pages-issued") })
         shell.member.stop()
         shell.turn()

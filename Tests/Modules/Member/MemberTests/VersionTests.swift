@@ -247,5 +247,6 @@ struct VersionTests {
         group.wait(milliseconds: 500)
         #expect(group[3].responses().contains("ready"))
         #expect(group.shells.values.allSatisfy { $0.member.versions.announced.version == .v3_6 })
+        #expect(group[1].responses() == ["ready"], "a member that has a version doesn't warn")
     }
 }
