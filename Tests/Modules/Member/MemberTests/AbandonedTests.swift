@@ -74,6 +74,14 @@ struct AbandonedTests {
         #expect(shell.responses() == ["#100003 \(Self.full)"])
     }
 
+    @Test("without a leader, at most 64 MiB of reads wait")
+    func readByteLimit() throws {
+        let (_, shell) = try leaderless()
+        let read = RangeRequest(key: ByteSlice([UInt8](repeating: 1, count: 1 << 20)))
+        for _ in 0..<65 { shell.send(.range, read) }
+        #expect(shell.responses() == ["#65 \(Self.full)"])
+    }
+
     @Test("without a leader, writes of 128 MiB wait, and after their timeout there is space again")
     func byteLimit() throws {
         let (_, shell) = try leaderless()
@@ -84,6 +92,7 @@ struct AbandonedTests {
         #expect(shell.responses() == ["#129 \(Self.full)"])
         shell.wait(milliseconds: 7100)
         #expect(shell.responses() == (1...128).map { "#\($0) rejected: context deadline exceeded" })
+        #expect(shell.member.leftover == nil, "abandoned writes would pile up until there is a leader")
         shell.put("a", "")
         #expect(shell.responses() == [])
     }

@@ -4,11 +4,14 @@ import Bytes
 import EtcdAPI
 import Identifiers
 import Member
+import MemoryShell
 import Protobuf
+import RaftMessages
 import StateMachine
 import TestSupport
 import Testing
 import Watch
+import Work
 
 @Suite("Callers")
 struct CallerTests {
@@ -312,6 +315,10 @@ struct CallerTests {
         let shell = try Self.guarded()
         let errors = ["root", "alice"].map { shell.member.rejectionUnlessRoot(.certificate(ByteSlice(utf8: $0))) }
         #expect(errors == [nil, .permissionDenied])
+
+        let open = try FirstStepsTests.ready()
+        let error = open.member.rejectionUnlessRoot(.invalid)
+        #expect(error == nil, "without auth, an old token mustn't lock anyone out")
     }
 
     @Test("a watcher does not overtake another one of its stream that waits for a login")
@@ -328,6 +335,38 @@ struct CallerTests {
         shell.finishPasswords(token: "abc")
         shell.runUntilIdle()
         #expect(shell.responses().filter { $0.hasPrefix("watch") } == ["watch 1/5 created", "watch 1/6 created"])
+    }
+
+    @Test("requests that waited for a login resume over several turns, and a canceled write never happens")
+    func afterLogin() throws {
+        var options = TestShell.options
+        options.work.turn = 100
+        options.work.slice = 20
+        let shell = try FirstStepsTests.ready(options)
+        Self.addUsers(at: shell, shell.runUntilIdle)
+        let token = Credentials.token(ByteSlice(utf8: "abc.\(shell.member.applied)"))
+        for _ in 0..<50 { shell.send(.range, RangeRequest(key: "b"), from: token) }
+        let canceled = shell.send(.put, PutRequest(key: "b"), from: token)
+        shell.member.cancel(canceled)
+
+        shell.send(.command(.authenticate), AuthenticateRequest(name: "alice", password: "pw-alice"))
+        shell.finishPasswords(token: "abc")
+        shell.turn()
+        shell.syncLog()
+        #expect(shell.collected.count < 15, "a long turn would delay heartbeats")
+        shell.runUntilIdle()
+        let served = shell.responses().count { $0.hasSuffix("[] at 1") }
+        #expect(served == 50)
+        #expect(shell.member.revision == 1, "the canceled write was applied")
+    }
+
+    @Test("a password never reaches the WAL in plain text")
+    func plainPasswords() throws {
+        let shell = try Self.guarded()
+        let change = AuthUserChangePasswordRequest(name: "alice", password: "pw-new")
+        #expect(Self.outcome(shell, .command(.authUserChangePassword), change, .server) == "")
+        let leaks = shell.disks.entries.map(\.data.lossyText).filter { $0.contains("pw-") }
+        #expect(leaks.isEmpty)
     }
 
     @Test("at most 1,000 requests, or 16 MiB, wait for a login", arguments: [(1000, 0), (16, 1 << 20)])

@@ -12,7 +12,9 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
+import StateMachine
 import Testing
+import Watch
 
 @Suite("Crashes")
 struct MemberCrashTests {
@@ -161,6 +163,52 @@ struct MemberCrashTests {
         #expect(shell.responses() == ["stop: wal/0.wal: fdatasync: Input/output error"])
         shell.get("a", serializable: true)
         #expect(shell.responses() == ["#2 rejected: etcdserver: server stopped"])
+    }
+
+    /// Sends a follower one more entry in its leader's name, and tells it that the entry is committed.
+    private func commit(_ data: ByteSlice, as type: EntryType = .normal, at follower: TestShell) {
+        let term = follower.member.term
+        var append = Message(type: .app, to: follower.member.id, from: follower.member.leader, term: term)
+        append.index = follower.member.lastEntry
+        append.logTerm = term
+        append.commit = append.index.next
+        append.entries = [Entry(type: type, term: term, index: append.commit, data: data)]
+        follower.member.received(append, into: &follower.output)
+        follower.execute()
+    }
+
+    @Test("Member-M5: a member that has stopped sends nothing more to its peers, disks or clients")
+    func silentAfterStop() throws {
+        let (_, _, shell) = try ReadTests.three()
+        shell.member.openWatch(WatchStreamID(rawValue: 1))
+        shell.put("a", "1")
+        let user = shell.send(.command(.authUserAdd), AuthUserAddRequest(name: "alice", password: "pw"))
+        commit([0xff, 0xff], at: shell)
+        try #require(shell.stopped != nil)
+
+        func expectSilence(or harm: String, after input: () -> Void) {
+            shell.counts = [:]
+            input()
+            shell.turn()
+            #expect(shell.counts.isEmpty, "a stopped member \(harm)")
+        }
+        expectSilence(or: "acknowledges entries") { shell.syncLog() }
+        expectSilence(or: "accepts entries") { commit(ByteSlice(), at: shell) }
+        expectSilence(or: "campaigns") { shell.member.operate(.campaign, into: &shell.output) }
+        expectSilence(or: "runs its election timer") { for _ in 0..<20 { shell.member.tick(into: &shell.output) } }
+        expectSilence(or: "continues a call") { shell.member.passwordHashed(user, nil, into: &shell.output) }
+        expectSilence(or: "times out a call") { shell.member.advance(toMilliseconds: 60_000, into: &shell.output) }
+        expectSilence(or: "confirms a watcher that will never get an event") {
+            shell.watch(1, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "a"))))
+        }
+        #expect(shell.member.nextWakeMilliseconds == nil, "the event loop would spin")
+    }
+
+    @Test("Member-M5: like etcd, a running member stops at a joint membership change")
+    func jointChange() throws {
+        let (_, _, follower) = try ReadTests.three()
+        commit(ByteSlice(), as: .confChangeV2, at: follower)
+        #expect(follower.stopped?.contains("the command confChangeV2") == true)
     }
 
     @Test("a snapshot is saved after the pages and before the log is shortened, and a start uses it")

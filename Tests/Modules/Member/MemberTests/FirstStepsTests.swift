@@ -153,6 +153,27 @@ struct FirstStepsTests {
         #expect(shell.member.revision == 1)
     }
 
+    @Test("a command that would stop every member is never proposed")
+    func unsupportedCommand() throws {
+        let shell = try Self.ready()
+        shell.send(.command(.unrecognized), StatusRequest())
+        shell.runUntilIdle()
+        #expect(shell.responses() == ["#1 unimplemented"])
+    }
+
+    @Test("the metrics count applied commands by kind and outcome")
+    func appliedCounts() throws {
+        let shell = try Self.ready()
+        shell.put("a", "1")
+        shell.put("a", "2")
+        shell.send(.put, PutRequest(key: "a", lease: 7))
+        shell.send(.deleteRange, DeleteRangeRequest(key: "a"))
+        shell.turn()
+        try shell.shell.finish(shell.shell.backlog)
+        let counts = shell.output.applied.map { "\($0.count) \($0.name)\($0.isRejected ? " rejected" : "")" }
+        #expect(counts == ["2 put", "1 put rejected", "1 deleteRange"])
+    }
+
     @Test("the size limit for requests is exact")
     func sizeLimit() throws {
         var options = TestShell.options

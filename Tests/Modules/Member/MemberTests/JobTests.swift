@@ -25,6 +25,8 @@ struct JobTests {
     }
 
     private static let deletion = DeleteRangeRequest(key: "k", rangeEnd: "l")
+    private static let watchAll = WatchRequest(
+        requestUnion: .createRequest(WatchCreateRequest(key: "k", rangeEnd: "l")))
 
     /// Puts twenty keys, and leaves the shell in the job that deletes them.
     @discardableResult
@@ -96,6 +98,50 @@ struct JobTests {
         shell.holdsJobs = false
         shell.runUntilIdle()
         #expect(ids.map { shell.errors[$0] } == (0..<40).map { $0 < 30 ? nil : .tooManyRequests })
+    }
+
+    @Test("a full inbox rejects a client's watcher, but not the server's own")
+    func watchersInFullInbox() throws {
+        var options = Self.options
+        options.waitingRequests = 30
+        let shell = try FirstStepsTests.ready(options)
+        try leave(shell, shell.runUntilIdle)
+        for _ in 0..<30 { shell.get("a") }
+        for stream: UInt64 in [1, 2] {
+            shell.member.openWatch(WatchStreamID(rawValue: stream))
+            shell.watch(stream, Self.watchAll, from: stream == 1 ? .none : .server)
+        }
+        shell.holdsJobs = false
+        shell.runUntilIdle()
+        let responses = shell.responses().filter { $0.hasPrefix("watch") }
+        #expect(responses == ["watch 1 rejected: etcdserver: too many requests", "watch 2/0 created"])
+    }
+
+    @Test("a member whose disk fails during a job acknowledges nothing afterward")
+    func failingDisk() throws {
+        let shell = try FirstStepsTests.ready(Self.options)
+        try leave(shell, shell.runUntilIdle)
+        shell.member.storageFailed("I/O error", into: &shell.output)
+        shell.shell.finishJob()
+        #expect(shell.responses() == ["stop: I/O error"])
+    }
+
+    @Test("expensive events get a job of their own, unless the member is shutting down", arguments: [false, true])
+    func expensiveEvents(isStopping: Bool) throws {
+        var options = Self.options
+        options.work.expensive = 10
+        let shell = try FirstStepsTests.ready(options)
+        shell.member.openWatch(WatchStreamID(rawValue: 1))
+        shell.watch(1, Self.watchAll)
+        try leave(shell, shell.runUntilIdle)
+        if isStopping { shell.member.stop() }
+        shell.shell.finishJob()
+        shell.turn()
+        #expect(!shell.hasWork, "the event loop would spin on events that it can't produce")
+
+        let job = shell.shell.job
+        shell.shell.finishJob()
+        #expect(job?.tasks == (isStopping ? nil : ["watchers"]))
     }
 
     @Test("after a crash during a job, the entry is applied once")
@@ -232,6 +278,20 @@ struct JobTests {
         shell.runUntilIdle()
         let (keys, leftover) = (shell.member.existingKeyCount, shell.member.violatedInvariant ?? shell.member.leftover)
         #expect(shell.responses() == ["#\(late.rawValue) put at 23"] && keys == 1 && leftover == nil)
+    }
+
+    @Test("if more requests time out during a job than one turn can reject, the next turn follows at once")
+    func manyDeadlines() throws {
+        var options = TestShell.options
+        options.work.expensive = 1
+        options.work.slice = 2
+        let shell = try FirstStepsTests.ready(options)
+        shell.holdsJobs = true
+        for _ in 0..<3 { shell.put("a", "1") }
+        shell.runUntilIdle()
+        shell.wait(milliseconds: 7_000)
+        #expect(shell.errors.count == 2)
+        #expect(shell.hasWork, "the third client would wait past its deadline")
     }
 
     @Test("clients and the trace see the same, whatever is expensive (Member-J1)")

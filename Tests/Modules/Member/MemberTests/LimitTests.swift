@@ -91,6 +91,23 @@ struct LimitTests {
         #expect(proposed(after: 1) == 7)
     }
 
+    @Test("neither a follower nor the only voter delays a write to build a larger batch")
+    func notCollecting() throws {
+        let (group, leader, follower) = try ReadTests.three()
+        group.holding = .appResp
+        for _ in 0..<8 { leader.put("a", "1") }
+        group.runUntilIdle()
+        let alone = try FirstStepsTests.ready()
+        for shell in [follower, alone] {
+            for _ in 0..<13 {
+                shell.put("a", "1")
+                shell.turn()
+            }
+        }
+        #expect(follower.outbox.count == 13)
+        #expect(alone.writes.count == 13)
+    }
+
     @Test("a turn applies a limited number of entries")
     func shareOfATurn() throws {
         var options = TestShell.options
@@ -255,6 +272,35 @@ struct PlumbingTests {
         shell.put("a", "4")
         shell.runUntilIdle()
         #expect(shell.responses().filter { $0.contains("a@") } == [])
+    }
+
+    @Test("a closed stream loses all its watchers, even if removing them takes several slices")
+    func closing() throws {
+        var options = TestShell.options
+        options.work.slice = 10
+        let shell = try FirstStepsTests.ready(options)
+        shell.member.openWatch(WatchStreamID(rawValue: 1))
+        for _ in 0..<20 { shell.watch(1, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "a")))) }
+        shell.member.closeWatch(WatchStreamID(rawValue: 1))
+        shell.runUntilIdle()
+        #expect(shell.member.watchers.all == 0)
+    }
+
+    @Test("a watcher that catches up during a burst of writes gets each event once")
+    func catchingUpInBurst() throws {
+        var options = TestShell.options
+        options.work.turn = 200
+        options.work.slice = 3
+        let shell = try FirstStepsTests.ready(options)
+        shell.member.openWatch(WatchStreamID(rawValue: 1))
+        shell.watch(1, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "a"))))
+        for _ in 0..<50 { shell.put("a", "1") }
+        shell.turn()
+        shell.syncLog()
+        shell.watch(1, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "a", startRevision: 1))))
+        shell.runUntilIdle()
+        let events = shell.responses().filter { $0.hasPrefix("watch 1/1") }.joined().count { $0 == "@" }
+        #expect(events == 50)
     }
 
     @Test("a watch request that cannot be decoded gets an error")

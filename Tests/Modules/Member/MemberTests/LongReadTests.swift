@@ -73,6 +73,46 @@ struct LongReadTests {
         #expect(shell.errors[other] == nil && shell.errors.count > 7)
     }
 
+    @Test("a read that needs over half of the memory can't evict another client's")
+    func oversized() throws {
+        var options = TestShell.options
+        options.readBytes = 100_000
+        let shell = try FirstStepsTests.ready(options)
+        shell.put("large", String(repeating: "x", count: 200_000))
+        shell.runUntilIdle()
+        shell.readsPieces = false
+        let keys: [ByteSlice] = ["large"] + (0..<100).map { _ in "none" }
+        let request = TxnRequest(success: keys.map { RequestOp(request: .requestRange(RangeRequest(key: $0))) })
+        let first = shell.send(.txn, request)
+        let second = shell.send(.txn, request, over: ClientConnection(number: 1, hasFewRequests: true))
+        shell.runUntilIdle()
+        #expect(shell.errors == [second: .tooManyRequests])
+
+        shell.member.cancel(first)
+        #expect(shell.member.violatedInvariant == nil, "a read that has ended must leave nothing behind")
+    }
+
+    @Test("a client gets one piece at a time, however often it says that it's ready")
+    func onePiece() throws {
+        let shell = try filled()
+        let request = shell.send(.range, all)
+        shell.runUntilIdle()
+        for _ in 0..<3 { shell.member.continueStream(request) }
+        shell.runUntilIdle()
+        #expect(shell.counts["piece"] == 1)
+    }
+
+    @Test("a compaction doesn't abort a stream that's waiting for the member rather than for its client")
+    func runningStream() throws {
+        let shell = try filled()
+        let request = shell.send(.rangeStream, all)
+        compact(shell)
+        shell.wait(milliseconds: 7000)
+        shell.member.continueStream(request)
+        shell.wait(milliseconds: 100)
+        #expect(shell.errors.isEmpty)
+    }
+
     @Test("a client that reads nothing loses its response: soon if a compaction waits, and otherwise after a minute")
     func stalled() throws {
         let shell = try filled()

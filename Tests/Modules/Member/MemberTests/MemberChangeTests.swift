@@ -258,6 +258,16 @@ struct MemberChangeTests {
         #expect(try follower.crashed().responses() == ["removed"])
     }
 
+    @Test("a removed leader doesn't exit until it has told the others and stepped down")
+    func removedLeaderStays() throws {
+        let (group, leader, _) = try Self.connected()
+        leader.send(.memberRemove, MemberRemoveRequest(id: leader.member.id))
+        group.runUntilIdle()
+        #expect(!leader.responses().contains("removed"), "the others may not know yet that the removal is committed")
+        group.wait(milliseconds: 1500)
+        #expect(leader.responses().contains("removed"))
+    }
+
     @Test("a member with an empty disk and its old ID stops, and says how to replace it")
     func emptyDisk() throws {
         let (group, leader, follower) = try Self.connected()

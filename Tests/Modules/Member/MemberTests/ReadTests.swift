@@ -8,6 +8,7 @@ import Identifiers
 import MVCC
 import Member
 import Membership
+import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
@@ -181,6 +182,36 @@ struct ReadTests {
         #expect(follower.responses() == ["#2 [a=1] at 2"])
     }
 
+    @Test("Member-R2: a ReadIndex from before a restart releases no read, even if the clock was set back")
+    func responseFromEarlierRun() throws {
+        let (group, leader, follower) = try Self.three()
+        group.holding = .readIndexResp
+        follower.get("a")
+        group.runUntilIdle()
+        let late = try #require(group.held.first)
+        group.isolated = [follower.member.id.rawValue]
+        leader.put("a", "1")
+        group.runUntilIdle()
+
+        // The seed is the start time, so the new request has a lower number than the old one.
+        let restarted = try TestShell(follower.disks, id: follower.member.id.rawValue, seed: 0)
+        restarted.get("a")
+        restarted.runUntilIdle()
+        restarted.member.received(late, into: &restarted.output)
+        #expect(restarted.responses() == [], "the read would miss an acknowledged write")
+    }
+
+    @Test("a read doesn't fail if its member loses the leader and finds the same one again")
+    func sameLeader() throws {
+        let (group, leader, follower) = try Self.three()
+        follower.get("a")
+        follower.turn()
+        follower.outbox = []
+        follower.member.peer(leader.member.id, isConnected: false, into: &follower.output)
+        group.wait(milliseconds: 600)
+        #expect(follower.responses() == ["#1 [] at 1"])
+    }
+
     @Test("a cancelled read gets no response")
     func cancelled() throws {
         let (group, _, follower) = try Self.three()
@@ -342,6 +373,21 @@ struct DeadlineTests {
         #expect(follower.now - begin < 900, "the whole timeout is at least a second after the last heartbeat")
     }
 
+    @Test(
+        "a follower only gives up on its leader if that connection closes and early elections are on",
+        arguments: [false, true])
+    func keepsLeader(electsEarly: Bool) throws {
+        var options = TestShell.options
+        options.electsEarly = electsEarly
+        let (_, leader, follower) = try ReadTests.three(options)
+        let id = leader.member.id
+        follower.member.peer(id, isConnected: true, into: &follower.output)
+        follower.member.peer(9, isConnected: false, into: &follower.output)
+        #expect(follower.member.leader == id)
+        follower.member.peer(id, isConnected: false, into: &follower.output)
+        #expect(follower.member.leader == (electsEarly ? MemberID.none : id))
+    }
+
     @Test("only the new leader names the failure of the previous one, as in a real cluster")
     func leaderFailure() throws {
         let (group, leader, _) = try ReadTests.three()
@@ -360,5 +406,17 @@ struct DeadlineTests {
             let reason = follower === next ? ", possibly due to previous leader failure" : ""
             #expect(follower.responses() == ["#1 rejected: etcdserver: request timed out\(reason)"])
         }
+    }
+
+    @Test("a write that was lost long before an election isn't blamed on the previous leader")
+    func lostBeforeElection() throws {
+        let (group, leader, follower) = try MemberChangeTests.connected()
+        follower.put("a", "1")
+        follower.turn()
+        follower.outbox = []
+        group.wait(milliseconds: 3000)
+        leader.send(.moveLeader, MoveLeaderRequest(targetID: follower.member.id))
+        group.wait(milliseconds: 4000)
+        #expect(follower.responses() == ["#1 rejected: etcdserver: request timed out"])
     }
 }

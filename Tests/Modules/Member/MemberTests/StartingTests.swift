@@ -12,6 +12,7 @@ import MemoryShell
 import Protobuf
 import Raft
 import RaftMessages
+import StateMachine
 import Testing
 import Work
 
@@ -113,6 +114,86 @@ struct StartingTests {
         behind.snapshot.data = Membership(clusterID: TestShell.cluster, ownID: 1).snapshotData
         let collected = rejection(behind)
         #expect(collected?.contains("the database contains entries up to 0 only") == true, "\(collected ?? "nothing")")
+    }
+
+    @Test("a member can only start below its database's cluster version if that came from a supported backup")
+    func lowerVersion() throws {
+        let rows: [(stored: ClusterVersion, isInLog: Bool, starts: Bool)] = [
+            (.v3_7, false, true),
+            (.v3_7, true, false),
+            (ClusterVersion(major: 3, minor: 8), false, false),
+        ]
+        for row in rows {
+            let disks = MemoryDisks(initialMembers: 1)
+            try disks.change { backend in
+                try Membership.setVersionOfNewCluster(row.stored, in: &backend)
+                try Membership.setStorageVersion(.v3_7, in: &backend)
+            }
+            let announcement = Entry(data: Membership.versionCommand(row.stored, requestID: 7, as: .v3))
+            let members = try? Member.checkedMembership(
+                of: Metadata(nodeID: 1, clusterID: TestShell.cluster), nil, row.isInLog ? [announcement] : [],
+                disks.openDatabase(), version: .v3_6)
+            #expect((members != nil) == row.starts, "\(row)")
+        }
+    }
+
+    @Test("if the member list comes from the database, Raft counts those voters and not the older snapshot's")
+    func votersFromDatabase() throws {
+        let disks = MemoryDisks(initialMembers: 3)
+        var members = Membership(clusterID: TestShell.cluster, ownID: 1).after(disks.entries)
+        try disks.change { backend in
+            try members.replaceMembers(in: &backend)
+            try Membership.setVersionOfNewCluster(.v3_7, in: &backend)
+            backend.setApplied(3, term: 1)
+        }
+        disks.snapshot.metadata = SnapshotMetadata(confState: ConfState(voters: [1]), index: 1, term: 1)
+        var options = TestShell.options
+        options.version = nil
+        let shell = try TestShell(disks, options: options)
+        shell.runUntilIdle()
+        #expect(!shell.isLeader, "one of three members has elected itself")
+    }
+
+    @Test("the member list in the database is repaired, but not from a half-replayed log", arguments: [false, true])
+    func repairedMembers(isMissing: Bool) throws {
+        let shell = try FirstStepsTests.ready()
+        for _ in 0..<10 { shell.put("a", "1") }
+        shell.send(.memberUpdate, MemberUpdateRequest(id: 1, peerURLs: ["http://new:2380"]))
+        shell.runUntilIdle()
+        shell.member.stop()
+        shell.runUntilIdle()
+        let key: ByteSlice = "1"
+        if isMissing { try shell.disks.change { _ = try $0.delete(key.view, in: .members) } }
+
+        // Each turn replays one entry.
+        var options = TestShell.options
+        options.work.turn = 1
+        options.raft.maxApplyingBytes = 1
+        let next = try shell.crashed(options: options)
+        next.runUntilIdle()
+        let stored = try next.member.state.backend.get(key.view, in: .members)?.lossyText
+        #expect(stored?.contains("http://new:2380") == true)
+    }
+
+    @Test("the first election only comes early for a member that reaches a peer and knows no leader")
+    func firstElection() throws {
+        func timeSaved(isConnected: Bool, hasLeader: Bool) throws -> Int64 {
+            let times = try [false, true].map { isShortened -> Int64 in
+                var options = TestShell.options
+                options.shortensFirstElection = isShortened
+                let shell = try TestShell(MemoryDisks(initialMembers: 3), options: options)
+                shell.member.peer(2, isConnected: isConnected, into: &shell.output)
+                let heartbeat = Message(type: .heartbeat, to: 1, from: 2, term: 2)
+                if hasLeader { shell.member.received(heartbeat, into: &shell.output) }
+                shell.runUntilIdle()
+                for _ in 0..<20 where shell.member.raft.role == .follower { shell.wait(milliseconds: 100) }
+                return shell.now
+            }
+            return times[0] - times[1]
+        }
+        #expect(try timeSaved(isConnected: true, hasLeader: false) == 700)
+        #expect(try timeSaved(isConnected: false, hasLeader: false) == 0)
+        #expect(try timeSaved(isConnected: true, hasLeader: true) == 0)
     }
 
     @Test("a running member stops at an entry with a command that is not supported")

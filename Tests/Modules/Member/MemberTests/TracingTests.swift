@@ -6,6 +6,8 @@ import Identifiers
 import MVCC
 import Member
 import MemoryShell
+import Raft
+import RaftMessages
 import Testing
 import Trace
 
@@ -82,5 +84,47 @@ struct TracingTests {
         shell.syncPages()
         let last = try #require(responses().last)
         #expect(last.hasPrefix("member-stopped"))
+    }
+
+    /// Starts member 1 of three with a trace. The function returns all the symptoms that it has recorded.
+    private func monitored() throws -> (TestShell, () -> [String]) {
+        let memory = TraceMemory()
+        let recorder = TraceRecorder(TraceOrigin(member: 1, epoch: BootEpoch(rawValue: 1)), sink: memory)
+        func symptoms() -> [String] {
+            let observed = memory.records.compactMap { SymptomObserved.payload(of: $0.event) }
+            return observed.map { "\($0.symptom) \($0.peer) \($0.active ? "active" : "over")" }
+        }
+        return (try TestShell(MemoryDisks(initialMembers: 3), trace: Tracer(to: recorder)), symptoms)
+    }
+
+    @Test("a candidate only reports a peer as silent after it has ignored a second request")
+    func silentVoters() throws {
+        let (shell, symptoms) = try monitored()
+        shell.member.operate(.campaign, into: &shell.output)
+        shell.runUntilIdle()
+        shell.wait(milliseconds: 900)
+        #expect(symptoms() == [])
+        shell.wait(milliseconds: 1200)
+        #expect(symptoms() == ["peerSilent 2 active", "peerSilent 3 active"])
+    }
+
+    @Test("a leader reports a follower as silent if it answers nothing at all, and only until it's removed")
+    func silentFollower() throws {
+        let group = try Group(3)
+        let (leader, symptoms) = try monitored()
+        group.shells[1] = leader
+        leader.member.operate(.campaign, into: &leader.output)
+        group.holding = .heartbeatResp
+        for _ in 0..<10 {
+            group.wait(milliseconds: 100)
+            leader.put("a", "1")
+        }
+        group.holding = nil
+        group.isolated = [3]
+        leader.member.peer(3, isConnected: false, into: &leader.output)
+        group.wait(milliseconds: 1000)
+        leader.send(.memberRemove, MemberRemoveRequest(id: 3))
+        group.wait(milliseconds: 100)
+        #expect(symptoms() == ["connectionLost 3 over", "peerSilent 3 active", "peerSilent 3 over"])
     }
 }

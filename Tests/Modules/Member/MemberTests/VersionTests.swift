@@ -172,6 +172,29 @@ struct VersionTests {
         #expect(leader.member.revision == Revision(rawValue: 2))
     }
 
+    @Test("a write that reads a missing revision only gets an entry if all members would reject it alike")
+    func undisputed() throws {
+        let put = RequestOp(request: .requestPut(PutRequest(key: "a")))
+        let nestedPut = RequestOp(request: .requestTxn(TxnRequest(success: [put])))
+        let get = RequestOp(request: .requestRange(RangeRequest(key: "a", revision: Revision(rawValue: 99))))
+        let rows: [(version: ClusterVersion, isFull: Bool, write: RequestOp, error: APIError, entries: Int)] = [
+            (.v3_5, false, put, .futureRevision, 1),
+            (.v3_6, false, put, .futureRevision, 0),
+            (.v3_6, true, put, .noSpace, 1),
+            (.v3_6, true, nestedPut, .noSpace, 0),
+        ]
+        for row in rows {
+            let shell = try start(MemoryDisks(initialMembers: 1), row.version)
+            if row.isFull { shell.send(.alarm, AlarmRequest(action: .activate, memberID: 1, alarm: .nospace)) }
+            shell.runUntilIdle()
+            let last = shell.member.lastEntry
+            let id = shell.send(.txn, TxnRequest(success: [row.write, get]))
+            shell.runUntilIdle()
+            let entries: Int = shell.member.lastEntry - last
+            #expect(shell.errors[id] == row.error && entries == row.entries, "\(row)")
+        }
+    }
+
     @Test("a learner that was rejected stays rejected when the log is replayed with a higher limit")
     func rejectedLearner() throws {
         let disks = MemoryDisks(initialMembers: 1)
