@@ -195,13 +195,22 @@ struct MemberCrashTests {
         expectSilence(or: "acknowledges entries") { shell.syncLog() }
         expectSilence(or: "accepts entries") { commit(ByteSlice(), at: shell) }
         expectSilence(or: "campaigns") { shell.member.operate(.campaign, into: &shell.output) }
-        expectSilence(or: "runs its election timer") { for _ in 0..<20 { shell.member.tick(into: &shell.output) } }
         expectSilence(or: "continues a call") { shell.member.passwordHashed(user, nil, into: &shell.output) }
         expectSilence(or: "times out a call") { shell.member.advance(toMilliseconds: 60_000, into: &shell.output) }
         expectSilence(or: "confirms a watcher that will never get an event") {
             shell.watch(1, WatchRequest(requestUnion: .createRequest(WatchCreateRequest(key: "a"))))
         }
         #expect(shell.member.nextWakeMilliseconds == nil, "the event loop would spin")
+    }
+
+    @Test("a leader that has stopped sends no heartbeats, which would keep the others from replacing it")
+    func stoppedLeader() throws {
+        let (group, leader, _) = try ReadTests.three()
+        leader.member.operate(.propose([Entry(data: [0xff, 0xff])]), into: &leader.output)
+        group.runUntilIdle()
+        leader.member.tick(into: &leader.output)
+        leader.turn()
+        #expect(leader.stopped != nil && leader.outbox.isEmpty)
     }
 
     @Test("Member-M5: like etcd, a running member stops at a joint membership change")

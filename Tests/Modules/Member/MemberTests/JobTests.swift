@@ -94,6 +94,8 @@ struct JobTests {
         options.waitingRequests = 30
         let shell = try FirstStepsTests.ready(options)
         try leave(shell, shell.runUntilIdle)
+        // Idle watch streams take up no room.
+        shell.member.openWatch(WatchStreamID(rawValue: 1))
         let ids = (0..<40).map { _ in shell.get("a", serializable: true) }
         shell.holdsJobs = false
         shell.runUntilIdle()
@@ -310,6 +312,8 @@ struct JobTests {
                 shell.runUntilIdle()
             }
             shell.send(.deleteRange, Self.deletion)
+            shell.runUntilIdle()
+            shell.send(.leaseGrant, LeaseGrantRequest(ttl: 60, id: 7))
             shell.runUntilIdle()
             let events = memory.records.map { String("\($0.event)".prefix { $0 != "(" }) }
             return (shell.responses(), events.sorted(), shell.counts["job"] ?? 0)

@@ -228,6 +228,19 @@ struct LimitTests {
         #expect(hashes.count == 1, "\(hashes)")
     }
 
+    @Test("a hash that takes several slices covers all keys")
+    func slicedHash() throws {
+        var options = TestShell.options
+        options.work.slice = 2
+        let shell = try FirstStepsTests.ready(options)
+        for number in 0..<20 { shell.put("k\(number)", "v") }
+        shell.runUntilIdle()
+        shell.send(.hashKV, HashKVRequest())
+        shell.runUntilIdle()
+        let whole = try shell.member.keyspaceHash().hash
+        #expect(shell.responses().last == "#21 hashKV \(whole) compacted -1")
+    }
+
     @Test("the hash of the whole file can be computed while keys are written")
     func wholeHash() throws {
         var options = TestShell.options

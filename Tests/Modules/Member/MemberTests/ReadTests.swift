@@ -419,4 +419,24 @@ struct DeadlineTests {
         group.wait(milliseconds: 4000)
         #expect(follower.responses() == ["#1 rejected: etcdserver: request timed out"])
     }
+
+    @Test("a lost write times out with an unknown outcome, whatever other requests do in the meantime")
+    func lostAmongOthers() throws {
+        let (group, _, _) = try ReadTests.three()
+        let followers = [group[1], group[2], group[3]].filter { !$0.isLeader }
+        let shell = followers[0]
+        let lost = shell.put("lost", "1")
+        shell.turn()
+        shell.outbox = []
+        for _ in 0..<64 { followers[1].put("a", "1") }
+        group.wait(milliseconds: 100)
+        #expect(shell.responses() == [], "another member's entry was mistaken for the lost write")
+
+        // A read finishes, and a later write is never proposed.
+        shell.get("lost")
+        shell.member.leaderConnection(isCongested: true)
+        let unproposed = shell.put("b", "1")
+        group.wait(milliseconds: 7000)
+        #expect(shell.errors == [lost: .timeoutConnectionLost, unproposed: .contextDeadline])
+    }
 }

@@ -58,6 +58,40 @@ struct SlowNetworkTests {
         }
     }
 
+    @Test("a leader only starts a second round for a follower's read once the first round is slow")
+    func secondRound() throws {
+        let (_, leader, follower) = try ReadTests.three()
+        for shell in [leader, follower] {
+            shell.get("a")
+            shell.turn()
+        }
+        leader.receive(try #require(follower.outbox.first))
+        #expect(leader.outbox.count == 2)
+        leader.turn(after: 4)
+        #expect(leader.outbox.count == 4)
+    }
+
+    @Test("a leader doesn't report a lease as missing based on heartbeats that it sent before the call")
+    func earlierConfirmation() throws {
+        let (group, leader, _) = try ReadTests.three()
+        group.holding = .heartbeatResp
+        for _ in 0..<2 {
+            leader.send(.leaseKeepAlive, LeaseKeepAliveRequest(id: 7))
+            group.runUntilIdle()
+        }
+        leader.receive(try #require(group.held.first))
+        #expect(leader.responses() == ["#1 renewed, 0 s"], "a successor may have granted the lease since then")
+    }
+
+    @Test("a follower doesn't repeat its old acknowledgments after every fsync")
+    func acknowledgments() throws {
+        let (group, leader, _) = try ReadTests.three()
+        group.holding = .appResp
+        leader.put("a", "1")
+        group.runUntilIdle()
+        #expect(group.held.count == 2)
+    }
+
     @Test("reads aren't pipelined to an etcd leader")
     func etcdLeader() throws {
         let (_, _, follower) = try ReadTests.three()
@@ -139,6 +173,8 @@ struct SlowNetworkTests {
         // The transfer ends, but the follower is slow to restore the snapshot.
         let database = leader.shell.database(for: offer)
         writeWithoutFollower(exceedsBound ? 200 : 50)
+        let kept = leader.member.raft.log.entries.count
+        #expect((kept < 15) == exceedsBound, "a follower that needs a new snapshot mustn't keep the log growing")
         follower.receive(offer.message)
         follower.adopt(database, try #require(follower.restores.last))
 

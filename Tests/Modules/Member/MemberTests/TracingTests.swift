@@ -108,6 +108,15 @@ struct TracingTests {
         #expect(symptoms() == ["peerSilent 2 active", "peerSilent 3 active"])
     }
 
+    @Test("a follower reports its stalled disk and its silent leader once each")
+    func silentLeader() throws {
+        let (shell, symptoms) = try monitored()
+        shell.member.received(Message(type: .heartbeat, to: 1, from: 2, term: 2), into: &shell.output)
+        shell.turn()
+        shell.wait(milliseconds: 900)
+        #expect(symptoms() == ["diskStalled 0 active", "leaderSilent 2 active"])
+    }
+
     @Test("a leader reports a follower as silent if it answers nothing at all, and only until it's removed")
     func silentFollower() throws {
         let group = try Group(3)
