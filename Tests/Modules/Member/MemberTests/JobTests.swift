@@ -315,6 +315,10 @@ struct JobTests {
             shell.runUntilIdle()
             shell.send(.leaseGrant, LeaseGrantRequest(ttl: 60, id: 7))
             shell.runUntilIdle()
+            shell.send(.put, PutRequest(key: "a", lease: 7))
+            shell.runUntilIdle()
+            shell.send(.leaseRevoke, LeaseRevokeRequest(id: 7))
+            shell.runUntilIdle()
             let events = memory.records.map { String("\($0.event)".prefix { $0 != "(" }) }
             return (shell.responses(), events.sorted(), shell.counts["job"] ?? 0)
         }

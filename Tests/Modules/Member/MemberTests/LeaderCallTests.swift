@@ -161,6 +161,8 @@ struct LeaderCallTests {
         let learner = try learner(group, leader)
         learner.get("a")
         #expect(learner.responses().last == "#1 rejected: etcdserver: rpc not supported for learner")
+        learner.get("a", serializable: true)
+        #expect(learner.responses() == ["#2 [] at 1"], "a learner serves reads that may be stale")
         _ = follower.responses()
         follower.send(.memberPromote, MemberPromoteRequest(id: learner.member.id))
         group.wait(milliseconds: 200)
