@@ -60,6 +60,24 @@ struct RaftNodeTests {
         #expect(cluster.hosts.map(\.fsyncs) == expected)
     }
 
+    @Test("a leader sends a command before saving it, even while it's still working through earlier actions")
+    func sendsBeforeSaving() throws {
+        let leader = try NodeCluster(founders: 2)[1]
+        try leader.propose("ab")
+        leader.run(untilSent: 2)
+        let fsyncs = leader.fsyncs
+        try leader.propose("c")
+        leader.run(untilSent: 1)
+        #expect(leader.fsyncs == fsyncs, "the follower's fsync should overlap with the leader's")
+    }
+
+    @Test("a node without a snapshot leaves the application's initial state alone")
+    func noSnapshot() throws {
+        var node = try RaftNode(id: 1, founders: [1, 2, 3])
+        let action = node.nextAction()
+        #expect(action == nil, "the application would have to decode a snapshot that it never made")
+    }
+
     @Test("an acknowledged command survives a crash, even right after a compaction", arguments: [false, true])
     func durability(compacts: Bool) throws {
         let cluster = try NodeCluster()
@@ -267,5 +285,20 @@ struct RaftNodeTests {
             let lines = String(decoding: host.node.takeTrace(at: 0), as: UTF8.self)
             #expect(lines.contains("\"epoch\":\(epoch),"))
         }
+    }
+
+    @Test("a healthy cluster's trace reports no leader changes, transfers or truncations")
+    func steadyTrace() throws {
+        let cluster = try NodeCluster()
+        for host in cluster.hosts { try host.restart(traces: true) }
+        try cluster.elect(1)
+        for host in cluster.hosts { _ = host.node.takeTrace(at: 0) }
+        try cluster.write("a")
+        try cluster.tick(1, times: 10)
+
+        let lines = String(decoding: cluster.hosts.flatMap { $0.node.takeTrace(at: 0) }, as: UTF8.self)
+        let kinds = ["commit-advanced", "leader-known", "transfer-changed", "entries-truncated"]
+        let reported = kinds.filter { lines.contains($0) }
+        #expect(reported == ["commit-advanced"])
     }
 }

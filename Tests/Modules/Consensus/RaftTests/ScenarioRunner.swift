@@ -176,6 +176,7 @@ final class ScenarioRunner {
         if let text = step.value("applying-bytes") { options.maxApplyingBytes = Int(text) ?? 1 }
         if step.value("forwarding") == "off" { options.forwardsProposals = false }
         if step.value("validation") == "off" { options.validatesChanges = false }
+        if step.value("deadlock-prevention") == "off" { options.preventsElectionDeadlocks = false }
         options.stepsDownOnRemoval = step.value("step-down") == "on"
         let isNew = step.value("new") == "yes"
         for member in ids {
