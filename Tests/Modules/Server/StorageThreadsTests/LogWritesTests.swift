@@ -21,6 +21,10 @@ struct LogWritesTests {
         follower.step(.received(heartbeat), into: &output)
 
         var writes = LogWrites()
+        writes.tick()
+        let isDueWhenEmpty = writes.isDue
+        #expect(!isDueWhenEmpty, "an idle member would wake its WAL's writer on every tick")
+
         for case .persist(let write) in output.effects { writes.add(write) }
         let isDueAtOnce = writes.isDue
         #expect(isDueAtOnce == isNewTerm)

@@ -69,6 +69,14 @@ struct StoredLogTests {
         #expect(throws: StorageError.self) { _ = try directory.checkLog(against: applied) }
     }
 
+    @Test("a WAL without a member ID is refused, because Raft uses ID 0 to mean nobody")
+    func noOwner() throws {
+        let disk = SimulatedDisk(random: RandomGenerator(seed: 1))
+        try write([.entries(1...2, term: 2), .commit(2)], to: "/data/member/wal", on: disk, member: .none)
+        let directory = DataDirectory("/data", on: disk, reserving: 0)
+        #expect(throws: StorageError.self) { _ = try directory.checkLog(against: AppliedState()) }
+    }
+
     @Test("entries that a leader's snapshot discarded don't come back as committed when its file is lost")
     func discardedEntries() throws {
         // Entries 3 to 9 from term 2 were never committed. The snapshot replaced them, but they're still in the WAL.
@@ -137,11 +145,11 @@ struct StoredLogTests {
         #expect(outcome == expected, sourceLocation: sourceLocation)
     }
 
-    private func write(_ stored: [Stored], to path: String, on disk: SimulatedDisk) throws {
+    private func write(_ stored: [Stored], to path: String, on disk: SimulatedDisk, member: MemberID = 1) throws {
         let snap = "/data/member/snap"
         let garbage: ByteSlice = "garbage"
         try disk.createDirectories(snap)
-        let owner = Metadata(nodeID: 1, clusterID: 1)
+        let owner = Metadata(nodeID: member, clusterID: 1)
         var log = try WriteAheadLog.create(path, on: disk, metadata: owner.encoded(), segmentBytes: 4096)
         for item in stored {
             var batch = LogBatch()

@@ -191,6 +191,8 @@ struct AuthTests {
             #expect(rig.auth.rejectionUnlessRoot(Caller(name: "alice")) == .permissionDenied)
             #expect(rig.auth.rejectionUnlessRoot(Caller(name: "root")) == nil)
         }
+        #expect(rig.auth.rejectionUnlessUser(Caller(name: "root")) == nil)
+        #expect(rig.auth.rejectionUnlessUser(Caller(name: "alice")) == .permissionDenied, "she has been deleted")
     }
 
     @Test("Auth-P2: repeating a command that has already taken effect writes nothing and keeps the revision")

@@ -36,6 +36,13 @@ struct SnapshotFileTests {
         return snapshot
     }
 
+    @Test("a directory that can't be listed isn't mistaken for one without snapshots")
+    func unreadableDirectory() throws {
+        let disk = try LogFixture.disk()
+        disk.fail(DiskFault(.list, of: directory))
+        #expect(throws: LogError.self) { try SnapshotFiles.newest(among: [], in: directory, on: disk) }
+    }
+
     @Test("the newest snapshot with a record in the log is used; others are ignored")
     func newest() throws {
         let disk = try LogFixture.disk()

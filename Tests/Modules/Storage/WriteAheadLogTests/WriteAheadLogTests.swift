@@ -81,6 +81,7 @@ struct WriteAheadLogTests {
     func mergedSnapshots() throws {
         var log = try LogFixture.create(on: LogFixture.disk())
         var batch = LogFixture.batch([LogFixture.entry(1)], snapshot: LogFixture.snapshot(50, term: 2))
+        batch.add(LogFixture.snapshot(1, term: 1))
         batch.add(LogFixture.batch(snapshot: LogFixture.snapshot(1, term: 1)))
         try log.append(batch)
         #expect(try log.sync() == LogFixture.position(50, 2))
