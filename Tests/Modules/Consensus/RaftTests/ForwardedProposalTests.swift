@@ -31,6 +31,17 @@ struct ForwardedProposalTests {
         #expect(cluster[1].state == "ab")
     }
 
+    @Test("a leader forgets the sequence numbers it saw in an earlier term")
+    func newTerm() throws {
+        // A stray proposal from another cluster has the number that our node 2 will use next.
+        let stray = try forward("x", from: NodeCluster()[2])
+        let cluster = try NodeCluster()
+        try cluster.settle(delivering: stray)
+        try cluster.elect(1)
+        try cluster.write("a", at: 2)
+        #expect(cluster[1].state.hasSuffix("a"), "a must not be mistaken for a duplicate of x")
+    }
+
     @Test("a follower never passes on another node's proposal")
     func noSecondHop() throws {
         // Only a cluster that node 2 leads can produce a proposal addressed to it.
