@@ -6,6 +6,7 @@ import Identifiers
 import Member
 import Protobuf
 import Raft
+import RaftMessages
 import StateMachine
 import Testing
 import Work
@@ -64,6 +65,28 @@ struct LeaseCallTests {
         ids.append(shell.renewLease(7))
         shell.runUntilIdle()
         #expect(shell.responses() == ids.map { "#\($0.rawValue) renewed, 0 s" })
+    }
+
+    @Test("a list of leases is complete even if it takes several batches")
+    func manyLeases() throws {
+        let shell = try FirstStepsTests.ready()
+        for id in 1...1100 { shell.grantLease(LeaseID(rawValue: Int64(id)), ttl: 60) }
+        shell.runUntilIdle()
+        let list = shell.send(.leaseLeases, LeaseLeasesRequest())
+        shell.runUntilIdle()
+        let count = shell.leaseReply(to: list)?.split(separator: ",").count
+        #expect(count == 1100)
+    }
+
+    @Test("a leader sends a lease's keys in pieces if they're many or large", arguments: [(5, 30_000), (2, 600_000)])
+    func longList(keyCount: Int, keyBytes: Int) throws {
+        let shell = try FirstStepsTests.ready(shortTurns)
+        shell.grantLease(7, ttl: 60, keys: (0..<keyCount).map { String(repeating: "\($0)", count: keyBytes) })
+        shell.runUntilIdle()
+        shell.readsPieces = false
+        let id = shell.leaseTimeToLive(7, keys: true)
+        shell.runUntilIdle()
+        #expect(shell.pieces[id] != nil, "building the response in one go stalls other requests")
     }
 
     // MARK: Forwarding
@@ -166,6 +189,28 @@ struct LeaseCallTests {
         for id in [shell.renewLease(1, as: .certificate("alice")), shell.renewLease(2, as: .certificate("root"))] {
             #expect(shell.leaseReply(to: id) == "renewed, 60 s")
         }
+    }
+
+    @Test("a keepalive for a large lease is checked in slices, and a later slice can still reject it")
+    func slicedCheck() throws {
+        let shell = try guarded()
+        let id = shell.renewLease(2, as: .certificate("alice"))
+        #expect(shell.leaseReply(to: id) == nil, "the first slice shouldn't get as far as the lease's keys")
+        shell.runUntilIdle()
+        #expect(shell.errors[id] == .permissionDenied)
+    }
+
+    @Test("a keepalive's permissions are checked again if its lease is granted while it waits")
+    func grantedMeanwhile() throws {
+        let (group, leader, _) = try ReadTests.three()
+        CallerTests.addUsers(at: leader, group.runUntilIdle)
+        group.holding = .heartbeatResp
+        let id = leader.renewLease(7, as: .certificate("carol"))
+        leader.grantLease(7, ttl: 60, keys: ["b"])
+        group.runUntilIdle()
+        group.holding = nil
+        group.wait(milliseconds: 200)
+        #expect(leader.errors[id] == .permissionDenied, "carol renewed a lease without permission")
     }
 
     @Test("once its keys are listed, a slow response neither blocks compaction nor needs a valid token")

@@ -32,6 +32,36 @@ struct LeaseExpiryTests {
         #expect(shell.member.leaseCounts.expired == 1, "a second revocation could end the ID's next lease")
     }
 
+    @Test("every lease expires, even if more are due at once than the leader examines in a turn")
+    func massExpiry() throws {
+        var options = TestShell.options
+        options.work.turn = 10
+        let shell = try FirstStepsTests.ready(options)
+        for id in 1...30 { shell.grantLease(LeaseID(rawValue: Int64(id)), ttl: 2) }
+        shell.runUntilIdle()
+        #expect(shell.member.violatedInvariant == nil)
+        shell.wait(milliseconds: 2500)
+        shell.runUntilIdle()
+        #expect(shell.member.leaseIDs == [], "the leader lost track of these leases")
+    }
+
+    @Test("earlier leases with the same ID don't count toward the limit on revocations per second")
+    func earlierLeases() throws {
+        let shell = try FirstStepsTests.ready()
+        for _ in 0..<100 {
+            shell.grantLease(7, ttl: 2)
+            shell.revokeLease(7)
+        }
+        shell.grantLease(7, ttl: 5)
+        shell.runUntilIdle()
+        shell.wait(milliseconds: 3000)
+        shell.grantLease(8, ttl: 2)
+        shell.runUntilIdle()
+        shell.wait(milliseconds: 2100)
+        shell.runUntilIdle()
+        #expect(shell.member.leaseIDs == [], "both leases should expire on time")
+    }
+
     @Test("renewed leases don't count toward the limit on revocations per second")
     func renewedLeases() throws {
         let shell = try FirstStepsTests.ready()
@@ -199,6 +229,16 @@ struct LeaseExpiryTests {
         group.runUntilIdle()
         resume(leader, afterSeconds: 300)
         #expect(leader.outbox.count == (ttl == 3600 ? 2 : 0))
+    }
+
+    @Test("a leader writes no checkpoints unless they're enabled")
+    func checkpointsDisabled() throws {
+        let shell = try FirstStepsTests.ready()
+        shell.grantLease(7, ttl: 3600)
+        shell.runUntilIdle()
+        let grant = shell.member.lastEntry
+        resume(shell, afterSeconds: 300)
+        #expect(shell.member.lastEntry == grant)
     }
 
     @Test("a keepalive doesn't wait for a checkpoint that Raft dropped during a leadership transfer")

@@ -133,6 +133,24 @@ struct LeasesInJobsTests {
         #expect(leader.responses().contains { $0.hasSuffix("renewed, 0 s") } && leader.member.leaseIDs == [2])
     }
 
+    @Test("a leader that has applied one revocation still knows about a later one for the same ID")
+    func revokedTwice() throws {
+        // The followers apply all of this: job, revoke 1, grant 1, job, revoke 1.
+        try beginJob(at: leader)
+        follower.revokeLease(1)
+        follower.grantLease(1, ttl: 3)
+        try beginJob(at: follower)
+        follower.holdsJobs = false
+        follower.revokeLease(1)
+        group.runUntilIdle()
+        try #require(follower.member.leaseIDs == [2])
+
+        // The leader only gets as far as the second job.
+        leader.shell.finishJob()
+        group.runUntilIdle()
+        #expect(try renew(at: leader) == nil, "a revoked lease came back to life")
+    }
+
     @Test("Member-L1: a leader expires no lease until it has searched all committed entries for revocations")
     func revocationInBacklog() throws {
         // The leader can't apply entries during its job. Lease 2 is about to expire by its clock, and lease 1's

@@ -257,6 +257,16 @@ struct SlowNetworkTests {
         #expect(try renewalsInFlight(backlog: 500) { max(50, 2 * $0) } < 100)
     }
 
+    @Test("a few slow responses on a fast link don't make a follower open more connections")
+    func latencySpike() throws {
+        var sent = 0
+        let inFlight = try renewalsInFlight(backlog: 300) { _ in
+            sent += 1
+            return (1_000..<1_004).contains(sent) ? 100 : 10
+        }
+        #expect(inFlight == 32)
+    }
+
     @Test("renewals don't wait for the response of a leader that has been replaced")
     func renewalsAfterFailover() throws {
         let (group, leader, follower) = try ReadTests.three()
