@@ -130,6 +130,8 @@ extension Member {
         }
 
         // Check the user on the member the client connected to, since a forwarded call doesn't carry its credentials.
+        // As in etcd, the check only covers the keys this member has applied. A lagging follower can therefore let a
+        // user renew a lease without permission for its newest keys, or for any of them if it hasn't seen the grant.
         if let wait = try checkUser(of: &call, state) { return .waits(for: wait) }
 
         // Any member can list the leases or relay a response it got from the leader. Everything else needs the timers,

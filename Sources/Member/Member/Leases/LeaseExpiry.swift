@@ -244,7 +244,8 @@ struct LeaseExpiry {
 
         // Spare a lease if a keepalive that arrived in time is still waiting (Member-L3). Also spare it if a client's
         // revocation is already committed. A later entry may grant the same ID again, and a second revocation would
-        // then end the new lease.
+        // then end the new lease. That can still happen if the client's entries are uncommitted, as it can in etcd.
+        // Sparing the lease for those too would let any user keep it alive with a stream of forbidden revocations.
         let expired = clock.takeExpired(at: consensus.now) { [revocations] in
             waiting.keepsAlive($0) || revocations[$0] != nil
         }

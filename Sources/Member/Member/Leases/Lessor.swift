@@ -25,6 +25,7 @@
 // On a first read, skip auth, jobs and checkpoints (optional log entries that record how long a lease has left).
 //
 // RULES    Member-L1  a lease never expires less than one TTL after its last acknowledged keepalive was sent.
+//                     Reusing a lease ID can break this (`LeaseExpiry.revokeExpired`).
 //          Member-L2  expiry revocations and checkpoints enter the Raft log only through the leader that timed them.
 //          Member-L3  a lease doesn't expire while a keepalive that reached the leader in time is waiting there.
 // IN ETCD    server/lease/lessor.go.
