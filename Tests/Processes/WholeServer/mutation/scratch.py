@@ -75,10 +75,10 @@ def build(mutants, binaries):
 
 
 def rejected_mutants(compiler_output, mutants):
-    """Blames each error on the nearest mutant in its file."""
+    """Blames each error on the nearest deleted statement in its file. The other mutants always compile."""
     rejected = set()
     for path, line in re.findall(r"planted/(\S+\.swift):(\d+):\d+: \S*error", compiler_output):
-        distances = {mutant: abs(mutant.line - int(line)) for mutant in mutants if mutant.path == path}
+        distances = {mutant: abs(mutant.line - int(line)) for mutant in mutants if mutant.path == path and mutant.kind == "delete"}
         if distances:
             rejected.add(min(distances, key=distances.get))
     return rejected

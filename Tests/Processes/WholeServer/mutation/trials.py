@@ -21,6 +21,8 @@ from .mutants import CHECKOUT
 from .scratch import BINARIES, COPY, TEST_MODULES
 
 BASELINES = COPY / ".build/baselines"
+#: What a test depends on, apart from its own module.
+SHARED_INPUTS = ["Sources", "Tests/Modules/TestSupport", "Tests/Modules/Storage/Golden"]
 SWIFT_TESTS = [str(BINARIES / "etcdPackageTests.xctest"), "--testing-library", "swift-testing"]
 
 #: A mutant can loop or allocate forever. We limit CPU time rather than elapsed time, so that a busy machine can't make a test fail.
@@ -45,8 +47,8 @@ def record_baselines(pattern, pool):
     tests = [test for test in listed if re.search(pattern, test)]
     print(f"Recording which mutants matter in each of {len(tests)} tests ...", flush=True)
 
-    sources = digest(COPY / "Sources")
-    versions = {module: sources + digest(directory) for module, directory in TEST_MODULES.items()}
+    shared = "".join(digest(COPY / directory) for directory in SHARED_INPUTS)
+    versions = {module: shared + digest(COPY / directory.relative_to(CHECKOUT)) for module, directory in TEST_MODULES.items()}
     BASELINES.mkdir(exist_ok=True)
 
     def saved_or_new(test):
@@ -71,8 +73,10 @@ def record_baseline(test):
 
 def tests_for(mutant, baselines):
     """The tests that the mutant matters in. Those of its own module get a head start, since they're the likeliest to fail."""
+    own_tests = "StorageThreadsTests" if mutant.module == "MemberStorage" else f"{mutant.module}Tests"
+
     def cost(baseline):
-        is_own = module_of(baseline.test) == f"{mutant.module}Tests"
+        is_own = module_of(baseline.test) == own_tests
         return baseline.cpu_seconds / 10 if is_own else baseline.cpu_seconds
 
     return sorted((baseline for baseline in baselines if mutant.switch in baseline.switches), key=cost)
@@ -106,7 +110,7 @@ def run_swift_tests(tests, cpu_limit, **variables):
     """Runs the tests one at a time until one fails. Returns a description of that failure or None, and the CPU time used."""
     limits = ["prlimit", "--core=0", f"--cpu={int(cpu_limit)}", f"--data={MEMORY_LIMIT}"]
     pattern = "^(?:" + "|".join(re.escape(test) for test in tests) + ")"
-    environment = os.environ | variables | {"NO_COLOR": "1", "POISON_STALE_VIEWS": "1", "SWIFT_BACKTRACE": "enable=no"}
+    environment = os.environ | variables | {"ETCD_REFRESH": "", "NO_COLOR": "1", "POISON_STALE_VIEWS": "1", "SWIFT_BACKTRACE": "enable=no"}
     with subprocess.Popen([*limits, *SWIFT_TESTS, "--no-parallel", "--filter", pattern], cwd=COPY, env=environment, text=True, errors="replace",
                           stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as process:
         timer = threading.Timer(TIMEOUT_SECONDS, os.kill, [process.pid, signal.SIGKILL])
