@@ -151,6 +151,19 @@ struct LeaseCallTests {
         #expect(leader.responses() == [])
     }
 
+    @Test("a follower doesn't open more connections to a leader that isn't responding")
+    func unresponsiveLeader() throws {
+        let (_, _, follower) = try ReadTests.three()
+        for _ in 0..<200 { follower.renewLease(7) }
+        follower.turn()
+        for _ in 0..<3 {
+            follower.wait(milliseconds: 300)
+            for forward in follower.leaseForwards { follower.finishLeaseForward(forward.request, status: 0) }
+            follower.turn()
+        }
+        #expect(follower.leaseForwards.count == 32)
+    }
+
     @Test("a follower that has failed relays nothing")
     func failedFollower() throws {
         let (_, _, follower) = try ReadTests.three()
