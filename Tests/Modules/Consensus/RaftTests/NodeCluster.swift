@@ -3,6 +3,7 @@
 // Commands are letters and the state machine concatenates them, so a lost or repeated command is easy to spot.
 
 import Raft
+import Testing
 
 typealias NodeMessage = (bytes: [UInt8], to: UInt64)
 
@@ -83,7 +84,10 @@ struct NodeCluster {
     func settle(delivering messages: [NodeMessage] = []) throws {
         let connected = hosts.filter { !$0.isPartitioned }
         var messages = messages
+        var rounds = 0
         repeat {
+            rounds += 1
+            try #require(rounds < 200 && messages.count < 100_000, "the nodes never stop sending each other messages")
             for host in connected { try host.receive(messages) }
             messages = connected.flatMap { $0.run() }
         } while !messages.isEmpty

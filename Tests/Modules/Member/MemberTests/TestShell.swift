@@ -197,7 +197,10 @@ final class TestShell {
 
     /// Runs turns and disks until no work is left.
     func runUntilIdle() {
+        var turns = 0
         repeat {
+            turns += 1
+            precondition(turns < 100_000, "the member never becomes idle, so its event loop would spin")
             turn()
             syncLog()
             syncPages()
@@ -439,7 +442,10 @@ final class Group {
     /// Runs turns and delivers messages until no work is left.
     func runUntilIdle() {
         var isBusy = true
+        var rounds = 0
         while isBusy {
+            rounds += 1
+            precondition(rounds < 10_000, "the members never stop sending each other messages")
             isBusy = false
             for id in shells.keys.sorted() {
                 let shell = self[id]

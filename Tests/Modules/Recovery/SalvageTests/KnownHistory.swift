@@ -99,7 +99,12 @@ final class KnownHistory {
     }
 
     private func settle() {
-        repeat { cluster.run(for: 700) } while cluster.leader == nil
+        var attempts = 0
+        repeat {
+            attempts += 1
+            precondition(attempts < 200, "the cluster never elects a leader")
+            cluster.run(for: 700)
+        } while cluster.leader == nil
         watch?()
         let create = WatchCreateRequest(key: [0], rangeEnd: [0], startRevision: Revision(rawValue: revision + 1))
         let stream = cluster.watch(WatchRequest(requestUnion: .createRequest(create)).encoded(), at: 1) {

@@ -136,6 +136,8 @@ def read_until_issue(lines):
     for line in lines:
         if started := re.search(r'Test ("(?:.*)"|\S+\)) started', line):
             title = started[1]
+        elif started := re.search(r'Test case passing .*? → (.{,80}).* to (".*") started', line):
+            title = f"{started[2]} with {started[1]}"
         elif issue := re.search(r"recorded an issue.*?at (\w+\.swift:.{,200})|(\w+\.swift:\d+: (?:Fatal error|\w+ failed).{,200})", line):
             return title, issue[1] or issue[2]
     return title, None
