@@ -1,12 +1,13 @@
 """conftest.py: what pytest lacks for tests of processes. Tests/README.md explains how to run them.
 
-    before each test    it's skipped if a prerequisite is missing, or fails in CI
-    after each test     the servers that it started are killed, and its work directory is removed
-    after a failure     the report has the last lines of their logs
-    after each file     a process that still runs is killed, and is an error
-    own_network         the test runs in a second pytest, in new namespaces
-    at the end          the summary counts the Swift tests, since pytest sees only one test per module
+before each test    it's skipped if a prerequisite is missing, or fails in CI
+after each test     the servers that it started are killed, and its work directory is removed
+after a failure     the report has the last lines of their logs
+after each file     a process that still runs is killed, and is an error
+own_network         the test runs in a second pytest, in new namespaces
+at the end          the summary counts the Swift tests, since pytest sees only one test per module
 """
+
 import contextlib
 import os
 import signal
@@ -28,9 +29,12 @@ def pytest_configure():
     if servers.JUDGES_TIMES and (objection := servers.objection_to_measuring()):
         raise pytest.UsageError(objection)
     os.environ.update(
-        ETCD_PROGRAMS=servers.BUILT, LC_ALL="C.UTF-8", PYTHONPATH=str(Path(__file__).parent),
+        ETCD_PROGRAMS=servers.BUILT,
+        LC_ALL="C.UTF-8",
+        PYTHONPATH=str(Path(__file__).parent),
         FONTCONFIG_FILE=f"{servers.CHECKOUT}/Tutorials/scripts/fonts.conf",
-        PATH=os.pathsep.join([os.path.dirname(sys.executable), os.environ["PATH"]]))
+        PATH=os.pathsep.join([os.path.dirname(sys.executable), os.environ["PATH"]]),
+    )
     # Processes inherit this variable, so `leftovers` also finds those whose parent has ended.
     os.environ["STARTED_BY_PYTEST"] = str(os.getpid())
 
@@ -76,7 +80,11 @@ def scope_of_test(request):
 def pytest_runtest_makereport(item):
     report = yield
     if report.failed and hasattr(item, "scope_of_servers"):
-        report.sections += [(f"log of {server.name}", server.tail(8)) for server in item.scope_of_servers.servers[-5:] if os.path.exists(server.log)]
+        report.sections += [
+            (f"log of {server.name}", server.tail(8))
+            for server in item.scope_of_servers.servers[-5:]
+            if os.path.exists(server.log)
+        ]
     return report
 
 
@@ -119,10 +127,29 @@ def command_and_environment(process):
 
 def move_to_own_network(item):
     name = f"{item.path}::{item.nodeid.partition('::')[2]}"
-    command = [*UNSHARE, "sh", "-c", 'ip link set lo up && exec "$@"', "sh", sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", name]
+    command = [
+        *UNSHARE,
+        "sh",
+        "-c",
+        'ip link set lo up && exec "$@"',
+        "sh",
+        sys.executable,
+        "-m",
+        "pytest",
+        "-q",
+        "-p",
+        "no:cacheprovider",
+        name,
+    ]
 
     def run():
-        done = subprocess.run(command, env=os.environ | {"TEST_HAS_OWN_NETWORK": "1"}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        done = subprocess.run(
+            command,
+            env=os.environ | {"TEST_HAS_OWN_NETWORK": "1"},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
         if done.returncode:
             pytest.fail(done.stdout, pytrace=False)
 

@@ -1,4 +1,5 @@
 """diagrams.py: compares a checked-in SVG diagram with a freshly drawn one, allowing for differences between distributions."""
+
 import functools
 import html
 import re
@@ -32,4 +33,6 @@ def same_diagram(old, new):
     if not has_reference_graphviz():
         # Newer versions write the same shapes differently, so only the text can be compared.
         return labels(old) == labels(new)
-    return without_coordinates(old) == without_coordinates(new) and all(abs(a - b) <= TOLERANCE for a, b in zip(coordinates(old), coordinates(new)))
+    return without_coordinates(old) == without_coordinates(new) and all(
+        abs(a - b) <= TOLERANCE for a, b in zip(coordinates(old), coordinates(new))
+    )

@@ -13,6 +13,7 @@ can't tell whether we're allowed to redistribute it.
 
 READ NEXT  ../project/archive.sh
 """
+
 import dataclasses
 import functools
 import json
@@ -68,13 +69,17 @@ def source_url(name, version):
 @functools.cache
 def package(name):
     fields = "${Package}|${Version}|${source:Package}|${source:Version}|${Built-Using}"
-    name, version, source, source_version, built_using = output("dpkg-query", "--show", f"--showformat={fields}", name).split("|")
+    name, version, source, source_version, built_using = output(
+        "dpkg-query", "--show", f"--showformat={fields}", name
+    ).split("|")
     # A statically linked binary also contains code from the source packages that it lists under Built-Using.
     sources = [(source, source_version), *re.findall(r"(\S+) \(= (\S+)\)", built_using)]
     file = Path("/usr/share/doc", name, "copyright")
     if not file.exists():
         sys.exit(f"licenses.py: {file} is missing. Reinstall {name} with its documentation.")
-    return Component(name, version, tuple(source_url(*source) for source in sources), file.read_text("utf-8", "replace"))
+    return Component(
+        name, version, tuple(source_url(*source) for source in sources), file.read_text("utf-8", "replace")
+    )
 
 
 def swift_runtime(file):
@@ -85,7 +90,9 @@ def swift_runtime(file):
             tag = json.loads(output(directory / "bin/swiftc", "-print-target-info"))["swiftCompilerTag"]
             text = license_file.read_text("utf-8")
             if file.name.startswith(("libdispatch", "libBlocksRuntime")):
-                return Component("libdispatch", tag, (f"https://github.com/swiftlang/swift-corelibs-libdispatch/tree/{tag}",), text)
+                return Component(
+                    "libdispatch", tag, (f"https://github.com/swiftlang/swift-corelibs-libdispatch/tree/{tag}",), text
+                )
             return Component("Swift runtime", tag, (f"https://github.com/swiftlang/swift/tree/{tag}",), text)
     return None
 
@@ -106,7 +113,9 @@ def components_of(files):
     for file in files:
         component = package(packages[file.resolve()]) if file.resolve() in packages else swift_runtime(file)
         if not component:
-            sys.exit(f"licenses.py: no package owns {file}, so its license is unknown. Use your distribution's copy instead.")
+            sys.exit(
+                f"licenses.py: no package owns {file}, so its license is unknown. Use your distribution's copy instead."
+            )
         components.setdefault(component, set()).add(file.name)
     return components
 
@@ -140,7 +149,11 @@ def notice(components):
     parts += [section(", ".join(names), text) for text, names in users.items()]
 
     mentioned = set(re.findall(r"common-licenses/([\w.-]*\w)", "\n".join(users)))
-    parts += [section(str(file), file.read_text("utf-8")) for file in sorted(COMMON_LICENSES.iterdir()) if file.name in mentioned]
+    parts += [
+        section(str(file), file.read_text("utf-8"))
+        for file in sorted(COMMON_LICENSES.iterdir())
+        if file.name in mentioned
+    ]
     return "\n".join(parts)
 
 

@@ -8,6 +8,7 @@ for pods to be scheduled, rolling updates to progress and Jobs to complete:
     a pod is scheduled here       sets the pod's status to Running, or to Succeeded if its restartPolicy isn't Always
     a pod is marked for deletion  deletes it
 """
+
 import base64
 import datetime
 import http.client
@@ -30,8 +31,10 @@ class APIClient:
 
     def __init__(self, kubeconfig):
         fields = dict(re.findall(r"([a-z-]+): (\S+)", pathlib.Path(kubeconfig).read_text()))
-        authority, certificate, key = (base64.b64decode(fields[f"{name}-data"])
-                                       for name in ("certificate-authority", "client-certificate", "client-key"))
+        authority, certificate, key = (
+            base64.b64decode(fields[f"{name}-data"])
+            for name in ("certificate-authority", "client-certificate", "client-key")
+        )
         self.address = urllib.parse.urlsplit(fields["server"]).netloc
         self.tls = ssl.create_default_context(cadata=authority.decode())
         with tempfile.NamedTemporaryFile(buffering=0) as file:
@@ -41,7 +44,10 @@ class APIClient:
     def lines(self, method, path, body=None):
         """Yields the status code, and then the lines of the response."""
         # The API server uses the user agent as the manager name in managedFields.
-        headers = {"User-Agent": "kubelet", "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json"}
+        headers = {
+            "User-Agent": "kubelet",
+            "Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json",
+        }
         connection = http.client.HTTPSConnection(self.address, context=self.tls, timeout=30)
         try:
             connection.request(method, path, None if body is None else json.dumps(body), headers)
@@ -75,11 +81,21 @@ class PretendNode:
     def register(self):
         """Creates the Node, or marks an existing one as ready. Returns whether that succeeded."""
         room = {"cpu": "64", "memory": "256Gi", "pods": "1000"}
-        ready = {"type": "Ready", "status": "True", "reason": "KubeletReady", "lastHeartbeatTime": now(), "lastTransitionTime": now()}
+        ready = {
+            "type": "Ready",
+            "status": "True",
+            "reason": "KubeletReady",
+            "lastHeartbeatTime": now(),
+            "lastTransitionTime": now(),
+        }
         status = {"capacity": room, "allocatable": room, "conditions": [ready]}
         labels = {"kubernetes.io/hostname": self.name, "kubernetes.io/os": "linux"}
-        return bool(self.api.call("POST", "/api/v1/nodes", {"metadata": {"name": self.name, "labels": labels}, "status": status})
-                    or self.api.call("PATCH", f"/api/v1/nodes/{self.name}/status", {"status": status}))
+        return bool(
+            self.api.call(
+                "POST", "/api/v1/nodes", {"metadata": {"name": self.name, "labels": labels}, "status": status}
+            )
+            or self.api.call("PATCH", f"/api/v1/nodes/{self.name}/status", {"status": status})
+        )
 
     def read(self):
         return json.loads(self.api.call("GET", f"/api/v1/nodes/{self.name}") or "{}")
@@ -112,7 +128,9 @@ class PretendNode:
 
     def watch_pods(self):
         """Handles pod events until the watch ends. Each watch starts with all existing pods, so none is missed in between."""
-        events = self.api.lines("GET", f"/api/v1/pods?watch&timeoutSeconds=20&fieldSelector=spec.nodeName%3D{self.name}")
+        events = self.api.lines(
+            "GET", f"/api/v1/pods?watch&timeoutSeconds=20&fieldSelector=spec.nodeName%3D{self.name}"
+        )
         if next(events) != 200:
             return
         for line in events:
@@ -122,7 +140,9 @@ class PretendNode:
     def handle(self, pod):
         metadata, status = pod["metadata"], pod["status"]
         path = f"/api/v1/namespaces/{metadata['namespace']}/pods/{metadata['name']}"
-        is_ready = any(condition["type"] == "Ready" and condition["status"] == "True" for condition in status.get("conditions", []))
+        is_ready = any(
+            condition["type"] == "Ready" and condition["status"] == "True" for condition in status.get("conditions", [])
+        )
         if "deletionTimestamp" in metadata:
             self.api.call("DELETE", path, {"gracePeriodSeconds": 0, "preconditions": {"uid": metadata["uid"]}})
         elif status["phase"] in ("Pending", "Running") and not is_ready:
@@ -132,12 +152,27 @@ class PretendNode:
 def status_of(pod):
     """The status a kubelet would report if the pod's containers ran successfully."""
     runs = pod["spec"]["restartPolicy"] == "Always"
-    state = {"running": {"startedAt": now()}} if runs else {"terminated": {"exitCode": 0, "reason": "Completed", "finishedAt": now()}}
+    state = (
+        {"running": {"startedAt": now()}}
+        if runs
+        else {"terminated": {"exitCode": 0, "reason": "Completed", "finishedAt": now()}}
+    )
     conditions = {"PodScheduled": True, "Initialized": True, "ContainersReady": runs, "Ready": runs}
     return {
         "phase": "Running" if runs else "Succeeded",
         "startTime": now(),
-        "conditions": [{"type": name, "status": str(holds), "lastTransitionTime": now()} for name, holds in conditions.items()],
-        "containerStatuses": [{"name": container["name"], "image": container["image"], "imageID": "", "restartCount": 0, "ready": runs,
-                               "state": state} for container in pod["spec"]["containers"]],
+        "conditions": [
+            {"type": name, "status": str(holds), "lastTransitionTime": now()} for name, holds in conditions.items()
+        ],
+        "containerStatuses": [
+            {
+                "name": container["name"],
+                "image": container["image"],
+                "imageID": "",
+                "restartCount": 0,
+                "ready": runs,
+                "state": state,
+            }
+            for container in pod["spec"]["containers"]
+        ],
     }

@@ -1,7 +1,8 @@
 """library_calls.py: calls a server through a client library, and prints the results as JSON, for test_client_libraries.py.
 
-    PYTHONPATH=.venv/clients/etcd3 python3 Tests/Processes/API/library_calls.py etcd3 PORT
+PYTHONPATH=.venv/clients/etcd3 python3 Tests/Processes/API/library_calls.py etcd3 PORT
 """
+
 import asyncio
 import io
 import json
@@ -11,18 +12,24 @@ import sys
 def use_etcd3(port):
     """Makes calls, and yields a name and the results of each."""
     import etcd3
+
     client, other = (etcd3.client(port=port, timeout=60) for _ in range(2))
     yield "put", client.put("a", "1").header.revision, client.put("a", "2", prev_kv=True).prev_kv.value
     value, about = client.get("a")
     yield "get", value, about.key, about.version, about.mod_revision, client.get("nothing")
     for number in range(5):
         client.put(f"p/{number}", str(number % 3))
-    yield "get a prefix", [(value, about.key) for value, about in client.get_prefix("p/", sort_order="descend", sort_target="key")]
+    yield (
+        "get a prefix",
+        [(value, about.key) for value, about in client.get_prefix("p/", sort_order="descend", sort_target="key")],
+    )
     yield "put if it does not exist", client.put_if_not_exists("a", "3"), client.put_if_not_exists("b", "1")
     yield "replace", client.replace("a", "1", "3"), client.replace("a", "2", "3")
     succeeded, responses = client.transaction(
         compare=[client.transactions.value("a") == "3", client.transactions.version("a") > 1],
-        success=[client.transactions.put("c", "1"), client.transactions.get("a")], failure=[client.transactions.delete("a")])
+        success=[client.transactions.put("c", "1"), client.transactions.get("a")],
+        failure=[client.transactions.delete("a")],
+    )
     yield "transaction", succeeded, responses[1][0][0]
     events, cancel = client.watch_prefix("w/")
     client.put("w/1", "x")
@@ -46,7 +53,11 @@ def use_etcd3(port):
         yield "compact", error.compacted_revision
     member = next(client.members)
     yield "members", member.name, list(member.peer_urls), member.id, client.status().leader.id
-    yield "alarms", [(alarm.alarm_type, alarm.member_id) for alarm in client.create_alarm()], len(list(client.disarm_alarm()))
+    yield (
+        "alarms",
+        [(alarm.alarm_type, alarm.member_id) for alarm in client.create_alarm()],
+        len(list(client.disarm_alarm())),
+    )
     file = io.BytesIO()
     client.snapshot(file)
     client.defragment()
@@ -55,8 +66,13 @@ def use_etcd3(port):
 
 async def use_aetcd(port):
     import aetcd
+
     async with aetcd.Client(port=port, timeout=60) as client:
-        yield "put", (await client.put(b"a", b"1")).header.revision, (await client.put(b"a", b"2", prev_kv=True)).prev_kv.value
+        yield (
+            "put",
+            (await client.put(b"a", b"1")).header.revision,
+            (await client.put(b"a", b"2", prev_kv=True)).prev_kv.value,
+        )
         found = await client.get(b"a")
         yield "get", found.value, found.version, found.mod_revision, await client.get(b"nothing")
         for number in range(5):
@@ -64,7 +80,8 @@ async def use_aetcd(port):
         yield "get a prefix", [(pair.key, pair.value) for pair in await client.get_prefix(b"p/", sort_order="descend")]
         yield "replace", await client.replace(b"a", b"1", b"3"), await client.replace(b"a", b"2", b"3")
         succeeded, responses = await client.transaction(
-            compare=[client.transactions.value(b"a") == b"3"], success=[client.transactions.get(b"a")], failure=[])
+            compare=[client.transactions.value(b"a") == b"3"], success=[client.transactions.get(b"a")], failure=[]
+        )
         yield "transaction", succeeded, responses[0][0][0]
         watch = await client.watch_prefix(b"w/")
         await client.put(b"w/1", b"x")

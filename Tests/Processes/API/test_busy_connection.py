@@ -3,6 +3,7 @@
 The server limits what a single connection can cost it (HTTPLimits.swift). An API server of Kubernetes uses only one connection for
 everything, so these limits must not stop it. Each test also runs with etcd, which shows that a client may expect this.
 """
+
 import contextlib
 import os
 import socket
@@ -72,9 +73,19 @@ class Connection:
         self.send(WINDOW_UPDATE, 0, 0, (1 << 30).to_bytes(4, "big"))
 
     def start(self, stream, name):
-        fields = {b":method": b"POST", b":scheme": b"http", b":path": METHODS[name].path.encode(), b"te": b"trailers",
-                  b"content-type": b"application/grpc"}
-        self.send(HEADERS, 4, stream, b"".join(b"\0" + bytes([len(key)]) + key + bytes([len(value)]) + value for key, value in fields.items()))
+        fields = {
+            b":method": b"POST",
+            b":scheme": b"http",
+            b":path": METHODS[name].path.encode(),
+            b"te": b"trailers",
+            b"content-type": b"application/grpc",
+        }
+        self.send(
+            HEADERS,
+            4,
+            stream,
+            b"".join(b"\0" + bytes([len(key)]) + key + bytes([len(value)]) + value for key, value in fields.items()),
+        )
 
     def call(self, stream, name, message, is_end):
         self.start(stream, name)
@@ -102,7 +113,9 @@ def test_a_watcher_that_pings_after_nearly_every_event_receives_all(server, put)
     """Clients written in Go do that, such as etcd's etcdctl."""
     output = Path(work_directory(), "events")
     with output.open("w") as file:
-        watch = subprocess.Popen([ETCDCTL, f"--endpoints={server.address}", "watch", "--prefix", "busy/"], stdout=file, stderr=file)
+        watch = subprocess.Popen(
+            [ETCDCTL, f"--endpoints={server.address}", "watch", "--prefix", "busy/"], stdout=file, stderr=file
+        )
     at_end(watch.wait)
     at_end(watch.kill)
     # Until the first event arrives, the watcher may not exist.
@@ -169,8 +182,10 @@ def test_large_json_replies_may_be_requested_without_waiting(server, put):
     received = b""
     with socket.create_connection(("127.0.0.1", server.client_port), 60) as client, contextlib.suppress(TimeoutError):
         for connection in ("keep-alive", "keep-alive", "close"):
-            client.sendall(f"POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nConnection: {connection}\r\n"
-                           f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
+            client.sendall(
+                f"POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nConnection: {connection}\r\n"
+                f"Content-Length: {len(body)}\r\n\r\n{body}".encode()
+            )
         while part := client.recv(1 << 20):
             received += part
     replies = received.count(b"HTTP/1.1 200 OK")

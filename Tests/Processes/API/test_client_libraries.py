@@ -3,6 +3,7 @@
 They are `etcd3` and `aetcd`, which uses asyncio. Each needs other versions of grpcio and protobuf than these tests, so it has a folder of
 its own in .venv/clients, and library_calls.py uses it in another process.
 """
+
 import json
 import os
 import subprocess

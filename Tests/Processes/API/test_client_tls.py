@@ -14,6 +14,7 @@ servers use TLS. The script configures them with these commands:
 
 `as NAME COMMAND` runs a command with that client certificate, `anonymous COMMAND` without one.
 """
+
 import re
 import shutil
 import ssl
@@ -31,7 +32,9 @@ from harness.servers import ETCDUTL, GRPC_OPTIONS, IDENTITY, Server, certificate
 
 pytestmark = [pytest.mark.etcd, pytest.mark.slow]
 SCRIPT = Path(__file__).with_name("client_tls.txt")
-MISTAKES = [line.text.removeprefix("mistake ").split(" ; ") for line in script(SCRIPT) if line.text.startswith("mistake ")]
+MISTAKES = [
+    line.text.removeprefix("mistake ").split(" ; ") for line in script(SCRIPT) if line.text.startswith("mistake ")
+]
 
 #: Functions that the lines of the script can use. A client that is rejected tries again until its timeout.
 FUNCTIONS = r"""
@@ -67,8 +70,14 @@ class SecureServer(Server):
             flags.append("--advertise-client-urls=https://127.0.0.1:2379")
         if self.kind == "real":
             flags.append("--unsafe-no-fsync")
-        return [self.program, *(flag for flag in IDENTITY if "client" not in flag), f"--data-dir={self.directory}",
-                f"--listen-client-urls=https://{self.address}", f"--listen-peer-urls=http://127.0.0.1:{self.peer_port}", *flags]
+        return [
+            self.program,
+            *(flag for flag in IDENTITY if "client" not in flag),
+            f"--data-dir={self.directory}",
+            f"--listen-client-urls=https://{self.address}",
+            f"--listen-peer-urls=http://127.0.0.1:{self.peer_port}",
+            *flags,
+        ]
 
     def direct_channel(self):
         files = (Path(self.certificates, name).read_bytes() for name in ("ca.pem", "alice.key", "alice.pem"))
@@ -83,7 +92,9 @@ class SecureServer(Server):
 
     def is_healthy(self):
         try:
-            with urllib.request.urlopen(f"https://{self.address}/health", context=ssl._create_unverified_context(), timeout=5) as reply:
+            with urllib.request.urlopen(
+                f"https://{self.address}/health", context=ssl._create_unverified_context(), timeout=5
+            ) as reply:
                 return reply.status == 200
         except OSError:
             return False
@@ -97,8 +108,16 @@ class Side:
 
     def __init__(self, kind, etcdctl, originals):
         self.server = server = SecureServer(kind, originals)
-        self.shell = Shell([etcdctl, ETCDUTL], FUNCTIONS, ETCDCTL_API="3", ETCDCTL_ENDPOINTS=f"https://{server.address}", PLACE=server.address,
-                           CERTS=server.certificates, DATA=server.directory, **PATIENT)
+        self.shell = Shell(
+            [etcdctl, ETCDUTL],
+            FUNCTIONS,
+            ETCDCTL_API="3",
+            ETCDCTL_ENDPOINTS=f"https://{server.address}",
+            PLACE=server.address,
+            CERTS=server.certificates,
+            DATA=server.directory,
+            **PATIENT,
+        )
 
     def restart(self, flags):
         self.server.stop()

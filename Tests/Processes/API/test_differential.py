@@ -7,6 +7,7 @@ To repeat that run:
 
 READ NEXT  test_differential_mutants.py, which shows that the comparison finds mistakes
 """
+
 import contextlib
 import itertools
 
@@ -58,7 +59,10 @@ def test_the_calls_of_kubernetes_have_the_replies_of_etcd():
 def summary(raws):
     """The time of a progress notification varies, so repeated responses count once."""
     responses = map(pb.WatchResponse.FromString, raws)
-    lines = (f"{'created' if one.created else 'event' if one.events else 'progress'} at {one.header.revision}" for one in responses)
+    lines = (
+        f"{'created' if one.created else 'event' if one.events else 'progress'} at {one.header.revision}"
+        for one in responses
+    )
     return [line for line, _ in itertools.groupby(lines)]
 
 
@@ -75,5 +79,11 @@ def test_only_watchers_that_ask_get_periodic_progress_notifications(kind):
         if key:
             side.ask("Put", pb.PutRequest(key=key))
     watch.wait(lambda: len(watch.by_watcher[2]) > 1)
-    assert summary(watch.by_watcher[1]) == ["created at 1", "progress at 1", "progress at 2", "event at 3", "progress at 3"]
+    assert summary(watch.by_watcher[1]) == [
+        "created at 1",
+        "progress at 1",
+        "progress at 2",
+        "event at 3",
+        "progress at 3",
+    ]
     assert summary(watch.by_watcher[2]) == ["created at 1", "event at 3"]

@@ -1,4 +1,5 @@
 """test_differential_mutants.py: the comparison of test_differential.py detects servers with a planted mistake (mutant.py)."""
+
 import pytest
 
 from harness.checkers import comparison

@@ -15,6 +15,7 @@ end_to_end.txt lists the tests that our programs fail, with the reasons. A test 
 
 The tests have time limits for an idle machine, such as one second for a new process. `CORRECTIONS` makes them longer.
 """
+
 import fnmatch
 import glob
 import hashlib
@@ -31,8 +32,14 @@ import pytest
 from harness.clients.go import RELEASE, go
 from harness.servers import IS_LONG, KILLED_WITH_SCRIPT, PROGRAMS, program, work_directory
 
-pytestmark = [pytest.mark.prerelease, pytest.mark.namespaces, pytest.mark.compilers, pytest.mark.releases,
-              pytest.mark.slow, pytest.mark.timeout(3600)]
+pytestmark = [
+    pytest.mark.prerelease,
+    pytest.mark.namespaces,
+    pytest.mark.compilers,
+    pytest.mark.releases,
+    pytest.mark.slow,
+    pytest.mark.timeout(3600),
+]
 
 SOURCES = os.path.join(RELEASE, "usr/share/gocode/src/go.etcd.io/etcd")
 LIST = os.path.join(os.path.dirname(os.path.abspath(__file__)), "end_to_end.txt")
@@ -52,7 +59,10 @@ CORRECTIONS = [
     # etcdctl prints the newest version that it supports.
     (r"cx\.envMap, version\.Version\)", 'cx.envMap, "etcdctl version: 3.")'),
     # The output of `set` follows a warning that etcd 3.6 has removed the command.
-    (r'(err := etcdctl\.Set\("a", "1"\)\s+)assert\.NoError\(t, err\)', r'\1assert.ErrorContains(t, err, `VALUE\\n1", expected "1"`)'),
+    (
+        r'(err := etcdctl\.Set\("a", "1"\)\s+)assert\.NoError\(t, err\)',
+        r'\1assert.ErrorContains(t, err, `VALUE\\n1", expected "1"`)',
+    ),
     # The time for a whole test of etcdctl, usually 15 s.
     (r"timeout = (2\*cx\.dialTimeout \+ |30 \* )time\.Second", "timeout = 150 * time.Second"),
     (r"withTestTimeout\(20\*time\.Second\)", "withTestTimeout(150*time.Second)"),
@@ -67,6 +77,7 @@ CORRECTIONS = [
 
 
 # ---- Compiling the tests -----------------------------------------------------------------------------------
+
 
 @pytest.fixture(scope="module")
 def compiled():
@@ -108,6 +119,7 @@ def names(compiled):
 
 # ---- The list of exceptions ---------------------------------------------------------------------------------
 
+
 class Exceptions:
     """The content of end_to_end.txt."""
 
@@ -135,6 +147,7 @@ class Exceptions:
 
 
 # ---- Running a test -----------------------------------------------------------------------------------------
+
 
 class Result:
     """The output of one test, and the names of its smallest parts that failed. A skipped test counts as failed, too."""
@@ -172,11 +185,31 @@ def run(compiled, name, programs, seconds):
     os.symlink(f"{SOURCES}/tests/fixtures", f"{folder}/fixtures")
     environment = {key: os.environ[key] for key in ("PATH", "HOME") if key in os.environ}
     # When the first process of a PID namespace ends, the kernel kills all others.
-    command = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", *([] if os.geteuid() == 0 else ["--map-root-user"]),
-               "sh", "-c", 'ip link set lo up && exec "$0" "$@"',
-               compiled, "-test.v", f"-test.run=^{name}$", f"-test.timeout={seconds}s", f"-bin-dir={programs}"]
-    result = subprocess.run(KILLED_WITH_SCRIPT + command, cwd=f"{folder}/e2e", env={**environment, "TMPDIR": f"{folder}/tmp"},
-                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    command = [
+        "unshare",
+        "--net",
+        "--pid",
+        "--fork",
+        "--kill-child",
+        "--mount-proc",
+        *([] if os.geteuid() == 0 else ["--map-root-user"]),
+        "sh",
+        "-c",
+        'ip link set lo up && exec "$0" "$@"',
+        compiled,
+        "-test.v",
+        f"-test.run=^{name}$",
+        f"-test.timeout={seconds}s",
+        f"-bin-dir={programs}",
+    ]
+    result = subprocess.run(
+        KILLED_WITH_SCRIPT + command,
+        cwd=f"{folder}/e2e",
+        env={**environment, "TMPDIR": f"{folder}/tmp"},
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+    )
     shutil.rmtree(folder, ignore_errors=True)
     return Result(name, result.stdout.decode(errors="replace"), result.returncode)
 

@@ -3,6 +3,7 @@
 Both servers get the same frames in SAME, and must send the same ones. The other tests show where ours is deliberately
 different, and that a client that does not read cannot fill the server's memory.
 """
+
 import base64
 import contextlib
 import json
@@ -28,7 +29,13 @@ UPGRADE = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Key":
 def frame(payload, kind=TEXT, is_last=True, has_mask=True):
     payload = payload.encode() if isinstance(payload, str) else payload
     size = len(payload)
-    length, more = (size, b"") if size < 126 else (126, size.to_bytes(2, "big")) if size < 65536 else (127, size.to_bytes(8, "big"))
+    length, more = (
+        (size, b"")
+        if size < 126
+        else (126, size.to_bytes(2, "big"))
+        if size < 65536
+        else (127, size.to_bytes(8, "big"))
+    )
     mask = os.urandom(4) if has_mask else b""
     if has_mask:
         payload = bytes(byte ^ mask[place % 4] for place, byte in enumerate(payload))
@@ -43,11 +50,16 @@ class WebSocket:
         if tls:
             self.socket = tls.wrap_socket(self.socket)
         head = {"Host": "localhost", **UPGRADE, **(fields or {})}
-        self.socket.sendall((f"GET {path} HTTP/1.1\r\n" + "".join(f"{name}: {value}\r\n" for name, value in head.items() if value)
-                             + "\r\n").encode())
+        self.socket.sendall(
+            (
+                f"GET {path} HTTP/1.1\r\n"
+                + "".join(f"{name}: {value}\r\n" for name, value in head.items() if value)
+                + "\r\n"
+            ).encode()
+        )
         self.received = self.socket.makefile("rb")
         lines = []
-        while (line := self.received.readline().strip()):
+        while line := self.received.readline().strip():
             lines.append(line.decode())
         self.status = lines[0].split()[1]
         self.fields = {line.partition(": ")[0].lower(): line.partition(": ")[2] for line in lines[1:]}
@@ -109,8 +121,16 @@ SAME = {
     "a watch": ("/v3/watch", {}, [OLD]),
     "a path of 3.3": ("/v3beta/watch", {}, [OLD]),
     "two requests in one message": ("/v3/watch", {}, [watch() + watch("b")]),
-    "requests one after the other": ("/v3/watch", {}, [watch(), watch("b"), '{"cancel_request":{"watch_id":"0"}}', '{"progress_request":{}}']),
-    "a message in three frames": ("/v3/watch", {}, [frame(watch()[:9], is_last=False), frame("", 0, is_last=False), frame(watch()[9:], 0)]),
+    "requests one after the other": (
+        "/v3/watch",
+        {},
+        [watch(), watch("b"), '{"cancel_request":{"watch_id":"0"}}', '{"progress_request":{}}'],
+    ),
+    "a message in three frames": (
+        "/v3/watch",
+        {},
+        [frame(watch()[:9], is_last=False), frame("", 0, is_last=False), frame(watch()[9:], 0)],
+    ),
     "a binary message": ("/v3/watch", {}, [frame(watch(), BINARY)]),
     "an empty message": ("/v3/watch", {}, ["", watch()]),
     "a malformed message after a correct one": ("/v3/watch", {}, [watch(), '{"x":}', watch("b")]),
@@ -183,6 +203,7 @@ def test_a_conversation_is_the_same_as_with_etcd(both, name):
 
 # ---- Only ours --------------------------------------------------------------------------------------------
 
+
 def test_a_client_learns_why_its_first_message_cannot_be_read(server):
     """etcd 3.5.16 waits for the rest of the message."""
     with WebSocket(server) as client:
@@ -204,7 +225,11 @@ def test_a_client_that_does_not_read_fills_no_memory_and_misses_no_event(server)
 
     def pending():
         with urllib.request.urlopen(f"http://127.0.0.1:{server.client_port}/metrics", timeout=60) as page:
-            return next(int(line.split()[1]) for line in page.read().decode().splitlines() if line.startswith("etcd_debugging_mvcc_pending"))
+            return next(
+                int(line.split()[1])
+                for line in page.read().decode().splitlines()
+                if line.startswith("etcd_debugging_mvcc_pending")
+            )
 
     def write(key):
         request = pb.PutRequest(key=key, value=b"x" * 50_000).SerializeToString()
@@ -277,16 +302,25 @@ def test_a_watch_works_over_tls():
         with contextlib.suppress(ConnectionError, IndexError), WebSocket(server, tls=tls) as client:
             client.send(watch())
             return client.receive()[1]
+
     assert b'"created":true' in wait_for(first_response, "a response")
 
 
 def test_a_token_is_accepted_as_a_protocol_and_a_wrong_one_is_not(server):
     """etcd does not accept the token: it expects it without the word Bearer."""
-    for path, fields in (("user/add", {"name": "root", "password": "x"}), ("role/add", {"name": "root"}),
-                         ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
+    for path, fields in (
+        ("user/add", {"name": "root", "password": "x"}),
+        ("role/add", {"name": "root"}),
+        ("user/grant", {"user": "root", "role": "root"}),
+        ("enable", {}),
+    ):
         call(server, f"auth/{path}", **fields)
     token = call(server, "auth/authenticate", name="root", password="x")["token"]
-    for protocol, reason in ((f"Bearer, {token}", ""), ("Bearer, wrong", "invalid auth token"), (None, "user name is empty")):
+    for protocol, reason in (
+        (f"Bearer, {token}", ""),
+        ("Bearer, wrong", "invalid auth token"),
+        (None, "user name is empty"),
+    ):
         with WebSocket(server, fields={"Sec-WebSocket-Protocol": protocol}) as client:
             client.send(watch())
             assert json.loads(client.receive()[1])["result"].get("cancel_reason", "")[-18:] == reason
@@ -297,5 +331,7 @@ def test_a_shutdown_closes_open_streams_and_does_not_wait_for_their_clients(serv
         client.send(watch())
         client.receive()
         server.process.terminate()
-        assert wait_idle(4, server.pid, until=lambda: server.process.poll() is not None), "the server waits for the stream"
+        assert wait_idle(4, server.pid, until=lambda: server.process.poll() is not None), (
+            "the server waits for the stream"
+        )
         assert client.until_silent(60)[-2:] == [(CLOSE, b"\x03\xe8"), None]

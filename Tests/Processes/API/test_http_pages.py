@@ -3,6 +3,7 @@
 Both servers get the same requests from curl. The status, the header fields and the body must be equal. DIFFERENCES lists what may
 differ, with the reasons. test_etcdctl_output.py compares the gateway with more requests.
 """
+
 import re
 import subprocess
 
@@ -147,7 +148,7 @@ def test_pages_and_the_gateway_respond_to_curl_as_in_etcd():
     """The order matters, because some requests write."""
     ports = []
     for kind in ("ours", "real"):
-        monitoring, = free_ports(1)
+        (monitoring,) = free_ports(1)
         server = Server(kind, flags=[f"--listen-metrics-urls=http://127.0.0.1:{monitoring}"]).start()
         ports.append({"client": server.port, "peer": server.peer_port, "metrics": monitoring, "gateway": server.port})
     ports[1]["gateway"] = Server("old").start().port

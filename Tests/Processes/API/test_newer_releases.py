@@ -5,6 +5,7 @@ commands.txt, and the names of all flags and metrics. This command records them 
 
     ETCD_REFRESH=1 ETCD_RELEASES=FOLDER pytest Tests/Processes/API/test_newer_releases.py
 """
+
 import re
 from pathlib import Path
 
@@ -20,9 +21,15 @@ from harness.workloads.versions import wait_for_version
 FOLDER = Path(__file__).with_name("newer_releases")
 #: What differs between two runs, or between the libraries that draw tables: a pattern and its replacement.
 MASKS = [
-    (r'(?m)^\{"level".*\n', ""), (r"(?m)^[-+┌├└][-+─┬┼┴┐┤┘]*\n", ""), (r" *[|│] *", "|"), (r"took [0-9.]+[mµ]?s", "took DURATION"),
-    (r"\b\d+ kB", "SIZE"), (r"\d+%", "PERCENT"), (r'(?i)("(dbSize|dbSizeInUse|totalSize|Size)" ?: ?)\d+', r"\1SIZE"),
-    (r"Member +[0-9a-f]+ added", "Member ID added"), (r"127\.0\.0\.1:\d{5}", "ENDPOINT"),
+    (r'(?m)^\{"level".*\n', ""),
+    (r"(?m)^[-+┌├└][-+─┬┼┴┐┤┘]*\n", ""),
+    (r" *[|│] *", "|"),
+    (r"took [0-9.]+[mµ]?s", "took DURATION"),
+    (r"\b\d+ kB", "SIZE"),
+    (r"\d+%", "PERCENT"),
+    (r'(?i)("(dbSize|dbSizeInUse|totalSize|Size)" ?: ?)\d+', r"\1SIZE"),
+    (r"Member +[0-9a-f]+ added", "Member ID added"),
+    (r"127\.0\.0\.1:\d{5}", "ENDPOINT"),
 ]
 #: Flags whose default is another one here, on purpose.
 OWN_DEFAULTS = {"v2-deprecation": "--enable-v2 has to work without a second flag"}
@@ -56,19 +63,27 @@ class Side:
         below = set(re.findall(r"(?m)^\s+([a-z][a-z-]+)\s", listed)) - {"help", "completion"}
         own = re.split(r"(?i)global (?:options|flags):", text[0] + text[1])[0]
         flags = set(re.findall(r"(?m)^\s+(?:-\w, )?(--[a-z][a-z0-9-]*)", own)) - {"--help"}
-        return {command, *(f"{command} {flag}" for flag in flags)}.union(*(self.tool_names(f"{command} {name}") for name in below))
+        return {command, *(f"{command} {flag}" for flag in flags)}.union(
+            *(self.tool_names(f"{command} {name}") for name in below)
+        )
 
     def names(self):
         """The flags of all programs, those of the server with their defaults; and the metrics with their types."""
         found = self.tool_names("etcdctl") | self.tool_names("etcdutl") | self.tool_names("etcd grpc-proxy start")
         for name, default in re.findall(r"(?m)^ +--([a-z0-9-]+)(?: '(.*?)')?", "".join(self.run("etcd --help")[:2])):
             default = re.sub(r"(?<=[hm])(0m)?0s$|^0s$", "", default.replace("math.MaxUint32", "4294967295"))
-            found |= {f"etcd --{name}"} | ({f"etcd --{name}={default}"} if default and name not in OWN_DEFAULTS else set())
+            found |= {f"etcd --{name}"} | (
+                {f"etcd --{name}={default}"} if default and name not in OWN_DEFAULTS else set()
+            )
         types = re.findall(r"(?m)^# TYPE (.*)", self.run("curl -s $AT/metrics")[0])
         return found | {f"metric {name}" for name in types if not name.startswith(tuple(differences.ABSENT_METRICS))}
 
     def outputs(self):
-        lines = [line.text for line in script(FOLDER / "commands.txt") if self.version == "3.7" or not line.text.endswith("# 3.7")]
+        lines = [
+            line.text
+            for line in script(FOLDER / "commands.txt")
+            if self.version == "3.7" or not line.text.endswith("# 3.7")
+        ]
         return "".join(f"$ {line}\n{self.masked(line)}" for line in lines)
 
 
@@ -93,7 +108,9 @@ def test_the_endpoint_with_the_lowest_version_decides_about_the_columns(command,
     old, new = Side("ours", "3.5"), Side("ours", "3.7")
     new.wait_for_storage_version()
     for sides, wanted in ([old], few), ([new], many), ([new, old], few), ([old, new], few):
-        output = new.run(f"etcdctl endpoint {command} --endpoints={','.join(side.server.address for side in sides)}").output
+        output = new.run(
+            f"etcdctl endpoint {command} --endpoints={','.join(side.server.address for side in sides)}"
+        ).output
         assert [row.count(",") + 1 for row in output.splitlines()] == [wanted] * len(sides), output
 
 
@@ -102,13 +119,18 @@ def test_a_removed_command_works_and_names_its_replacement_once():
     side.wait_for_storage_version()
     side.run("etcdctl snapshot save a.db")
     for removed, today in [
-        ("etcdctl snapshot status a.db", "etcdutl snapshot status"), ("etcdctl snapshot restore a.db --data-dir d", "etcdutl snapshot restore"),
-        ("etcdctl defrag --data-dir d", "etcdutl defrag --data-dir"), ("etcdutl backup --data-dir d --backup-dir e", "etcdctl snapshot save"),
-        ("etcdutl check v2store --data-dir d", "--v2-deprecation"), ("ETCDCTL_API=2 etcdctl backup --data-dir d --backup-dir f", "snapshot save"),
+        ("etcdctl snapshot status a.db", "etcdutl snapshot status"),
+        ("etcdctl snapshot restore a.db --data-dir d", "etcdutl snapshot restore"),
+        ("etcdctl defrag --data-dir d", "etcdutl defrag --data-dir"),
+        ("etcdutl backup --data-dir d --backup-dir e", "etcdctl snapshot save"),
+        ("etcdutl check v2store --data-dir d", "--v2-deprecation"),
+        ("ETCDCTL_API=2 etcdctl backup --data-dir d --backup-dir f", "snapshot save"),
     ]:
         output, errors, status = side.run(removed)
         warnings = re.findall(r"(?m)^Warning: etcd 3\.6 has removed .*", errors)
-        assert status == 0 and len(warnings) == 1 and today in warnings[0] and "removed" not in output, f"{removed}: {output}{errors}"
+        assert status == 0 and len(warnings) == 1 and today in warnings[0] and "removed" not in output, (
+            f"{removed}: {output}{errors}"
+        )
     assert side.run("etcdutl snapshot status a.db").errors == ""
 
 
@@ -132,7 +154,13 @@ def test_a_learner_rejects_calls_with_the_code_of_3_6():
 
 def test_a_feature_gate_makes_a_member_connect_from_its_advertised_address():
     """The machine does not have this address, so the attempt fails."""
-    server = Server("ours", name="source", flags=[
-        "--feature-gates=SetMemberLocalAddr=true", "--initial-advertise-peer-urls=http://192.0.2.1:2380",
-        "--initial-cluster=default=http://192.0.2.1:2380,b=http://127.0.0.1:1"]).spawn()
+    server = Server(
+        "ours",
+        name="source",
+        flags=[
+            "--feature-gates=SetMemberLocalAddr=true",
+            "--initial-advertise-peer-urls=http://192.0.2.1:2380",
+            "--initial-cluster=default=http://192.0.2.1:2380,b=http://127.0.0.1:1",
+        ],
+    ).spawn()
     wait_for(lambda: "address not available" in server.tail(100), "the attempt to connect from 192.0.2.1")

@@ -2,6 +2,7 @@
 
 Swift's `String` takes the two names of each pair below for equal (ExactText.swift).
 """
+
 import contextlib
 import http.client
 import json
@@ -22,19 +23,51 @@ COMPOSED, DECOMPOSED = "\u00e9", "e\u0301"
 
 def test_a_certificate_with_a_similar_common_name_is_rejected():
     """As a user at the client port, and by --peer-cert-allowed-cn."""
+
     def create(name, *more):
         path = os.path.join(work_directory(), name.encode().hex())
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-utf8", "-subj", f"/CN={name}",
-                        "-keyout", path + ".key", "-out", path, *more], check=True, capture_output=True)
+        subprocess.run(
+            [
+                "openssl",
+                "req",
+                "-x509",
+                "-newkey",
+                "ec",
+                "-pkeyopt",
+                "ec_paramgen_curve:P-256",
+                "-nodes",
+                "-utf8",
+                "-subj",
+                f"/CN={name}",
+                "-keyout",
+                path + ".key",
+                "-out",
+                path,
+                *more,
+            ],
+            check=True,
+            capture_output=True,
+        )
         return path
+
     ca = create("ca")
-    files = {name: create(name, "-CA", ca, "-CAkey", ca + ".key", "-addext", "subjectAltName=IP:127.0.0.1") for name in (KATE, KELVIN)}
+    files = {
+        name: create(name, "-CA", ca, "-CAkey", ca + ".key", "-addext", "subjectAltName=IP:127.0.0.1")
+        for name in (KATE, KELVIN)
+    }
     server, (client_port, peer_port) = Server("ours", flags=["--enable-v2", "--bcrypt-cost=4"]), free_ports(2)
-    server.flags += [f"--listen-client-urls=http://{server.address},https://127.0.0.1:{client_port}",
-                     f"--listen-peer-urls=https://127.0.0.1:{peer_port}", "--peer-cert-allowed-cn=Kate"]
+    server.flags += [
+        f"--listen-client-urls=http://{server.address},https://127.0.0.1:{client_port}",
+        f"--listen-peer-urls=https://127.0.0.1:{peer_port}",
+        "--peer-cert-allowed-cn=Kate",
+    ]
     for side in ("--", "--peer-"):
-        server.flags += [f"{side}cert-file={files[KATE]}", f"{side}key-file={files[KATE]}.key",
-                         f"{side}trusted-ca-file={ca}", f"{side}client-cert-auth"]
+        server.flags += [
+            f"{side}cert-file={files[KATE]}",
+            f"{side}key-file={files[KATE]}.key",
+            f"{side}trusted-ca-file={ca}",
+            f"{side}client-cert-auth",
+        ]
     server.start()
 
     def statuses(port, path):
@@ -48,6 +81,7 @@ def test_a_certificate_with_a_similar_common_name_is_rejected():
                 yield connection.getresponse().status
             except OSError:
                 yield "rejected"
+
     for user in ("root", KATE):
         v3(server, "auth/user/add", name=user, password="x")
         v3(server, "auth/user/grant", user=user, role="root")
@@ -77,12 +111,19 @@ def test_a_member_publishes_a_new_name_that_looks_like_its_old_one():
 def test_first_members_with_similar_names_get_the_ids_that_etcd_gives_them():
     found = []
     for kind in ("ours", "real"):
-        server = Server(kind, flags=[f"--name={KELVIN}", f"--initial-cluster={KATE}=http://127.0.0.1:1,{KELVIN}=http://127.0.0.1:2380"]).spawn()
+        server = Server(
+            kind,
+            flags=[f"--name={KELVIN}", f"--initial-cluster={KATE}=http://127.0.0.1:1,{KELVIN}=http://127.0.0.1:2380"],
+        ).spawn()
 
         def listed():
             assert server.process.poll() is None, server.tail()
-            with contextlib.suppress(OSError), urllib.request.urlopen(f"http://127.0.0.1:{server.peer_port}/members") as response:
+            with (
+                contextlib.suppress(OSError),
+                urllib.request.urlopen(f"http://127.0.0.1:{server.peer_port}/members") as response,
+            ):
                 return len(all := json.load(response)) == 2 and [(one["id"], one["name"]) for one in all]
+
         found.append(wait_for(listed, "two members"))
         server.kill()
     assert found[0] == found[1]
@@ -90,7 +131,15 @@ def test_first_members_with_similar_names_get_the_ids_that_etcd_gives_them():
 
 def test_etcdctl_changes_no_key_and_its_tree_joins_no_directories(server, run):
     def etcdctl(*words):
-        return run("etcdctl", f"--endpoints={server.address}", f"--command-timeout={PATIENCE}s", f"--dial-timeout={PATIENCE}s", *words, env={}).stdout
+        return run(
+            "etcdctl",
+            f"--endpoints={server.address}",
+            f"--command-timeout={PATIENCE}s",
+            f"--dial-timeout={PATIENCE}s",
+            *words,
+            env={},
+        ).stdout
+
     for name in (f"{COMPOSED}/1", f"{DECOMPOSED}/1", "\U0010ffff"):
         etcdctl("put", name, "1")
         assert v3(server, "kv/range", key=name.encode()).get("count") == "1", ascii(name)

@@ -1,9 +1,10 @@
 """test_third_party_programs.py: programs that were written for etcd work with a cluster of ours.
 
-    etcd3gw     a Python library that uses the JSON gateway: keys, transactions, leases, locks, watches
-    systemd     reads our unit file, and waits until the server reports that it is ready
-    Patroni     keeps PostgreSQL running: it stores in etcd which server is the primary one, and replaces that when it fails
+etcd3gw     a Python library that uses the JSON gateway: keys, transactions, leases, locks, watches
+systemd     reads our unit file, and waits until the server reports that it is ready
+Patroni     keeps PostgreSQL running: it stores in etcd which server is the primary one, and replaces that when it fails
 """
+
 import itertools
 import os
 import signal
@@ -24,11 +25,14 @@ pytestmark = [pytest.mark.prerelease, pytest.mark.programs, pytest.mark.slow]
 
 def test_each_part_of_etcd3gw_works(cluster):
     import etcd3gw
+
     client = etcd3gw.client(host="127.0.0.1", port=cluster.members[0].port, api_path="/v3/")
     other = etcd3gw.client(host="127.0.0.1", port=cluster.members[1].port, api_path="/v3/")
     events, cancel = client.watch("color")
     seen = []
-    reader = threading.Thread(target=lambda: seen.extend(event["kv"]["value"] for event in itertools.islice(events, 2)), daemon=True)
+    reader = threading.Thread(
+        target=lambda: seen.extend(event["kv"]["value"] for event in itertools.islice(events, 2)), daemon=True
+    )
     reader.start()
     client.put("color", "blue")
     assert other.get("color") == [b"blue"]
@@ -87,7 +91,9 @@ def test_a_removed_member_reports_to_systemd_before_it_ends(cluster, request):
 
 def test_systemd_accepts_our_unit_file():
     unit = Path(work_directory(), "etcd.service")
-    unit.write_text(Path(CHECKOUT, "Tutorials/deploy/etcd.service").read_text().replace("/usr/local/bin/etcd", program("etcd")))
+    unit.write_text(
+        Path(CHECKOUT, "Tutorials/deploy/etcd.service").read_text().replace("/usr/local/bin/etcd", program("etcd"))
+    )
     done = subprocess.run(["systemd-analyze", "verify", unit], capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (0, "")
 

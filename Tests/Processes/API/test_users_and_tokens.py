@@ -2,6 +2,7 @@
 
 etcdctl_output.txt compares what clients see. Here the servers use each other's files and tokens.
 """
+
 import base64
 import hmac
 import json
@@ -22,7 +23,11 @@ from harness.servers import Server, work_directory
 from harness.storage import boltfile
 
 FAST_LOGINS = "--bcrypt-cost=4"
-INVALID, NO_USER, DENIED = "etcdserver: invalid auth token", "etcdserver: user name is empty", "etcdserver: permission denied"
+INVALID, NO_USER, DENIED = (
+    "etcdserver: invalid auth token",
+    "etcdserver: user name is empty",
+    "etcdserver: permission denied",
+)
 #: The commands that create a key pair.
 KEYS = {
     "RS": "openssl genrsa -out KEY 2048 && openssl rsa -in KEY -pubout -out PUB",
@@ -33,15 +38,20 @@ KEYS = {
     "HS": "openssl rand -hex 32 >KEY && cp KEY PUB",
 }
 #: All methods with which tokens can be signed, and their key pairs.
-SIGNATURES = {family + size: pair or family + size
-              for family, pair in (("RS", "RS"), ("PS", "RS"), ("ES", None), ("HS", "HS")) for size in ("256", "384", "512")}
+SIGNATURES = {
+    family + size: pair or family + size
+    for family, pair in (("RS", "RS"), ("PS", "RS"), ("ES", None), ("HS", "HS"))
+    for size in ("256", "384", "512")
+}
 
 
 def send(channel, name, request, token=None):
     """Returns the response, or the text of the error."""
     method = METHODS[name]
     try:
-        raw = channel.unary_unary(method.path)(request.SerializeToString(), timeout=PATIENCE, metadata=[("token", token)] if token else [])
+        raw = channel.unary_unary(method.path)(
+            request.SerializeToString(), timeout=PATIENCE, metadata=[("token", token)] if token else []
+        )
         return method.response.FromString(raw)
     except grpc.RpcError as error:
         return error.details()
@@ -66,7 +76,9 @@ def log_in(server, name, password):
 def may(server, name, password):
     """Which of the keys a, b and c the user may read on this server."""
     token = log_in(server, name, password)
-    return "".join(key for key in "abc" if not isinstance(call(server, "Range", pb.RangeRequest(key=key.encode()), token), str))
+    return "".join(
+        key for key in "abc" if not isinstance(call(server, "Range", pb.RangeRequest(key=key.encode()), token), str)
+    )
 
 
 def permission(kind, key, end=b""):
@@ -79,16 +91,21 @@ CHANGES = [
     ("UserAdd", pb.AuthUserAddRequest(name="alice", password="a", options=pb.UserAddOptions())),
     ("UserAdd", pb.AuthUserAddRequest(name="cert", options=pb.UserAddOptions(no_password=True))),
     ("UserAdd", pb.AuthUserAddRequest(name="gone", password="g")),
-    ("RoleAdd", pb.AuthRoleAddRequest(name="web")), ("RoleAdd", pb.AuthRoleAddRequest(name="gone")),
+    ("RoleAdd", pb.AuthRoleAddRequest(name="web")),
+    ("RoleAdd", pb.AuthRoleAddRequest(name="gone")),
     ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root")),
     ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="alice", role="web")),
     ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="alice", role="gone")),
     ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="alice", role="web")),
-    ("RoleGrantPermission", permission(0, b"b", b"c")), ("RoleGrantPermission", permission(2, b"b")),
-    ("RoleGrantPermission", permission(1, b"b", b"c")), ("RoleGrantPermission", permission(2, b"b", b"\0")),
-    ("RoleGrantPermission", permission(0, b"a")), ("RoleGrantPermission", permission(0, b"b", b"c")),
+    ("RoleGrantPermission", permission(0, b"b", b"c")),
+    ("RoleGrantPermission", permission(2, b"b")),
+    ("RoleGrantPermission", permission(1, b"b", b"c")),
+    ("RoleGrantPermission", permission(2, b"b", b"\0")),
+    ("RoleGrantPermission", permission(0, b"a")),
+    ("RoleGrantPermission", permission(0, b"b", b"c")),
     ("RoleRevokePermission", pb.AuthRoleRevokePermissionRequest(role="web", key=b"b", range_end=b"\0")),
-    ("RoleDelete", pb.AuthRoleDeleteRequest(role="gone")), ("UserDelete", pb.AuthUserDeleteRequest(name="gone")),
+    ("RoleDelete", pb.AuthRoleDeleteRequest(role="gone")),
+    ("UserDelete", pb.AuthUserDeleteRequest(name="gone")),
     ("UserChangePassword", pb.AuthUserChangePasswordRequest(name="alice", password="new")),
 ]
 READ = ("Range", pb.RangeRequest(key=b"a"))
@@ -109,7 +126,11 @@ def create(kind, *flags):
 def buckets(server):
     """The records about users, without the random bytes of the password hashes."""
     with open(os.path.join(server.directory, "member", "snap", "db"), "rb") as file:
-        found = {path: value for path, value in boltfile.contents(memoryview(file.read())).items() if path[0].startswith(b"auth")}
+        found = {
+            path: value
+            for path, value in boltfile.contents(memoryview(file.read())).items()
+            if path[0].startswith(b"auth")
+        }
     for path, value in found.items():
         if path[0] == b"authUsers" and len(path) == 2:
             user = pb.User.FromString(value)
@@ -167,7 +188,9 @@ def test_a_member_whose_snapshot_skips_a_new_password_rejects_the_old_token():
     cluster.network.heal()
     # This waits until the member has received everything. It does so with a new token, because it may not know any old one.
     succeed(late, *READ, log_in(late, "root", "r"))
-    assert "receiving database snapshot" in late.tail(1000), "the member has not received a snapshot, so this test shows nothing"
+    assert "receiving database snapshot" in late.tail(1000), (
+        "the member has not received a snapshot, so this test shows nothing"
+    )
     assert call(late, *READ, token) == INVALID
 
 
@@ -191,7 +214,7 @@ def test_a_full_member_raises_no_alarm_for_a_forbidden_write_through_another_mem
     secure(other)
     root, alice = log_in(other, "root", "r"), log_in(other, "alice", "new")
     succeed(other, "Put", pb.PutRequest(key=b"a", value=bytes(1 << 20)), root)
-    alarm, = wait_for(lambda: succeed(other, "Alarm", pb.AlarmRequest(), root).alarms, "the alarm for root's put")
+    (alarm,) = wait_for(lambda: succeed(other, "Alarm", pb.AlarmRequest(), root).alarms, "the alarm for root's put")
     succeed(other, "Alarm", pb.AlarmRequest(action=2, memberID=alarm.memberID, alarm=alarm.alarm), root)
     for _ in range(3):
         assert call(other, "Put", pb.PutRequest(key=b"z"), alice) == DENIED
@@ -202,7 +225,9 @@ def test_a_full_member_raises_no_alarm_for_a_forbidden_write_through_another_mem
 def fetch(port, path, method="GET", body=None, **headers):
     """Returns the response, also if its status is an error."""
     try:
-        return urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{port}{path}", body, headers, method=method), timeout=PATIENCE)
+        return urllib.request.urlopen(
+            urllib.request.Request(f"http://127.0.0.1:{port}{path}", body, headers, method=method), timeout=PATIENCE
+        )
     except urllib.error.HTTPError as error:
         return error
 
@@ -221,10 +246,18 @@ def test_only_root_promotes_a_learner_at_the_peer_port_and_a_follower_forwards_t
     for member in cluster.members:
         member.metadata = [("token", root)]
     # The ID of no member shows whether the user has passed the check: then the status is 404.
-    for headers, status in (({}, 500), ({"Authorization": "forged.1"}, 500), ({"Authorization": alice}, 500), ({"Authorization": root}, 404)):
+    for headers, status in (
+        ({}, 500),
+        ({"Authorization": "forged.1"}, 500),
+        ({"Authorization": alice}, 500),
+        ({"Authorization": root}, 404),
+    ):
         cluster.move_leader(leader)
         assert fetch(leader.peer_port, "/members/promote/1", "POST", **headers).status == status, headers
-    wait_for(lambda: follower.ask("MemberPromote", pb.MemberPromoteRequest(ID=learner), PATIENCE), f"a promotion through {follower.kind}")
+    wait_for(
+        lambda: follower.ask("MemberPromote", pb.MemberPromoteRequest(ID=learner), PATIENCE),
+        f"a promotion through {follower.kind}",
+    )
 
 
 def test_debug_pages_are_for_root_and_not_for_web_sites():
@@ -232,10 +265,20 @@ def test_debug_pages_are_for_root_and_not_for_web_sites():
     pause = b'{"fault":"pause"}'
 
     def statuses(**headers):
-        requests = (("/debug/trace",), ("/debug/faults",), ("/debug/faults", "POST", pause), ("/debug/faults", "DELETE"))
+        requests = (
+            ("/debug/trace",),
+            ("/debug/faults",),
+            ("/debug/faults", "POST", pause),
+            ("/debug/faults", "DELETE"),
+        )
         return {fetch(server.port, *request, **headers).status for request in requests}
 
-    for host, status in (("example.com", 421), ("localhost.example.com:2379", 421), ("localhost:2379", 200), ("[::1]:2379", 200)):
+    for host, status in (
+        ("example.com", 421),
+        ("localhost.example.com:2379", 421),
+        ("localhost:2379", 200),
+        ("[::1]:2379", 200),
+    ):
         assert statuses(Host=host) == {status}
     assert statuses(Origin="http://example.com") == {403}
     earlier = fetch(server.port, "/debug/trace")
@@ -259,6 +302,7 @@ def test_abandoned_logins_do_not_delay_the_next_one():
         begin = cpu_seconds()
         log_in(server, "root", "r")
         return cpu_seconds() - begin
+
     usual = measure()
     request = pb.AuthenticateRequest(name="root", password="r").SerializeToString()
     with grpc.insecure_channel(server.address) as channel:
@@ -291,17 +335,26 @@ def test_each_server_accepts_the_signed_tokens_of_the_other_and_no_damaged_one(k
             succeed(server, *READ, token)
         with grpc.insecure_channel(server.address) as channel:
             for place in range(token.rindex(".") + 1, len(token) - 4, 5):
-                damaged = token[:place] + ("A" if token[place] != "A" else "B") + token[place + 1:]
+                damaged = token[:place] + ("A" if token[place] != "A" else "B") + token[place + 1 :]
                 assert send(channel, *READ, damaged) == INVALID, server.name
 
 
 @pytest.mark.etcd
 @pytest.mark.parametrize("kind", ["real", "ours"])
-@pytest.mark.parametrize("method, private, public", [
-    ("ES256", "ES256.key", "RS.pub"), ("ES256", "ES256.key", "missing"), ("HS256", "ES256.key", "missing"), ("HS256", "empty", "empty")])
+@pytest.mark.parametrize(
+    "method, private, public",
+    [
+        ("ES256", "ES256.key", "RS.pub"),
+        ("ES256", "ES256.key", "missing"),
+        ("HS256", "ES256.key", "missing"),
+        ("HS256", "empty", "empty"),
+    ],
+)
 def test_a_server_does_not_start_with_wrong_keys(keys, kind, method, private, public):
     """It exits although the private key would be enough to sign and verify. With an empty secret, every client could sign tokens."""
-    server = Server(kind, flags=[f"--auth-token=jwt,sign-method={method},priv-key={keys}/{private},pub-key={keys}/{public}"])
+    server = Server(
+        kind, flags=[f"--auth-token=jwt,sign-method={method},priv-key={keys}/{private},pub-key={keys}/{public}"]
+    )
     assert server.spawn().process.wait(PATIENCE) > 0
 
 

@@ -6,6 +6,7 @@ Both servers receive the requests in the order of the table. Their codes and tex
 another expected answer for our server, which also contain the reason. Some requests crash etcd. It is then
 started again. Ours must never stop: at the end, it must still be the same process and serve a request.
 """
+
 import struct
 import subprocess
 import urllib.error
@@ -75,7 +76,11 @@ ROWS = [
     Row("Txn", "a comparison of an unknown field", b"\x0a\x05\x10\x63\x1a\x01a"),
     Row("Txn", "an unknown comparison", b"\x0a\x05\x08\x63\x1a\x01a"),
     Row("Txn", "two puts of a key", pb.TxnRequest(success=[put(key=KEY), put(key=KEY)])),
-    Row("Txn", "a nested put without a key", pb.TxnRequest(failure=[operation(request_txn=pb.TxnRequest(success=[put()]))])),
+    Row(
+        "Txn",
+        "a nested put without a key",
+        pb.TxnRequest(failure=[operation(request_txn=pb.TxnRequest(success=[put()]))]),
+    ),
     Row("Txn", "129 operations", pb.TxnRequest(success=[put(key=b"%d" % number) for number in range(129)])),
     Row("Txn", "an unknown lease", pb.TxnRequest(success=[put(key=KEY, lease=NOBODY)])),
     Row("Compact", "a future revision", pb.CompactionRequest(revision=99)),
@@ -99,12 +104,30 @@ ROWS = [
     Row("MemberAdd", "a host with a space", pb.MemberAddRequest(peerURLs=["http://a b:1"])),
     Row("MemberRemove", "an unknown ID", pb.MemberRemoveRequest(ID=NOBODY)),
     Row("MemberUpdate", "an unknown ID", pb.MemberUpdateRequest(ID=NOBODY, peerURLs=["http://127.0.0.1:1"])),
-    *(Row("MemberUpdate", what, pb.MemberUpdateRequest(ID=NOBODY, peerURLs=urls), BAD_URLS,
-          "if the member exists, etcd accepts this, and the other members panic")
-      for what, urls in (("no URL", []), ("text that is no URL", ["%zz"]), ("a port with a letter", ["http://10.0.0.4:238O"]))),
+    *(
+        Row(
+            "MemberUpdate",
+            what,
+            pb.MemberUpdateRequest(ID=NOBODY, peerURLs=urls),
+            BAD_URLS,
+            "if the member exists, etcd accepts this, and the other members panic",
+        )
+        for what, urls in (
+            ("no URL", []),
+            ("text that is no URL", ["%zz"]),
+            ("a port with a letter", ["http://10.0.0.4:238O"]),
+        )
+    ),
     Row("MemberPromote", "an unknown ID", pb.MemberPromoteRequest(ID=NOBODY)),
     Row("Alarm", "an unknown action", b"\x08\x63", UNKNOWN_ALARM, "no request may stop the server", crashes=True),
-    Row("Alarm", "an unknown type", b"\x08\x01\x10\x01\x18\x63", UNKNOWN_ALARM, "no request may stop the server", crashes=True),
+    Row(
+        "Alarm",
+        "an unknown type",
+        b"\x08\x01\x10\x01\x18\x63",
+        UNKNOWN_ALARM,
+        "no request may stop the server",
+        crashes=True,
+    ),
     Row("Alarm", "no type", pb.AlarmRequest(action=1, memberID=1)),
     Row("HashKV", "a future revision", pb.HashKVRequest(revision=99)),
     Row("HashKV", "a negative revision", pb.HashKVRequest(revision=-1)),
@@ -131,7 +154,11 @@ ROWS = [
     Row("RoleGrantPermission", "no permission", pb.AuthRoleGrantPermissionRequest(name="web")),
     Row("RoleGrantPermission", "an end before the key", permission(key=KEY, range_end=b"a")),
     Row("RoleGrantPermission", "an unknown type", b"\x0a\x03web\x12\x05\x08\x63\x12\x01a"),
-    Row("RoleRevokePermission", "a permission that was not granted", pb.AuthRoleRevokePermissionRequest(role="web", key=KEY)),
+    Row(
+        "RoleRevokePermission",
+        "a permission that was not granted",
+        pb.AuthRoleRevokePermissionRequest(role="web", key=KEY),
+    ),
     Row("Lock", "an unknown lease", pb.LockRequest(name=b"lock", lease=NOBODY)),
     Row("Unlock", "no key", pb.UnlockRequest()),
     Row("Campaign", "an unknown lease", pb.CampaignRequest(name=b"election", lease=NOBODY)),
@@ -139,18 +166,48 @@ ROWS = [
     Row("Leader", "an unknown election", pb.LeaderRequest(name=b"none")),
     Row("Resign", "no leader", pb.ResignRequest()),
 ]
-ROWS += [Row(name, "bytes that are no message", b"\xff", *([UNMARSHALLING, "one text for all calls"] if any(method.streams) else []))
-         for name, method in METHODS.items() if name != "RangeStream"]  # etcd 3.5 does not have this call.
+ROWS += [
+    Row(
+        name,
+        "bytes that are no message",
+        b"\xff",
+        *([UNMARSHALLING, "one text for all calls"] if any(method.streams) else []),
+    )
+    for name, method in METHODS.items()
+    if name != "RangeStream"
+]  # etcd 3.5 does not have this call.
 # The real server executes the first of these, and is busy with the downgrade afterwards.
-ROWS += [Row("Downgrade", "start a downgrade", pb.DowngradeRequest(action=1, version="3.4"),
-             "UNIMPLEMENTED: this server does not support this request", "etcd 3.5 starts it, but never replies"),
-         Row("Downgrade", "cancel the downgrade", pb.DowngradeRequest(action=2),
-             "FAILED_PRECONDITION: etcdserver: no inflight downgrade job", "no downgrade was started"),
-         # After this one, etcd has no majority.
-         Row("MemberAdd", "a socket without a port", pb.MemberAddRequest(peerURLs=["unix://a"]), BAD_URLS,
-             "members of etcd before 3.5.13 would panic")]
+ROWS += [
+    Row(
+        "Downgrade",
+        "start a downgrade",
+        pb.DowngradeRequest(action=1, version="3.4"),
+        "UNIMPLEMENTED: this server does not support this request",
+        "etcd 3.5 starts it, but never replies",
+    ),
+    Row(
+        "Downgrade",
+        "cancel the downgrade",
+        pb.DowngradeRequest(action=2),
+        "FAILED_PRECONDITION: etcdserver: no inflight downgrade job",
+        "no downgrade was started",
+    ),
+    # After this one, etcd has no majority.
+    Row(
+        "MemberAdd",
+        "a socket without a port",
+        pb.MemberAddRequest(peerURLs=["unix://a"]),
+        BAD_URLS,
+        "members of etcd before 3.5.13 would panic",
+    ),
+]
 #: etcd never replies to these rows.
-UNANSWERED = {("Watch", "no request"), ("Watch", "an unknown watcher"), ("Downgrade", "start a downgrade"), ("Downgrade", "cancel the downgrade")}
+UNANSWERED = {
+    ("Watch", "no request"),
+    ("Watch", "an unknown watcher"),
+    ("Downgrade", "start a downgrade"),
+    ("Downgrade", "cancel the downgrade"),
+}
 
 
 def answer(channel, row, timeout):
@@ -172,8 +229,11 @@ def prepare(server):
     """Creates what some requests need."""
     channel = server.start().channel()
     at_end(channel.close)
-    for name, request in (("LeaseGrant", pb.LeaseGrantRequest(ID=LEASE, TTL=1000)), ("RoleAdd", pb.AuthRoleAddRequest(name="web")),
-                          ("UserAdd", pb.AuthUserAddRequest(name="alice", password="x"))):
+    for name, request in (
+        ("LeaseGrant", pb.LeaseGrantRequest(ID=LEASE, TTL=1000)),
+        ("RoleAdd", pb.AuthRoleAddRequest(name="web")),
+        ("UserAdd", pb.AuthUserAddRequest(name="alice", password="x")),
+    ):
         channel.unary_unary(METHODS[name].path)(request.SerializeToString(), timeout=PATIENCE)
     return channel
 
@@ -216,19 +276,28 @@ def test_wrong_requests_get_the_answers_of_etcd():
 def damage(message, random):
     """Removes the end of the message, or changes some bytes."""
     if not message or random.random() < 0.3:
-        return message[:random.randrange(len(message) + 1)]
+        return message[: random.randrange(len(message) + 1)]
     changed = bytearray(message)
     for _ in range(random.choice([1, 1, 3])):
-        changed[random.randrange(min(len(changed), 100))] = random.choice([0, 1, 0x7F, 0x80, 0xFF, random.randrange(256)])
+        changed[random.randrange(min(len(changed), 100))] = random.choice(
+            [0, 1, 0x7F, 0x80, 0xFF, random.randrange(256)]
+        )
     return bytes(changed)
 
 
 def send_all(cluster, credentials, random):
     """Sends each request and two damaged copies, each to another member, with or without credentials."""
     channels = [member.channel() for member in cluster.members]
-    calls = [channel.stream_stream(METHODS[row.call].path)(iter([message]), timeout=2, metadata=random.choice([None, credentials]))
-             for row in ROWS if len(row.bytes) < 100_000
-             for channel, message in zip(channels, random.sample([row.bytes, damage(row.bytes, random), damage(row.bytes, random)], 3))]
+    calls = [
+        channel.stream_stream(METHODS[row.call].path)(
+            iter([message]), timeout=2, metadata=random.choice([None, credentials])
+        )
+        for row in ROWS
+        if len(row.bytes) < 100_000
+        for channel, message in zip(
+            channels, random.sample([row.bytes, damage(row.bytes, random), damage(row.bytes, random)], 3)
+        )
+    ]
     for call in calls:
         call.code()
     for channel in channels:
@@ -241,11 +310,17 @@ def send_snapshot(cluster, database):
     to, status = receiver.ask("Status", timeout=PATIENCE).header, cluster.leader().ask("Status", timeout=PATIENCE)
     voters = [member.ask("Status", timeout=PATIENCE).header.member_id for member in cluster.members]
     metadata = pb.SnapshotMetadata(index=1 << 40, term=status.raftTerm, conf_state=pb.ConfState(voters=voters))
-    message = pb.Message(type=pb.Message.DESCRIPTOR.fields_by_name["type"].enum_type.values_by_name["MsgSnap"].number, to=to.member_id,
-                         term=status.raftTerm, snapshot=pb.Snapshot(data=b'{"Root":{"Children":{"0":{}}}}', metadata=metadata),
-                         **{"from": status.leader}).SerializePartialToString()
+    message = pb.Message(
+        type=pb.Message.DESCRIPTOR.fields_by_name["type"].enum_type.values_by_name["MsgSnap"].number,
+        to=to.member_id,
+        term=status.raftTerm,
+        snapshot=pb.Snapshot(data=b'{"Root":{"Children":{"0":{}}}}', metadata=metadata),
+        **{"from": status.leader},
+    ).SerializePartialToString()
     fields = {"X-Etcd-Cluster-ID": f"{to.cluster_id:x}", "X-Server-Version": "3.5.0", "X-Min-Cluster-Version": "3.0.0"}
-    request = urllib.request.Request(f"{receiver.peer_url}/raft/snapshot", struct.pack(">Q", len(message)) + message + database, fields)
+    request = urllib.request.Request(
+        f"{receiver.peer_url}/raft/snapshot", struct.pack(">Q", len(message)) + message + database, fields
+    )
     try:
         return urllib.request.urlopen(request, timeout=PATIENCE).status
     except urllib.error.HTTPError as error:
@@ -257,10 +332,17 @@ def test_damaged_requests_and_snapshots_stop_no_member_of_a_cluster(cluster):
     random = Random(1)
     assert [send_snapshot(cluster, database) for database in (b"", bytes(9000))] == [500, 500]
     send_all(cluster, None, random)
-    for name, request in (("UserAdd", pb.AuthUserAddRequest(name="root", password="r")),
-                          ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root")), ("AuthEnable", pb.AuthEnableRequest())):
+    for name, request in (
+        ("UserAdd", pb.AuthUserAddRequest(name="root", password="r")),
+        ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root")),
+        ("AuthEnable", pb.AuthEnableRequest()),
+    ):
         cluster.ask(name, request)
-    token = cluster.members[0].ask("Authenticate", pb.AuthenticateRequest(name="root", password="r"), timeout=PATIENCE).token
+    token = (
+        cluster.members[0]
+        .ask("Authenticate", pb.AuthenticateRequest(name="root", password="r"), timeout=PATIENCE)
+        .token
+    )
     for member in cluster.members:
         member.metadata = [("token", token)]
     send_all(cluster, [("token", token)], random)
@@ -268,5 +350,6 @@ def test_damaged_requests_and_snapshots_stop_no_member_of_a_cluster(cluster):
     def have_equal_data():
         replies = [member.ask("HashKV") for member in cluster.members]
         return len({(reply.hash, reply.header.revision, reply.compact_revision) for reply in replies}) == 1
+
     wait_for(have_equal_data, "members with equal data")
     assert cluster.running == cluster.members

@@ -14,6 +14,7 @@ The results are recorded in how_fast.json, and a part that is not named keeps it
 
 Most loads last for a fixed time, so that the run does not take longer when a server is slow. how_fast_page.py draws the results.
 """
+
 import argparse
 import collections
 import dataclasses
@@ -36,7 +37,12 @@ from harness.workloads.bench import Side
 KINDS = {THEIRS: "newest", OURS: "ours"}
 FLAGS = ["--quota-backend-bytes=8000000000"]
 Sizes = collections.namedtuple("Sizes", "nodes clients keys milliseconds network", defaults=[Scenario()])
-PAGE = Sizes(nodes=(200, 1_000, 5_000), clients=(1, 10, 100, 1_000), keys=(10_000, 100_000, 1_000_000, 5_000_000), milliseconds=2_000)
+PAGE = Sizes(
+    nodes=(200, 1_000, 5_000),
+    clients=(1, 10, 100, 1_000),
+    keys=(10_000, 100_000, 1_000_000, 5_000_000),
+    milliseconds=2_000,
+)
 RECORD = Path(__file__).with_suffix(".json")
 
 
@@ -82,7 +88,10 @@ def store(kind, sizes):
 def network(kind, sizes):
     for round_trip in sizes.network.round_trips:
         with scope():
-            yield from ((name, round_trip, figure) for name, figure in measure_cluster(kind, round_trip, sizes.network, sizes.milliseconds))
+            yield from (
+                (name, round_trip, figure)
+                for name, figure in measure_cluster(kind, round_trip, sizes.network, sizes.milliseconds)
+            )
 
 
 PARTS = {"kubernetes": [nodes], "small": [one, three, store], "networks": [network]}
@@ -108,18 +117,29 @@ def measure(part, sizes):
             seconds = time.monotonic() - since
             busy = (foreign_seconds() - foreign) / seconds / os.cpu_count()
             busiest = max(busiest, busy)
-            print(f"{section.__name__}, {name}: {seconds:.0f} s, while others used {busy:.0%} of the machine", flush=True)
+            print(
+                f"{section.__name__}, {name}: {seconds:.0f} s, while others used {busy:.0%} of the machine", flush=True
+            )
     processor = re.search(r"model name\s*: (.*)|$", Path("/proc/cpuinfo").read_text())[1] or "unknown processor"
-    conditions = {"date": str(datetime.date.today()), "minutes": round((time.monotonic() - began) / 60), "cores": os.cpu_count(),
-                  "processor": processor, "busy": round(busiest, 2), "seconds": sizes.milliseconds / 1000,
-                  "version": subprocess.check_output([PROGRAMS["newest"], "--version"], text=True).split()[2]}
+    conditions = {
+        "date": str(datetime.date.today()),
+        "minutes": round((time.monotonic() - began) / 60),
+        "cores": os.cpu_count(),
+        "processor": processor,
+        "busy": round(busiest, 2),
+        "seconds": sizes.milliseconds / 1000,
+        "version": subprocess.check_output([PROGRAMS["newest"], "--version"], text=True).split()[2],
+    }
     if part == "networks":
         conditions |= dataclasses.asdict(sizes.network)
     return {part: conditions} | points
 
 
 def recorded():
-    return json.loads(RECORD.read_text(), object_hook=lambda fields: {int(name) if name.isdigit() else name: fields[name] for name in fields})
+    return json.loads(
+        RECORD.read_text(),
+        object_hook=lambda fields: {int(name) if name.isdigit() else name: fields[name] for name in fields},
+    )
 
 
 def publish(checkout, results):
@@ -131,9 +151,13 @@ def publish(checkout, results):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("parts", nargs="*", help=" or ".join(PARTS))
-    parser.add_argument("--nodes", nargs="+", type=int, default=PAGE.nodes, help="at least two sizes of the cluster, in ascending order")
+    parser.add_argument(
+        "--nodes", nargs="+", type=int, default=PAGE.nodes, help="at least two sizes of the cluster, in ascending order"
+    )
     arguments = parser.parse_args()
     for part in arguments.parts:
         results = recorded() | measure(part, PAGE._replace(nodes=arguments.nodes))
-        RECORD.write_text("{\n" + ",\n".join(f'"{name}": {json.dumps(result)}' for name, result in results.items()) + "\n}\n")
+        RECORD.write_text(
+            "{\n" + ",\n".join(f'"{name}": {json.dumps(result)}' for name, result in results.items()) + "\n}\n"
+        )
     publish(CHECKOUT, recorded())

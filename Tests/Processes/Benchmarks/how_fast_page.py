@@ -4,6 +4,7 @@ The numbers decide which sentences appear. Each plot has a reason for the points
 which etcd is. Where we know no reason, the page says so. Times of a clock mean nothing on a busy machine, so their plots are then
 left out. The prose is in how_fast_page.txt.
 """
+
 import math
 import re
 import shutil
@@ -18,74 +19,186 @@ NOISE = 1.2
 #: The share of the machine that other programs and the kernel may use.
 QUIET = 0.15
 
-GOROUTINES = ("Go etcd hands each request between several goroutines and pays for garbage collection later. This server handles a "
-              "request on one thread from start to finish, and batches the system calls for requests that arrive together.")
+GOROUTINES = (
+    "Go etcd hands each request between several goroutines and pays for garbage collection later. This server handles a "
+    "request on one thread from start to finish, and batches the system calls for requests that arrive together."
+)
 QUEUEING = "Requests queue up for the CPU, so spending less CPU time on each one shortens the wait for those behind it."
-WAITING = ("Most of this time is spent waiting for fsyncs or for the CPU, which is shared with the clients. In such a short run, a "
-           "single slow fsync can determine the result.")
-HEAP = ("Go lets its heap grow to twice the size of the live data before collecting garbage, and every connection and request needs "
-        "goroutines with their own stacks.")
+WAITING = (
+    "Most of this time is spent waiting for fsyncs or for the CPU, which is shared with the clients. In such a short run, a "
+    "single slow fsync can determine the result."
+)
+HEAP = (
+    "Go lets its heap grow to twice the size of the live data before collecting garbage, and every connection and request needs "
+    "goroutines with their own stacks."
+)
 UNEXPLAINED = "We haven't found out why."
 
 #: Plots are (name, title, unit, why this server wins, why etcd wins).
 KUBERNETES = [
     ("day-cpu", "CPU time for 20 s of steady-state load, all members", "s", GOROUTINES, None),
-    ("day-memory", "Peak anonymous memory in steady state, all members", "MB", "Both servers keep recent log entries in memory, but "
-     "Go etcd keeps 5,000 of them while this server stops at 16 MiB. " + HEAP, None),
+    (
+        "day-memory",
+        "Peak anonymous memory in steady state, all members",
+        "MB",
+        "Both servers keep recent log entries in memory, but "
+        "Go etcd keeps 5,000 of them while this server stops at 16 MiB. " + HEAP,
+        None,
+    ),
     ("compaction-database", "Final database size, one member", "MB", None, None),
-    ("day-latency", "p99 write latency in steady state", "ms", QUEUEING, WAITING)]
+    ("day-latency", "p99 write latency in steady state", "ms", QUEUEING, WAITING),
+]
 #: For each section: its title, what the x axis counts, and its plots.
 SECTIONS = [
-    ("One member", "clients", [
-        ("one-puts-cpu", "CPU time per put", "µs", GOROUTINES, None),
-        ("one-gets-cpu", "CPU time per get", "µs", "It copies the key-value pair straight from the database page into the send buffer, "
-         "whereas Go etcd decodes it and then encodes it again.", None),
-        ("one-puts-latency", "p99 put latency", "ms", QUEUEING, WAITING),
-        ("one-gets-latency", "p99 get latency", "ms", QUEUEING, WAITING),
-        ("one-memory", "Peak anonymous memory", "MB", HEAP, None)]),
-    ("Three members with TLS", "clients", [
-        ("three-puts-cpu", "CPU time per put, all members", "µs", "All the puts from one event loop iteration go to each follower in a "
-         "single message, so they share one fsync and one TLS record. This batching helps least when there's only one client.", None),
-        ("three-gets-cpu", "CPU time per get, all members", "µs", "Both servers use a single quorum check for all pending gets. "
-         "However, " + GOROUTINES, None),
-        ("three-puts-latency", "p99 put latency", "ms", QUEUEING, WAITING),
-        ("three-gets-latency", "p99 get latency", "ms", QUEUEING, WAITING),
-        ("three-memory", "Peak anonymous memory, all members", "MB", HEAP, None)]),
-    ("Large stores", "keys", [
-        ("store-fill-cpu", "CPU time per new key, 100 keys per transaction", "µs", "It indexes a key with one array row and one hash "
-         "table slot. Go etcd allocates several objects in a B-tree, which the garbage collector has to scan on every cycle.", None),
-        ("store-pages-cpu", "CPU time per 500-key page of a list", "ms", "Go etcd recounts all the remaining keys for every page of "
-         "results. This server counts them for the first page and then subtracts the keys it has returned "
-         "([PageCounts.swift](../../Sources/StateMachine/MVCC/Ranges/PageCounts.swift)).", None),
-        ("store-gets-latency", "p99 get latency with 16 clients", "ms", QUEUEING, WAITING),
-        ("store-memory", "Peak anonymous memory after startup", "MB", "Its key index is just a few large arrays "
-         "([KeyIndex.swift](../../Sources/StateMachine/MVCC/Index/KeyIndex.swift)), and no memory is tied up in uncollected garbage.", None),
-        ("store-start", "Time from restart to first response after kill -9", "s", "Both servers read every key in the database at "
-         "startup, but this server sorts them once while Go etcd inserts them into its tree one by one. Go etcd also waits for part of "
-         "an election timeout.", None)]),
+    (
+        "One member",
+        "clients",
+        [
+            ("one-puts-cpu", "CPU time per put", "µs", GOROUTINES, None),
+            (
+                "one-gets-cpu",
+                "CPU time per get",
+                "µs",
+                "It copies the key-value pair straight from the database page into the send buffer, "
+                "whereas Go etcd decodes it and then encodes it again.",
+                None,
+            ),
+            ("one-puts-latency", "p99 put latency", "ms", QUEUEING, WAITING),
+            ("one-gets-latency", "p99 get latency", "ms", QUEUEING, WAITING),
+            ("one-memory", "Peak anonymous memory", "MB", HEAP, None),
+        ],
+    ),
+    (
+        "Three members with TLS",
+        "clients",
+        [
+            (
+                "three-puts-cpu",
+                "CPU time per put, all members",
+                "µs",
+                "All the puts from one event loop iteration go to each follower in a "
+                "single message, so they share one fsync and one TLS record. This batching helps least when there's only one client.",
+                None,
+            ),
+            (
+                "three-gets-cpu",
+                "CPU time per get, all members",
+                "µs",
+                "Both servers use a single quorum check for all pending gets. However, " + GOROUTINES,
+                None,
+            ),
+            ("three-puts-latency", "p99 put latency", "ms", QUEUEING, WAITING),
+            ("three-gets-latency", "p99 get latency", "ms", QUEUEING, WAITING),
+            ("three-memory", "Peak anonymous memory, all members", "MB", HEAP, None),
+        ],
+    ),
+    (
+        "Large stores",
+        "keys",
+        [
+            (
+                "store-fill-cpu",
+                "CPU time per new key, 100 keys per transaction",
+                "µs",
+                "It indexes a key with one array row and one hash "
+                "table slot. Go etcd allocates several objects in a B-tree, which the garbage collector has to scan on every cycle.",
+                None,
+            ),
+            (
+                "store-pages-cpu",
+                "CPU time per 500-key page of a list",
+                "ms",
+                "Go etcd recounts all the remaining keys for every page of "
+                "results. This server counts them for the first page and then subtracts the keys it has returned "
+                "([PageCounts.swift](../../Sources/StateMachine/MVCC/Ranges/PageCounts.swift)).",
+                None,
+            ),
+            ("store-gets-latency", "p99 get latency with 16 clients", "ms", QUEUEING, WAITING),
+            (
+                "store-memory",
+                "Peak anonymous memory after startup",
+                "MB",
+                "Its key index is just a few large arrays "
+                "([KeyIndex.swift](../../Sources/StateMachine/MVCC/Index/KeyIndex.swift)), and no memory is tied up in uncollected garbage.",
+                None,
+            ),
+            (
+                "store-start",
+                "Time from restart to first response after kill -9",
+                "s",
+                "Both servers read every key in the database at "
+                "startup, but this server sorts them once while Go etcd inserts them into its tree one by one. Go etcd also waits for part of "
+                "an election timeout.",
+                None,
+            ),
+        ],
+    ),
 ]
 
 #: The figures of the cluster with 1,000 nodes: name, words, unit, our goal as a share of etcd's figure, and what limits it.
 GOALS = [
-    ("day-cpu", "CPU time in steady state", "s", 1 / 4, "At this request rate, most writes arrive too far apart to be batched. Each one "
-     "wakes several threads on every member to fsync the write-ahead log and send TLS records. About a third of the time is spent in "
-     "the kernel, and no single function accounts for more than 4%."),
-    ("pods-cpu", "CPU time for a burst of pod updates", "s", 1 / 8, "A sixth of the time goes to copying data. A watch event is copied "
-     "four or five times between the database page and the socket, though each copy accounts for only 1 to 2%. Encryption and the "
-     "kernel take another third."),
-    ("day-memory", "Anonymous memory in steady state", "MB", 1 / 2, "The 16 MiB of log entries on each member make up half the total."),
+    (
+        "day-cpu",
+        "CPU time in steady state",
+        "s",
+        1 / 4,
+        "At this request rate, most writes arrive too far apart to be batched. Each one "
+        "wakes several threads on every member to fsync the write-ahead log and send TLS records. About a third of the time is spent in "
+        "the kernel, and no single function accounts for more than 4%.",
+    ),
+    (
+        "pods-cpu",
+        "CPU time for a burst of pod updates",
+        "s",
+        1 / 8,
+        "A sixth of the time goes to copying data. A watch event is copied "
+        "four or five times between the database page and the socket, though each copy accounts for only 1 to 2%. Encryption and the "
+        "kernel take another third.",
+    ),
+    (
+        "day-memory",
+        "Anonymous memory in steady state",
+        "MB",
+        1 / 2,
+        "The 16 MiB of log entries on each member make up half the total.",
+    ),
     ("compaction-database", "Final database size", "MB", 1, None),
     ("create-disk", "Bytes written while creating objects", "MB", 1, None),
-    ("day-disk", "Bytes written in steady state", "MB", 1, "The sooner a server fsyncs, the fewer writes share each block of its "
-     "write-ahead log. This server also fills the log with zeros ahead of time, which is pure overhead on a file system with no journal."),
-    ("compaction-disk", "Bytes written during compaction", "MB", 1, "Compaction has to copy any value that shares a leaf with a deleted one."),
+    (
+        "day-disk",
+        "Bytes written in steady state",
+        "MB",
+        1,
+        "The sooner a server fsyncs, the fewer writes share each block of its "
+        "write-ahead log. This server also fills the log with zeros ahead of time, which is pure overhead on a file system with no journal.",
+    ),
+    (
+        "compaction-disk",
+        "Bytes written during compaction",
+        "MB",
+        1,
+        "Compaction has to copy any value that shares a leaf with a deleted one.",
+    ),
     ("compaction-latency", "p99 write latency during compaction", "ms", 1 / 10, WAITING),
 ]
 README_ROWS = ["day-cpu", "pods-cpu", "day-memory", "compaction-database", "day-disk"]
-FILE_PARTS = {"pairs": "Keys and values", "tree": "Headers and branches", "padding": "Padding", "gaps": "Gaps", "free": "Free pages",
-              "database": "**Total database size**", "reserved": "Reserved space"}
-PHASES = {"create": "Creating objects", "day": "Steady state", "list": "Listing pods", "leases": "Lease burst", "pods": "Pod burst",
-          "compaction": "Compaction"}
+FILE_PARTS = {
+    "pairs": "Keys and values",
+    "tree": "Headers and branches",
+    "padding": "Padding",
+    "gaps": "Gaps",
+    "free": "Free pages",
+    "database": "**Total database size**",
+    "reserved": "Reserved space",
+}
+PHASES = {
+    "create": "Creating objects",
+    "day": "Steady state",
+    "list": "Listing pods",
+    "leases": "Lease burst",
+    "pods": "Pod burst",
+    "compaction": "Compaction",
+}
 
 #: The rows for real networks: name, title, the fewest round trips that it can take, and why etcd wins where it does.
 NETWORK_ROWS = [
@@ -119,8 +232,10 @@ The theoretical limit counts only the network, as if fsyncs and CPU time were fr
 CONDITIONS = """We ran these benchmarks against Go etcd {version} on {date}. They took {minutes} minutes on a {cores}-core machine
 ({processor}), and other processes used up to {busy:.0%} of its CPU time"""
 NOT_BUSY = ", which is low enough for us to consider it quiet."
-BUSY = (". **That's too much background load to measure latency or startup time, so those plots are omitted.** CPU time and memory "
-        "are less sensitive, although on a busy machine more requests arrive together, which makes each one cheaper.")
+BUSY = (
+    ". **That's too much background load to measure latency or startup time, so those plots are omitted.** CPU time and memory "
+    "are less sensitive, although on a busy machine more requests arrive together, which makes each one cheaper."
+)
 
 
 def short(number):
@@ -140,18 +255,24 @@ def svg(title, unit, counted, series):
     def text(x, y, words, anchor="middle", color="#333"):
         return f'<text x="{x:.0f}" y="{y:.0f}" text-anchor="{anchor}" fill="{color}">{words}</text>'
 
-    parts = ['<svg xmlns="http://www.w3.org/2000/svg" width="560" height="260" viewBox="0 0 560 260" font-family="sans-serif" font-size="13">',
-             '<rect width="560" height="260" fill="#fff"/>', text(10, 20, f"{title} ({unit})", "start"), text(270, 250, counted.capitalize())]
+    parts = [
+        '<svg xmlns="http://www.w3.org/2000/svg" width="560" height="260" viewBox="0 0 560 260" font-family="sans-serif" font-size="13">',
+        '<rect width="560" height="260" fill="#fff"/>',
+        text(10, 20, f"{title} ({unit})", "start"),
+        text(270, 250, counted.capitalize()),
+    ]
     for power in range(low, high + 1):
-        y = up(10 ** power)
-        parts += [f'<path d="M70 {y:.0f}H470" stroke="#ddd"/>', text(64, y + 4, f"{10 ** power:,g}", "end")]
+        y = up(10**power)
+        parts += [f'<path d="M70 {y:.0f}H470" stroke="#ddd"/>', text(64, y + 4, f"{10**power:,g}", "end")]
     parts += [text(across(x), 230, f"{x:,}") for x in xs]
     # The names are at the ends of their lines, and are moved apart if these are close.
     ends = sorted((up(line[xs[-1]]), name) for name, line in series.items())
     apart = max(0, 14 - (ends[1][0] - ends[0][0])) / 2
     for (end, name), shift in zip(ends, (-apart, apart)):
         places = [(across(x), up(series[name][x])) for x in xs]
-        parts.append(f'<polyline points="{" ".join(f"{x:.0f},{y:.0f}" for x, y in places)}" fill="none" stroke="{COLORS[name]}" stroke-width="2"/>')
+        parts.append(
+            f'<polyline points="{" ".join(f"{x:.0f},{y:.0f}" for x, y in places)}" fill="none" stroke="{COLORS[name]}" stroke-width="2"/>'
+        )
         parts += [f'<circle cx="{x:.0f}" cy="{y:.0f}" r="3.5" fill="{COLORS[name]}"/>' for x, y in places]
         parts.append(text(474, end + shift + 4, LABELS[name], "start", COLORS[name]))
     return "\n".join(parts + ["</svg>\n"])
@@ -174,7 +295,11 @@ def verdicts(counted, series, why_ours, why_theirs):
     xs, sentences = sorted(series[OURS]), []
     for winner, loser, why in ((OURS, THEIRS, why_ours), (THEIRS, OURS, why_theirs)):
         if won := [x for x in xs if series[loser][x] > NOISE * series[winner][x]]:
-            where = "across the board" if won == xs else f"with {listed([f'{x:,}' for x in won])} {counted if won != [1] else 'client'}"
+            where = (
+                "across the board"
+                if won == xs
+                else f"with {listed([f'{x:,}' for x in won])} {counted if won != [1] else 'client'}"
+            )
             sentences.append(f"**{LABELS[winner]} does better {where}.** {why or UNEXPLAINED}")
     return map(filled, sentences or ["There's no clear difference between the two servers."])
 
@@ -190,8 +315,10 @@ def plots(folder, results, part, counted, rows):
             series, xs = results[name], sorted(results[name][OURS])
             Path(folder, name + ".svg").write_text(svg(title, unit, counted, series), "utf-8")
             yield f"![{title}](how-fast/{name}.svg)"
-            yield table([counted.capitalize(), *(f"{x:,}" for x in xs)],
-                        [[f"{LABELS[who]} ({unit})", *(short(series[who][x]) for x in xs)] for who in (OURS, THEIRS)])
+            yield table(
+                [counted.capitalize(), *(f"{x:,}" for x in xs)],
+                [[f"{LABELS[who]} ({unit})", *(short(series[who][x]) for x in xs)] for who in (OURS, THEIRS)],
+            )
             yield from verdicts(counted, series, why_ours, why_theirs)
 
 
@@ -205,13 +332,21 @@ def goals(results):
     for name, words, unit, share, limit in GOALS:
         if name in results and is_shown(name, results["kubernetes"]):
             theirs, ours = (results[name][who][nodes] for who in (THEIRS, OURS))
-            rows[name] = [words, f"{short(theirs)} {unit}", f"{short(ours)} {unit}", f"{ours / theirs:.0%}", f"{share:.1%}".replace(".0", "")]
+            rows[name] = [
+                words,
+                f"{short(theirs)} {unit}",
+                f"{short(ours)} {unit}",
+                f"{ours / theirs:.0%}",
+                f"{share:.1%}".replace(".0", ""),
+            ]
             if ours > share * theirs:
                 misses.append(f"**Missed target: {words}.** {limit or UNEXPLAINED}")
     if is_shown("day-latency", results["kubernetes"]):
         nodes, latency = max(results["day-latency"][OURS].items())
-        misses.append(f"We also aim to keep p99 write latency within 50 ms under steady-state load at {nodes:,} nodes. "
-                      f"In this run, it was {short(latency)} ms. " + (WAITING if latency > 50 else ""))
+        misses.append(
+            f"We also aim to keep p99 write latency within 50 ms under steady-state load at {nodes:,} nodes. "
+            f"In this run, it was {short(latency)} ms. " + (WAITING if latency > 50 else "")
+        )
     return rows, misses
 
 
@@ -226,22 +361,57 @@ def figures_of_kubernetes(results):
     def written(phase, name, who=OURS):
         return short(figure(f"{phase}-{name}", who)) if f"{phase}-{name}" in results else "?"
 
-    lease, pod = (figure(f"{flood}-loop", nodes=largest) / figure(f"{flood}-writes", nodes=largest) for flood in ("leases", "pods"))
+    lease, pod = (
+        figure(f"{flood}-loop", nodes=largest) / figure(f"{flood}-writes", nodes=largest)
+        for flood in ("leases", "pods")
+    )
     share = figure("day-loop", nodes=largest) / figure("day-seconds", nodes=largest)
     files = [(phase, who) for phase in ("create", "compaction") for who in (THEIRS, OURS)]
     return {
-        "nodes": nodes, "largest": largest, "share": share, "lease": 1e6 * lease, "pod": 1e6 * pod,
-        "at_least": float(f"{largest / share:.2g}"), "at_most": float(f"{1 / (0.17 * lease + 0.065 * pod):.2g}"),
+        "nodes": nodes,
+        "largest": largest,
+        "share": share,
+        "lease": 1e6 * lease,
+        "pod": 1e6 * pod,
+        "at_least": float(f"{largest / share:.2g}"),
+        "at_most": float(f"{1 / (0.17 * lease + 0.065 * pod):.2g}"),
         "quota": float(f"{8000 * largest / figure('create-database', nodes=largest):.2g}"),
-        "goals": "\n\n".join([table(["Measurement", LABELS[THEIRS], LABELS[OURS], "Ratio", "Target"], rows.values()),
-                              *map(filled, misses)]),
-        "file": table(["Size (MB)", "Go etcd, initial", "This server, initial", "Go etcd, final", "This server, final"],
-                      [[words, *(f"{figure(f'{phase}-{name}', who):,.1f}" for phase, who in files)] for name, words in FILE_PARTS.items()]),
-        "written": table(["Phase", "Payload × 3", "WAL (ours)", "Database pages (ours)", "Device (ours)", "Device (Go etcd)",
-                          "Process (ours)", "Process (Go etcd)"],
-                         [[words, short(3 * figure(f"{phase}-payload")), written(phase, "log"), written(phase, "pages"),
-                           *(written(phase, name, who) for name in ("disk", "charged") for who in (OURS, THEIRS))]
-                          for phase, words in PHASES.items()])}
+        "goals": "\n\n".join(
+            [
+                table(["Measurement", LABELS[THEIRS], LABELS[OURS], "Ratio", "Target"], rows.values()),
+                *map(filled, misses),
+            ]
+        ),
+        "file": table(
+            ["Size (MB)", "Go etcd, initial", "This server, initial", "Go etcd, final", "This server, final"],
+            [
+                [words, *(f"{figure(f'{phase}-{name}', who):,.1f}" for phase, who in files)]
+                for name, words in FILE_PARTS.items()
+            ],
+        ),
+        "written": table(
+            [
+                "Phase",
+                "Payload × 3",
+                "WAL (ours)",
+                "Database pages (ours)",
+                "Device (ours)",
+                "Device (Go etcd)",
+                "Process (ours)",
+                "Process (Go etcd)",
+            ],
+            [
+                [
+                    words,
+                    short(3 * figure(f"{phase}-payload")),
+                    written(phase, "log"),
+                    written(phase, "pages"),
+                    *(written(phase, name, who) for name in ("disk", "charged") for who in (OURS, THEIRS)),
+                ]
+                for phase, words in PHASES.items()
+            ],
+        ),
+    }
 
 
 def network_limit(name, milliseconds, scenario):
@@ -260,14 +430,25 @@ def real_networks(results):
         lost = []
         for index, rtt in enumerate(scenario["round_trips"]):
             theirs, ours = (results[f"network-{name}"][who][rtt] for who in (THEIRS, OURS))
-            rows.append(["" if index else title, f"{rtt} ms", *map(short, (theirs, ours, network_limit(name, round_trips * rtt, scenario)))])
+            rows.append(
+                [
+                    "" if index else title,
+                    f"{rtt} ms",
+                    *map(short, (theirs, ours, network_limit(name, round_trips * rtt, scenario))),
+                ]
+            )
             if (theirs / ours if name == "throughput" else ours / theirs) > NOISE:
                 lost.append(str(rtt))
         if lost:
-            losses.append(f"**{title.partition(' (')[0]}: Go etcd does better at {listed(lost)} ms.** {why_theirs or UNEXPLAINED}")
+            losses.append(
+                f"**{title.partition(' (')[0]}: Go etcd does better at {listed(lost)} ms.** {why_theirs or UNEXPLAINED}"
+            )
     yield "## Real networks"
     yield NETWORKS.format(**scenario)
-    yield filled(CONDITIONS.format(**scenario) + (". **That makes these timings unreliable.**" if scenario["busy"] > QUIET else NOT_BUSY))
+    yield filled(
+        CONDITIONS.format(**scenario)
+        + (". **That makes these timings unreliable.**" if scenario["busy"] > QUIET else NOT_BUSY)
+    )
     yield table(["Measurement", "RTT", LABELS[THEIRS], LABELS[OURS], "Theoretical limit"], rows)
     yield from map(filled, losses)
 
@@ -276,19 +457,30 @@ def write_page(folder, results):
     pictures = Path(folder, "how-fast")
     shutil.rmtree(pictures, ignore_errors=True)
     pictures.mkdir(parents=True)
-    fields = {part: filled(CONDITIONS.format(**results[part]) + (BUSY if results[part]["busy"] > QUIET else NOT_BUSY))
-              for part in ("kubernetes", "small")}
+    fields = {
+        part: filled(CONDITIONS.format(**results[part]) + (BUSY if results[part]["busy"] > QUIET else NOT_BUSY))
+        for part in ("kubernetes", "small")
+    }
     fields["kubernetes_plots"] = "\n\n".join(plots(pictures, results, "kubernetes", "nodes", KUBERNETES))
-    fields["small_plots"] = "\n\n".join(block for heading, counted, rows in SECTIONS
-                                        for block in (f"### {heading}", *plots(pictures, results, "small", counted, rows)))
+    fields["small_plots"] = "\n\n".join(
+        block
+        for heading, counted, rows in SECTIONS
+        for block in (f"### {heading}", *plots(pictures, results, "small", counted, rows))
+    )
     fields["networks"] = "".join(f"\n\n{block}" for block in real_networks(results))
     prose = Path(__file__).with_suffix(".txt").read_text("utf-8")
-    Path(folder, "how-fast.md").write_text(prose.format(seconds=results["small"]["seconds"], **fields, **figures_of_kubernetes(results)), "utf-8")
+    Path(folder, "how-fast.md").write_text(
+        prose.format(seconds=results["small"]["seconds"], **fields, **figures_of_kubernetes(results)), "utf-8"
+    )
 
 
 def with_table(readme, results):
     """The text of the README, with new figures in its table."""
-    head = [f"Kubernetes with {usual_size(results):,} nodes", f"Go etcd {results['kubernetes']['version']}", LABELS[OURS]]
+    head = [
+        f"Kubernetes with {usual_size(results):,} nodes",
+        f"Go etcd {results['kubernetes']['version']}",
+        LABELS[OURS],
+    ]
     rows = [row[:3] for name, row in goals(results)[0].items() if name in README_ROWS]
     text, count = re.subn(r"(?mi)^\|.* etcd \S+ \| this server \|\n(\|.*\n)+", table(head, rows) + "\n", readme)
     assert count == 1, "the README has no table of figures"

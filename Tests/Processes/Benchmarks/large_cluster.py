@@ -15,6 +15,7 @@ apiservers.go describes the load. Each phase has these figures. Sizes are in mil
     charged            what the kernel has charged to the members (`write_bytes`)
     log, pages         what this server has passed to the kernel for its two kinds of files
 """
+
 import argparse
 import json
 import mmap
@@ -40,7 +41,12 @@ def io_counter(task, name):
 class LargeCluster:
     def __init__(self, kind, nodes, speed=1):
         self.side = Side(kind, members=3, flags=FLAGS, tls=True).start()
-        self.clients = subprocess.Popen(self.side.crowd_command("kubernetes", nodes, speed), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.clients = subprocess.Popen(
+            self.side.crowd_command("kubernetes", nodes, speed),
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+        )
         at_end(self.clients.communicate)
         at_end(self.clients.kill)
 
@@ -48,9 +54,16 @@ class LargeCluster:
         """The counters of bytes so far."""
         processes = [Path(f"/proc/{member.pid}") for member in self.side.members]
         counters = {"charged": sum(io_counter(process, "write_bytes") for process in processes)}
-        threads = [thread for member in self.side.members if member.kind == "ours" for thread in Path(f"/proc/{member.pid}/task").iterdir()]
+        threads = [
+            thread
+            for member in self.side.members
+            if member.kind == "ours"
+            for thread in Path(f"/proc/{member.pid}/task").iterdir()
+        ]
         for name, title in ("log", "etcd-wal\n"), ("pages", "etcd-pages\n"):
-            counters[name] = sum(io_counter(thread, "wchar") for thread in threads if (thread / "comm").read_text() == title)
+            counters[name] = sum(
+                io_counter(thread, "wchar") for thread in threads if (thread / "comm").read_text() == title
+            )
         device = os.stat(self.side.server.directory).st_dev
         if (statistics := Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")).exists():
             counters["disk"] = 512 * int(statistics.read_text().split()[6])
@@ -68,13 +81,22 @@ class LargeCluster:
         time.sleep(0.3)
         figures = json.loads(line) | {name: (count - before[name]) / 1e6 for name, count in self.written().items()}
         database = max(member.ask("Status", timeout=60).dbSize for member in self.side.members)
-        return figures | {"seconds": cost.seconds, "cpu": cost.cpu, "loop": loop, "memory": cost.megabytes * 2**20 / 1e6, "database": database / 1e6}
+        return figures | {
+            "seconds": cost.seconds,
+            "cpu": cost.cpu,
+            "loop": loop,
+            "memory": cost.megabytes * 2**20 / 1e6,
+            "database": database / 1e6,
+        }
 
     def account(self):
         """What the database file of a follower consists of."""
         member = self.side.cluster.followers()[0]
         member.pause()
-        with open(Path(member.directory, "member/snap/db"), "rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data:
+        with (
+            open(Path(member.directory, "member/snap/db"), "rb") as file,
+            mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data,
+        ):
             parts = boltfile.account(data)
         member.resume()
         return {name: count / 1e6 for name, count in parts.items()}
@@ -98,4 +120,8 @@ if __name__ == "__main__":
     arguments = parser.parse_args()
     PROGRAMS["other"] = arguments.etcd
     for phase, figures in phases("other" if arguments.etcd else "ours", arguments.nodes):
-        print(f"{phase:11}", ", ".join(f"{name} {round(figure, 2):g}" for name, figure in figures.items() if figure), flush=True)
+        print(
+            f"{phase:11}",
+            ", ".join(f"{name} {round(figure, 2):g}" for name, figure in figures.items() if figure),
+            flush=True,
+        )

@@ -3,6 +3,7 @@
 Peer traffic passes through the proxies of harness/faults/network.py, while clients connect directly. The members run with their
 default timeouts, because those decide the failover time.
 """
+
 import dataclasses
 import statistics
 import time
@@ -36,15 +37,25 @@ def measure_cluster(kind, round_trip, scenario, milliseconds):
     restore_links(cluster, round_trip)
     for role, member in ("leader", cluster.leader()), ("follower", cluster.followers()[0]):
         for name, method, request in ("write", "Put", put(0)), ("read", "Range", pb.RangeRequest(key=key(0))):
-            yield f"{name}-{role}", 1000 * median_latency(member, method, request, scenario.rate, scenario.rate * milliseconds // 1000)
+            yield (
+                f"{name}-{role}",
+                1000 * median_latency(member, method, request, scenario.rate, scenario.rate * milliseconds // 1000),
+            )
 
     for name, is_silent in ("killed", False), ("silent", True):
-        yield name, 1000 * statistics.median(failover(cluster, round_trip, is_silent) for _ in range(scenario.failovers))
+        yield (
+            name,
+            1000 * statistics.median(failover(cluster, round_trip, is_silent) for _ in range(scenario.failovers)),
+        )
     yield "catch-up", 1000 * catch_up(cluster, scenario)
 
     # Little's law gives the throughput without counting the time that the clients need to start.
     restore_links(cluster, round_trip)
-    yield "throughput", scenario.clients / statistics.mean(side.crowd("puts", scenario.clients, milliseconds, 10_000, at=[cluster.leader()]).times)
+    yield (
+        "throughput",
+        scenario.clients
+        / statistics.mean(side.crowd("puts", scenario.clients, milliseconds, 10_000, at=[cluster.leader()]).times),
+    )
 
 
 def restore_links(cluster, round_trip):
@@ -61,7 +72,9 @@ def failover(cluster, round_trip, is_silent):
             cluster.network.isolate(leader, followers)
         leader.process.kill()
         death = time.monotonic()
-        recovery = min(wait_for(lambda: [one.end for one in puts if one.begin > death and one.end], "a write after the failover"))
+        recovery = min(
+            wait_for(lambda: [one.end for one in puts if one.begin > death and one.end], "a write after the failover")
+        )
     leader.kill()
     restore_links(cluster, round_trip)
     leader.spawn().wait_until_ready(PATIENCE)

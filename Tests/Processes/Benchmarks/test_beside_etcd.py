@@ -7,6 +7,7 @@
 The servers take turns for each load, three times at full size, and the median counts. Keys have 16 bytes and values 256,
 and a load has 16 connections with 16 streams each, unless a test says otherwise.
 """
+
 import contextlib
 import os
 import re
@@ -42,7 +43,11 @@ def sides():
 def compare(what, figures, **limits):
     """Judges the ratio of our figure to etcd's."""
     theirs, ours = figures
-    judge(f"{what}: etcd {theirs:,.2f}, this server {ours:,.2f}, ratio", ours / theirs if theirs else float("nan"), **limits)
+    judge(
+        f"{what}: etcd {theirs:,.2f}, this server {ours:,.2f}, ratio",
+        ours / theirs if theirs else float("nan"),
+        **limits,
+    )
 
 
 def show(what, figures):
@@ -55,17 +60,22 @@ def cpu_and_rate(cost):
 
 # ---- Requests
 
+
 @pytest.mark.parametrize("serializable", [True, False], ids=["serializable", "linearizable"])
 def test_a_range_needs_an_eighth_of_the_cpu_time(sides, serializable):
     request = pb.RangeRequest(key=key(KEYS // 2), serializable=serializable)
-    cpu, rate = in_turn([side.fill(KEYS) for side in sides], lambda side: cpu_and_rate(side.h2load(request, sized(400_000, 2_000))))
+    cpu, rate = in_turn(
+        [side.fill(KEYS) for side in sides], lambda side: cpu_and_rate(side.h2load(request, sized(400_000, 2_000)))
+    )
     show("ranges per second", rate)
     compare("µs of CPU time", cpu, most=1 / 8)
 
 
 def test_a_put_needs_a_quarter_of_the_cpu_time(sides):
     puts = [put(number * KEYS // 16) for number in range(16)]
-    cpu, rate = in_turn([side.fill(KEYS) for side in sides], lambda side: cpu_and_rate(side.h2load(puts, sized(160_000, 1_600))))
+    cpu, rate = in_turn(
+        [side.fill(KEYS) for side in sides], lambda side: cpu_and_rate(side.h2load(puts, sized(160_000, 1_600)))
+    )
     show("puts per second", rate)
     compare("µs of CPU time", cpu, most=1 / 4)
 
@@ -88,8 +98,14 @@ def sync_seconds(side):
 @pytest.mark.compilers
 def test_a_go_client_that_waits_for_each_response_costs_little_cpu_time(sides):
     # The load, its clients and connections, and our limit in microseconds.
-    for load, clients, connections, most in [("own-puts", 1, 1, 120), ("own-puts", 32, 32, 30), ("own-puts", 32, 1, None),
-                                             ("own-gets", 1, 1, None), ("own-events", 1, 1, None)]:
+    for load, clients, connections, most in [
+        ("own-puts", 1, 1, 120),
+        ("own-puts", 32, 32, 30),
+        ("own-puts", 32, 1, None),
+        ("own-gets", 1, 1, None),
+        ("own-events", 1, 1, None),
+    ]:
+
         def measure(side):
             synced = sync_seconds(side)
             cost = side.crowd(load, clients, connections, sized(8_000, 60) * (5 if clients > 1 else 1))
@@ -108,7 +124,9 @@ def test_a_go_client_that_waits_for_each_response_costs_little_cpu_time(sides):
 def test_a_put_of_a_go_client_needs_two_writes():
     """One wakes the event loop, and one is the response. A third one would be the reply to a PING."""
     side, report = Side("ours").start(), Path(work_directory(), "calls")
-    tracer = subprocess.Popen(["strace", "-f", "-c", "-U", "calls,name", "-o", report, "-p", str(side.server.pid)], stderr=subprocess.PIPE)
+    tracer = subprocess.Popen(
+        ["strace", "-f", "-c", "-U", "calls,name", "-o", report, "-p", str(side.server.pid)], stderr=subprocess.PIPE
+    )
     at_end(tracer.kill)
     tracer.stderr.readline()
     side.crowd("own-puts", 1, 1, 1_000)
@@ -119,8 +137,11 @@ def test_a_put_of_a_go_client_needs_two_writes():
 
 
 @pytest.mark.night
-@pytest.mark.parametrize("message", [pb.RangeRequest(key=key(7), serializable=True), pb.RangeRequest(key=key(7)), put(7)],
-                         ids=["serializable", "linearizable", "put"])
+@pytest.mark.parametrize(
+    "message",
+    [pb.RangeRequest(key=key(7), serializable=True), pb.RangeRequest(key=key(7)), put(7)],
+    ids=["serializable", "linearizable", "put"],
+)
 def test_callgrind_counts_the_instructions_of_a_request(message):
     _, count = instructions(lambda: Side("ours"), message)
     print(f"{count:.0f} instructions")
@@ -151,6 +172,7 @@ def test_three_members_need_a_fifth_of_the_cpu_time_and_serve_reads_as_fast_besi
 
 # ---- Memory and starts
 
+
 def idle_megabytes(sides):
     time.sleep(QUIET)
     return [side.megabytes() for side in sides]
@@ -167,7 +189,7 @@ def start_milliseconds(side):
     finally:
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
     side.server.stop()
-    return 1000 * seconds,
+    return (1000 * seconds,)
 
 
 def test_a_million_keys_need_half_the_memory_and_half_the_time_to_start(sides):
@@ -185,7 +207,7 @@ def test_a_million_keys_need_half_the_memory_and_half_the_time_to_start(sides):
 
 
 def test_a_start_on_an_empty_directory_takes_50_ms():
-    times, = in_turn(KINDS, lambda kind: start_milliseconds(Side(kind)), rounds=sized(9, 1))
+    (times,) = in_turn(KINDS, lambda kind: start_milliseconds(Side(kind)), rounds=sized(9, 1))
     show("ms", times)
     judge("our ms", times[1], most=50)
 
@@ -193,14 +215,19 @@ def test_a_start_on_an_empty_directory_takes_50_ms():
 def test_an_idle_watcher_needs_a_quarter_of_the_memory(sides):
     """There are 10 connections with 10 streams each, and each watcher has its own key."""
     per_stream = sized(100, 10)
-    requests = [pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"watched/%08d" % number)).SerializeToString()
-                for number in range(100 * per_stream)]
+    requests = [
+        pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"watched/%08d" % number)).SerializeToString()
+        for number in range(100 * per_stream)
+    ]
     before, streams = idle_megabytes(sides), []
     for side in sides:
         channels = [side.server.channel() for _ in range(10)]
         for channel in channels:
             at_end(channel.close)
-        streams += [channels[number % 10].stream_stream(METHODS["Watch"].path)(iter(requests[number::100])) for number in range(100)]
+        streams += [
+            channels[number % 10].stream_stream(METHODS["Watch"].path)(iter(requests[number::100]))
+            for number in range(100)
+        ]
     for stream in streams:
         assert all(pb.WatchResponse.FromString(next(stream)).created for _ in range(per_stream))
     growth = [(new - old) * (1 << 20) / len(requests) for old, new in zip(before, idle_megabytes(sides))]
@@ -212,13 +239,16 @@ def test_an_idle_watcher_needs_a_quarter_of_the_memory(sides):
 def test_etcdctl_runs_in_a_third_of_the_time(sides, words):
     def measure(side):
         since = time.perf_counter()
-        subprocess.check_output([Path(side.server.program).with_name("etcdctl"), f"--endpoints={side.server.address}", *words.split()])
-        return 1000 * (time.perf_counter() - since),
+        subprocess.check_output(
+            [Path(side.server.program).with_name("etcdctl"), f"--endpoints={side.server.address}", *words.split()]
+        )
+        return (1000 * (time.perf_counter() - since),)
 
     compare("ms", *in_turn(sides, measure, rounds=sized(60, 3)), most=1 / 3)
 
 
 # ---- Work in the background
+
 
 def test_a_compaction_of_a_million_revisions_costs_a_tenth_of_the_puts(sides):
     def rate_during(side, work):
@@ -236,28 +266,34 @@ def test_a_compaction_of_a_million_revisions_costs_a_tenth_of_the_puts(sides):
             wait_for(lambda: side.revision() > filled, "the first put")
             time.sleep(sized(1, 0))
             before, during, after = (rate_during(side, work) for work in (pause, side.compact, pause))
-        return 100 * (1 - during / max(1, statistics.mean([before, after]))),
+        return (100 * (1 - during / max(1, statistics.mean([before, after]))),)
 
-    lost, = in_turn(sides, measure)
+    (lost,) = in_turn(sides, measure)
     show("% of the puts per second that are lost", lost)
     judge("our %", lost[1], most=10)
 
 
 def test_the_longest_request_during_a_defragmentation_takes_a_tenth_of_the_time(sides):
     """The database has 1 GB, of which half is free. Clients send 1,000 puts and 1,000 ranges per second."""
+
     def measure(side):
         # Each key is written twice, and the compaction deletes the first version.
         keys, file = sized(1_000_000_000, 5_000_000) // 2750, Path(side.server.directory, "member/snap/db")
         side.fill(2 * keys, lambda number: key(number % keys), b"v" * 1000).compact()
         options = 10, 1, "--rps=100", "--log-file=log"
         with side.disturbed(put(1), *options) as puts, side.disturbed(pb.RangeRequest(key=key(1)), *options) as ranges:
-            wait_for(lambda: all(load.log.exists() and len(load.requests()) >= 100 for load in (puts, ranges)), "the first requests")
+            wait_for(
+                lambda: all(load.log.exists() and len(load.requests()) >= 100 for load in (puts, ranges)),
+                "the first requests",
+            )
             before, since = file.stat().st_size, time.time()
             call(side.server, "Defragment")
             until, after = time.time(), file.stat().st_size
             # The log contains only requests that have ended.
             time.sleep(sized(1, 0.2))
-        meanwhile = [took for start, took in puts.requests() + ranges.requests() if start < until and start + took > since]
+        meanwhile = [
+            took for start, took in puts.requests() + ranges.requests() if start < until and start + took > since
+        ]
         return before / 1e6, after / 1e6, 1000 * (until - since), 1000 * max(meanwhile, default=0)
 
     before, after, duration, longest = in_turn(sides, measure, rounds=1)
@@ -279,7 +315,9 @@ def lateness(side, leases, seconds=4):
             grants.append(grant(pb.LeaseGrantRequest(ID=lease, TTL=seconds).SerializeToString()))
         for running in grants:
             running.result()
-        for running in [attach(pb.PutRequest(key=b"leased/%d" % lease, lease=lease).SerializeToString()) for lease in leases]:
+        for running in [
+            attach(pb.PutRequest(key=b"leased/%d" % lease, lease=lease).SerializeToString()) for lease in leases
+        ]:
             running.result()
     late, deadline = [], time.monotonic() + PATIENCE
     with side.disturbed(put(1), *sized((16, 16), (1, 1, "--rps=100"))):

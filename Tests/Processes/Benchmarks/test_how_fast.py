@@ -1,4 +1,5 @@
 """test_how_fast.py: the page "Performance benchmarks" shows what was measured, and the script that measures it works."""
+
 import re
 import shutil
 from pathlib import Path
@@ -43,7 +44,10 @@ def test_a_small_run_writes_the_page_with_all_its_plots(tmp_path):
     files = publish_copy(tmp_path, recorded() | points | {"small": conditions})
     assert "| Keys | 1,000 | 3,000 |" in files["how-fast.md"]
     assert {f"{name}.svg" for name in points} < set(files)
-    links, folders = re.findall(r"\]\(([^#)]+)", files["how-fast.md"]), [Path(top, "Tutorials/reference") for top in (tmp_path, CHECKOUT)]
+    links, folders = (
+        re.findall(r"\]\(([^#)]+)", files["how-fast.md"]),
+        [Path(top, "Tutorials/reference") for top in (tmp_path, CHECKOUT)],
+    )
     assert not [link for link in links if not any((folder / link).exists() for folder in folders)]
 
 
@@ -51,7 +55,10 @@ def test_a_small_run_writes_the_page_with_all_its_plots(tmp_path):
 @pytest.mark.compilers
 @pytest.mark.prerelease
 def test_a_small_run_writes_the_table_for_real_networks(tmp_path):
-    points = measure("networks", PAGE._replace(milliseconds=300, network=Scenario(round_trips=(30,), clients=10, megabytes=1, failovers=1)))
+    points = measure(
+        "networks",
+        PAGE._replace(milliseconds=300, network=Scenario(round_trips=(30,), clients=10, megabytes=1, failovers=1)),
+    )
     page = publish_copy(tmp_path, recorded() | points)["how-fast.md"]
     assert re.search(r"\| Read latency at a follower \(ms\) \| 30 ms \| \S+ \| \S+ \| 60 \|", page)
     assert min(series[30] for series in points["network-read-follower"].values()) >= 60

@@ -1,4 +1,5 @@
 """test_large_cluster.py: the load of Kubernetes is what it claims to be, and a member that serves it does not grow."""
+
 import pytest
 from large_cluster import LargeCluster, phases
 
@@ -10,12 +11,21 @@ pytestmark = [pytest.mark.prerelease, *MARKS, pytest.mark.compilers]
 def test_all_phases_make_their_requests_and_pods_leave_little_padding():
     """The clients also check that each of them gets every event, with the previous value."""
     results = dict(phases("ours", nodes=20, seconds=30, speed=30))
-    counts = {phase: (figures["writes"], figures["watched"] // 3, figures["gets"], figures["listed"]) for phase, figures in results.items()}
+    counts = {
+        phase: (figures["writes"], figures["watched"] // 3, figures["gets"], figures["listed"])
+        for phase, figures in results.items()
+    }
     # A day of 30 s has 60 updates of leases, 2 of nodes, 36 writes of pods, and 30 events, which no client watches.
     # The list may see new pods.
     assert counts["list"][3] >= 600
-    assert counts == {"create": (640, 640, 0, 0), "day": (128, 98, 12, 0), "list": (64, 49, 6, counts["list"][3]),
-                      "leases": (400, 400, 0, 0), "pods": (400, 400, 0, 0), "compaction": (64, 49, 6, 0)}
+    assert counts == {
+        "create": (640, 640, 0, 0),
+        "day": (128, 98, 12, 0),
+        "list": (64, 49, 6, counts["list"][3]),
+        "leases": (400, 400, 0, 0),
+        "pods": (400, 400, 0, 0),
+        "compaction": (64, 49, 6, 0),
+    }
     for figures in results["create"], results["compaction"]:
         # If each pod had pages of its own, it would be a third.
         assert 0 < figures["padding"] < figures["pairs"] / 5

@@ -7,6 +7,7 @@
 
 The load is 16 processes of h2load, each with one connection, 16 streams and its own key.
 """
+
 import os
 import statistics
 
@@ -30,6 +31,7 @@ def side_for(variant):
 
 def judge_rounds(rounds):
     """Each round has two costs for each variant: that of the main thread, and that of all threads."""
+
     def percent_more(variant, than, place):
         return statistics.median(100 * (costs[variant][place] / costs[than][place] - 1) for costs in rounds)
 
@@ -48,7 +50,10 @@ def test_tracing_costs_the_main_thread_at_most_a_tenth_more_cpu_time():
             sides = {variant: side_for(variant).start().fill(sized(100_000, 2_000)) for variant in VARIANTS}
             for number in range(sized(8, 2)):
                 first = (process + number) % len(VARIANTS)
-                costs = {variant: sides[variant].h2load(PUTS, sized(32_000, 1_600)) for variant in VARIANTS[first:] + VARIANTS[:first]}
+                costs = {
+                    variant: sides[variant].h2load(PUTS, sized(32_000, 1_600))
+                    for variant in VARIANTS[first:] + VARIANTS[:first]
+                }
                 # The first round is a warm-up.
                 if number:
                     rounds.append({variant: (cost.main_cpu, cost.cpu) for variant, cost in costs.items()})

@@ -2,6 +2,7 @@
 
 Tests/Modules/Architecture checks that the pure layers import no module of a platform. No Swift is compiled for another system here.
 """
+
 import json
 import os
 import re
@@ -21,8 +22,11 @@ PURE = ("Base", "Wire", "Consensus", "Storage", "StateMachine", "Member", "Simul
 
 def clang(target, *arguments):
     swift = json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["paths"]["runtimeResourcePath"]
-    subprocess.run([Path(swift).parents[1] / "bin/clang", f"--target={target}", "-O2", "-Wall", "-Werror", *arguments],
-                   cwd=work_directory(), check=True)
+    subprocess.run(
+        [Path(swift).parents[1] / "bin/clang", f"--target={target}", "-O2", "-Wall", "-Werror", *arguments],
+        cwd=work_directory(),
+        check=True,
+    )
 
 
 def test_on_other_systems_the_manifest_has_the_pure_layers_and_tests_that_need_nothing_else():
@@ -32,7 +36,11 @@ def test_on_other_systems_the_manifest_has_the_pure_layers_and_tests_that_need_n
     assert [product["name"] for product in package["products"]] == ["Raft"]
     assert [platform["platformName"] for platform in package["platforms"]] == ["macos"]
     pure = {folder.name for layer in PURE for folder in TOP.glob(f"Sources/{layer}/*/")}
-    assert {name for name, target in targets.items() if target["type"] != "test"} == pure | {"TraceModel", "Diagrams", "TestSupport"}
+    assert {name for name, target in targets.items() if target["type"] != "test"} == pure | {
+        "TraceModel",
+        "Diagrams",
+        "TestSupport",
+    }
     assert {"RaftTests", "BoltFileTests", "StateMachineTests", "MemberTests", "SimulationTests"} <= targets.keys()
     for target in targets.values():
         for file in (TOP / target["path"]).rglob("*.swift"):
@@ -53,6 +61,18 @@ def test_all_c_files_of_the_programs_compile_for_linux_on_arm64():
 
 def test_arm64_detects_the_crc_instructions_at_run_time_and_computes_the_right_checksum():
     """Like `swift build`, this passes no -march flag, so the compiler can't assume that the instructions exist."""
-    clang("aarch64-linux-gnu", *ARM64_HEADERS, "-ffreestanding", "-nostdlib", "-static", "-fuse-ld=lld",
-          "-I", CHECKSUM / "include", CHECKSUM / "crc32c.c", TOP / "Tests/Processes/Client/checksum_on_arm64.c", "-o", "checksum")
+    clang(
+        "aarch64-linux-gnu",
+        *ARM64_HEADERS,
+        "-ffreestanding",
+        "-nostdlib",
+        "-static",
+        "-fuse-ld=lld",
+        "-I",
+        CHECKSUM / "include",
+        CHECKSUM / "crc32c.c",
+        TOP / "Tests/Processes/Client/checksum_on_arm64.c",
+        "-o",
+        "checksum",
+    )
     subprocess.run(["qemu-aarch64", f"{work_directory()}/checksum"], check=True)

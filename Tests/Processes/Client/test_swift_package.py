@@ -5,6 +5,7 @@ The examples and Tests/Processes/Client/trials are packages of their own. Each i
 the documented aliases. They share one build folder, so each module is compiled once.
 With ETCD_TEST_SANITIZE, they are built with that sanitizer. With ETCD_BENCH=1, they are optimized and compared with etcd's Go client.
 """
+
 import functools
 import json
 import os
@@ -48,8 +49,20 @@ def tagged():
     """A dependency on a tag that has the sources of this checkout. The same files get the same tag, and need no new build."""
     repository, when = SCRATCH.parent / "tags/etcd.git", "2026-01-01T00:00Z"
     run("git", "init", "--bare", repository)
-    git = functools.partial(run, "git", f"--git-dir={repository}", f"--work-tree={TOP}", "-C", TOP, "-c", "user.name=test", "-c",
-                            "user.email=test@example.org", GIT_AUTHOR_DATE=when, GIT_COMMITTER_DATE=when)
+    git = functools.partial(
+        run,
+        "git",
+        f"--git-dir={repository}",
+        f"--work-tree={TOP}",
+        "-C",
+        TOP,
+        "-c",
+        "user.name=test",
+        "-c",
+        "user.email=test@example.org",
+        GIT_AUTHOR_DATE=when,
+        GIT_COMMITTER_DATE=when,
+    )
     git("add", "Package.swift", "Sources")
     commit = git("commit-tree", "-m", "A release", git("write-tree"))
     git("update-ref", f"refs/tags/{(version := f'0.1.{int(commit[:7], 16)}')}", commit)
@@ -58,8 +71,12 @@ def tagged():
 
 def as_a_user_has_it(package):
     """A copy that depends on the tag, and has targets `Files` and `JSON` of its own. Other aliases would compile all modules again."""
-    copy = shutil.copytree(package, Path(work_directory(), "packages", package.name), ignore=shutil.ignore_patterns(".build"))
-    dependency = re.search(r'\.package\((?:name: "etcd", path: "(.*?)"|url: .*?)\)', manifest := (copy / "Package.swift").read_text())
+    copy = shutil.copytree(
+        package, Path(work_directory(), "packages", package.name), ignore=shutil.ignore_patterns(".build")
+    )
+    dependency = re.search(
+        r'\.package\((?:name: "etcd", path: "(.*?)"|url: .*?)\)', manifest := (copy / "Package.swift").read_text()
+    )
     assert not dependency[1] or (package / dependency[1]).resolve() == TOP.resolve(), dependency[0]
     manifest = manifest.replace(dependency[0], tagged())
     for_client, for_raft = (block for block in documented("swift") if "moduleAliases" in block)
@@ -79,8 +96,22 @@ def as_a_user_has_it(package):
 def built(package):
     sanitizer = [f"--sanitize={SANITIZE}", "-Xswiftc", "-use-ld=lld"] if SANITIZE else ["-debug-info-format", "none"]
     # Otherwise the package manager would reuse the plan of the package that it has built before.
-    run("nice", "-n2", "swift", "build", "-c", MODE, "--package-path", as_a_user_has_it(package), "--scratch-path", SCRATCH,
-        "--disable-build-manifest-caching", "--disable-dependency-cache", "--disable-index-store", *sanitizer)
+    run(
+        "nice",
+        "-n2",
+        "swift",
+        "build",
+        "-c",
+        MODE,
+        "--package-path",
+        as_a_user_has_it(package),
+        "--scratch-path",
+        SCRATCH,
+        "--disable-build-manifest-caching",
+        "--disable-dependency-cache",
+        "--disable-index-store",
+        *sanitizer,
+    )
     return SCRATCH / MODE / package.name
 
 
@@ -96,12 +127,16 @@ class Program:
     def __init__(self, *command, folder=None):
         self.log = Path(work_directory(), f"{time.monotonic_ns()}.txt")
         with open(self.log, "w") as log:
-            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log, bufsize=0, cwd=folder)
+            self.process = subprocess.Popen(
+                command, stdin=subprocess.PIPE, stdout=log, stderr=log, bufsize=0, cwd=folder
+            )
         at_end(self.process.wait)
         at_end(self.process.kill)
 
     def prints(self, pattern):
-        wait_for(lambda: self.process.poll() is not None or re.search(pattern, self.log.read_text()), pattern, 5 * PATIENCE)
+        wait_for(
+            lambda: self.process.poll() is not None or re.search(pattern, self.log.read_text()), pattern, 5 * PATIENCE
+        )
         assert (found := re.search(pattern, self.log.read_text())), self.log.read_text()[-3000:]
         return found
 
@@ -121,18 +156,29 @@ def test_the_example_on_raft_counts_through_a_crash_and_needs_no_c_library():
         assert lines[-2:] == ["after adding 1, the counts are [13, 13, 13]", "a linearizable read returns 13"], lines
     pure = {"Raft", *(folder.name for folder in TOP.glob("Sources/Base/*")), "EtcdJSON", "Protobuf", "RaftMessages"}
     assert "Raft" in (used := modules(EXAMPLES / "counter")) and used <= pure, used
-    assert not re.search(r"libuv|nghttp2|libssl|libz\.|libgvc", needed := run("ldd", built(EXAMPLES / "counter"))), needed
+    assert not re.search(r"libuv|nghttp2|libssl|libz\.|libgvc", needed := run("ldd", built(EXAMPLES / "counter"))), (
+        needed
+    )
 
 
 def test_the_examples_are_short():
     for name, limit in ("counter", 150), ("election", 150), ("job-service", 200):
         files = [EXAMPLES / name / "Package.swift", *EXAMPLES.glob(f"{name}/Sources/*")]
-        assert sum(len(re.findall(r"(?m)^ *(?!//)\S", file.read_text())) for file in files) <= limit, f"{name} has too many lines of code"
+        assert sum(len(re.findall(r"(?m)^ *(?!//)\S", file.read_text())) for file in files) <= limit, (
+            f"{name} has too many lines of code"
+        )
 
 
 def test_the_example_on_the_client_contains_neither_the_server_nor_the_visualizer():
-    allowed = {folder.name for layer in ("Base", "Wire", "System", "Net", "Client") for folder in TOP.glob(f"Sources/{layer}/*")}
-    assert "EtcdClient" in (used := modules(EXAMPLES / "job-service")) and used <= allowed | {"EtcdFiles", "EtcdJSON"}, used
+    allowed = {
+        folder.name
+        for layer in ("Base", "Wire", "System", "Net", "Client")
+        for folder in TOP.glob(f"Sources/{layer}/*")
+    }
+    assert "EtcdClient" in (used := modules(EXAMPLES / "job-service")) and used <= allowed | {
+        "EtcdFiles",
+        "EtcdJSON",
+    }, used
 
 
 @with_both_servers
@@ -149,7 +195,9 @@ def test_a_service_records_each_job_once_while_members_are_killed_and_frozen(kin
         puts = [{"request_put": {"key": b"service/waiting/%d" % job, "value": b'{"number": %d}' % job}} for job in new]
         # The condition makes a second attempt harmless.
         mark = b"submitted/%d" % len(jobs)
-        cluster.ask("Txn", pb.TxnRequest(compare=[{"key": mark, "version": 0}], success=[*puts, {"request_put": {"key": mark}}]))
+        cluster.ask(
+            "Txn", pb.TxnRequest(compare=[{"key": mark, "version": 0}], success=[*puts, {"request_put": {"key": mark}}])
+        )
 
     def survives(fault):
         submit()
@@ -166,7 +214,9 @@ def test_a_service_records_each_job_once_while_members_are_killed_and_frozen(kin
     oldest = min(wait_for(lambda: under(b"leader"), "a leader of the service"), key=lambda entry: entry.create_revision)
     survives(workers.pop(oldest.value.decode()).process.kill)
 
-    results = {int(entry.key.split(b"/")[-1]): (entry.version, json.loads(entry.value)["square"]) for entry in under(b"done")}
+    results = {
+        int(entry.key.split(b"/")[-1]): (entry.version, json.loads(entry.value)["square"]) for entry in under(b"done")
+    }
     assert results == {job: (1, job * job) for job in jobs} and not under(b"waiting") and not under(b"assigned")
     assert all(worker.process.poll() is None for worker in workers.values())
 
@@ -184,8 +234,14 @@ def test_three_processes_on_raft_elect_leaders_over_udp_and_their_traces_are_dra
     for node in nodes.values():
         node.process.kill()
         node.process.wait()
-    events = [json.loads(line) for line in run(our_program("visualizer"), "export", "--from", folder, "--format", "ndjson").splitlines()]
-    names = {kind: {(one["conn"], one["ord"]) for one in events if one["event"] == f"raft-message-{kind}"} for kind in ("transmitted", "received")}
+    events = [
+        json.loads(line)
+        for line in run(our_program("visualizer"), "export", "--from", folder, "--format", "ndjson").splitlines()
+    ]
+    names = {
+        kind: {(one["conn"], one["ord"]) for one in events if one["event"] == f"raft-message-{kind}"}
+        for kind in ("transmitted", "received")
+    }
     # A node that is killed loses the events of its last turn, in which it may have sent messages.
     assert len(names["received"] & names["transmitted"]) > len(names["received"]) / 2
     assert {one["epoch"] for one in events if one["member"] == first} == {1, 2}
@@ -209,7 +265,10 @@ def test_the_client_has_keys_transactions_watches_leases_locks_and_errors(kind):
 
 @with_both_servers
 def test_the_client_has_the_calls_for_members_maintenance_and_users(kind):
-    program, cluster = built(TRIALS), Cluster([kind], flags=["--strict-reconfig-check=false", "--bcrypt-cost=4"]).start()
+    program, cluster = (
+        built(TRIALS),
+        Cluster([kind], flags=["--strict-reconfig-check=false", "--bcrypt-cost=4"]).start(),
+    )
     cluster.ask("Alarm", pb.AlarmRequest(action="ACTIVATE", memberID=7, alarm="NOSPACE"))
     run(program, "operators", *endpoints(cluster))
 
@@ -223,7 +282,9 @@ def test_a_rejected_write_has_a_kind_and_has_not_happened(kind):
 def computing(until):
     """A cluster, a program whose only thread for tasks computes until it is canceled, and the lease of that program."""
     program, cluster = built(TRIALS), Cluster(["ours"]).start()
-    trial = Program("taskset", "-c", str(max(os.sched_getaffinity(0))), program, "computing", *endpoints(cluster), until)
+    trial = Program(
+        "taskset", "-c", str(max(os.sched_getaffinity(0))), program, "computing", *endpoints(cluster), until
+    )
     return cluster, trial, int(trial.prints(r"computing with (-?\d+)\n")[1])
 
 
@@ -261,7 +322,11 @@ def test_a_function_that_computes_loses_its_lock_by_a_deletion_and_not_by_a_comp
         cluster.ask("DeleteRange", deletion)
     for _ in range(2):
         revision = cluster.ask("Put", pb.PutRequest(key=b"other")).header.revision
-    cluster.ask("Compact", pb.CompactionRequest(revision=revision), already="etcdserver: mvcc: required revision has been compacted")
+    cluster.ask(
+        "Compact",
+        pb.CompactionRequest(revision=revision),
+        already="etcdserver: mvcc: required revision has been compacted",
+    )
     trial.process.send_signal(signal.SIGCONT)
     if not is_deletion_compacted:
         with pytest.raises(subprocess.TimeoutExpired):
@@ -289,7 +354,9 @@ def test_the_client_follows_the_member_list_and_reads_serializably_without_a_lea
     first.kill()
     trial.process.stdin.write(b"\n")
     trial.prints("read from another member")
-    wait_for(lambda: last.ask("Range", pb.RangeRequest(key=b"a", serializable=True)).count, "the key at the last member")
+    wait_for(
+        lambda: last.ask("Range", pb.RangeRequest(key=b"a", serializable=True)).count, "the key at the last member"
+    )
     second.kill()
     wait_for(lambda: (status := last.status()) and not status.leader, "the loss of the leader")
     trial.finish()
@@ -333,8 +400,15 @@ def test_a_canceled_task_resets_its_stream_and_a_closed_client_says_which_write_
 
 def secure_cluster(folder):
     """One member with authentication, which requires the certificates in this folder."""
-    flags = [f"--cert-file={folder}/server.pem", f"--key-file={folder}/server.key", f"--trusted-ca-file={folder}/ca.pem", "--client-cert-auth"]
-    credentials = grpc.ssl_channel_credentials(*(Path(folder, name).read_bytes() for name in ("ca.pem", "alice.key", "alice.pem")))
+    flags = [
+        f"--cert-file={folder}/server.pem",
+        f"--key-file={folder}/server.key",
+        f"--trusted-ca-file={folder}/ca.pem",
+        "--client-cert-auth",
+    ]
+    credentials = grpc.ssl_channel_credentials(
+        *(Path(folder, name).read_bytes() for name in ("ca.pem", "alice.key", "alice.pem"))
+    )
     cluster = Cluster(["ours"], flags=flags, credentials=credentials, peer_scheme="http").start()
     member = cluster.leader()
     for user in "root", "anna":
@@ -354,7 +428,10 @@ def test_a_hundred_tasks_share_a_login_over_tls_and_a_wrong_ca_is_reported():
 
 def documented(language):
     """The blocks of code in the articles, in package.md, and in the comments of public declarations."""
-    pages = [file.read_text() for file in [*sorted(TOP.glob("Sources/*/*/*.docc/*.md")), TOP / "Tutorials/reference/package.md"]]
+    pages = [
+        file.read_text()
+        for file in [*sorted(TOP.glob("Sources/*/*/*.docc/*.md")), TOP / "Tutorials/reference/package.md"]
+    ]
     sources = [*sorted(TOP.glob("Sources/Client/EtcdClient/**/*.swift")), TOP / "Sources/Consensus/Raft/RaftNode.swift"]
     comments = ["".join(re.findall(r"^ */// ?(.*\n)", file.read_text(), re.M)) for file in sources]
     for text in pages + comments:
@@ -369,11 +446,19 @@ def package_of_examples():
     manifest += """package.targets.append(.executableTarget(
         name: "fragments", dependencies: ["EtcdClient", "Raft"].map { .product(name: $0, package: "etcd") }))"""
     # An example can declare its own `etcd`, which connects only when it is used.
-    cases = "".join(f'if CommandLine.arguments[3] == "{number}" {{\n{code}try await etcd.put("done", "")\nprint("done")\n}}\n'
-                    for number, code in enumerate(fragments))
+    cases = "".join(
+        f'if CommandLine.arguments[3] == "{number}" {{\n{code}try await etcd.put("done", "")\nprint("done")\n}}\n'
+        for number, code in enumerate(fragments)
+    )
     head = 'import EtcdClient\nimport Raft\nlet etcd = try EtcdClient(endpoints: ["http://127.0.0.1:2379"])\n'
-    files = {"Package.swift": manifest, "Sources/hello/main.swift": program, "Sources/fragments/main.swift": head + cases,
-             "Sources/fragments/Surroundings.swift": (TOP / "Tests/Processes/Client/examples/Surroundings.swift").read_text()}
+    files = {
+        "Package.swift": manifest,
+        "Sources/hello/main.swift": program,
+        "Sources/fragments/main.swift": head + cases,
+        "Sources/fragments/Surroundings.swift": (
+            TOP / "Tests/Processes/Client/examples/Surroundings.swift"
+        ).read_text(),
+    }
     for name, text in files.items():
         (file := Path(work_directory(), "hello", name)).parent.mkdir(parents=True, exist_ok=True)
         text = text.replace('"http://127.0.0.1:2379"', "CommandLine.arguments[1]")
@@ -393,19 +478,33 @@ def test_each_documented_example_runs_twice_against_the_same_cluster():
             example = Program(program, *endpoints(plain), *endpoints(tls), str(number), folder=folder)
             example.finish()
             lines += example.log.read_text().splitlines()
-        wanted = {"config/color is now blue", "written under the lock: true", "the next job is jobs/b", "the machine has [1, 2]",
-                  "the job is to wash", "1 of 1", "10 became 7, 0 became 3", "reports: 1", "more mail: true deleted: 2",
-                  "compacted: listing again"}
+        wanted = {
+            "config/color is now blue",
+            "written under the lock: true",
+            "the next job is jobs/b",
+            "the machine has [1, 2]",
+            "the job is to wash",
+            "1 of 1",
+            "10 became 7, 0 became 3",
+            "reports: 1",
+            "more mail: true deleted: 2",
+            "compacted: listing again",
+        }
         assert wanted <= set(lines) and lines.count("done") == count, lines
     for key, value in (b"color", b"green"), (b"owner", b"me"):
-        assert [entry.value for entry in plain.ask("Range", pb.RangeRequest(key=key)).kvs] == [value], f"no example has written {key}"
+        assert [entry.value for entry in plain.ask("Range", pb.RangeRequest(key=key)).kvs] == [value], (
+            f"no example has written {key}"
+        )
 
 
 def test_each_documented_command_is_one_that_these_tests_run():
     install, *others = (line.strip() for block in documented("sh") for line in block.splitlines())
     run("dpkg", "--status", *install.removeprefix("apt-get install ").split())
-    assert others == ["swift run --package-path Tutorials/reference/package/counter", "Tutorials/reference/package/document .build/reference",
-                      "python3 -m http.server --directory .build/reference"], others
+    assert others == [
+        "swift run --package-path Tutorials/reference/package/counter",
+        "Tutorials/reference/package/document .build/reference",
+        "python3 -m http.server --directory .build/reference",
+    ], others
 
 
 def test_a_thousand_tasks_continue_while_three_leaders_are_killed():
@@ -417,7 +516,11 @@ def test_a_thousand_tasks_continue_while_three_leaders_are_killed():
         victim = cluster.leader()
         victim.kill()
         goal = cluster.ask("Status").header.revision + 1000
-        wait_for(lambda: trial.process.poll() is not None or cluster.ask("Status").header.revision > goal, "more writes", 5 * PATIENCE)
+        wait_for(
+            lambda: trial.process.poll() is not None or cluster.ask("Status").header.revision > goal,
+            "more writes",
+            5 * PATIENCE,
+        )
         victim.spawn()
         victim.wait_until_ready(PATIENCE)
     print(trial.finish())
@@ -443,4 +546,6 @@ def test_the_speed_of_the_client_can_be_compared_with_that_of_the_go_client():
             before, begin = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]), time.monotonic()
             run(*program, *endpoints(cluster), call, str(tasks), str(each))
             seconds, cpu = time.monotonic() - begin, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
-            print(f"{call}, {tasks:4} tasks, {name:5}: {tasks * each / seconds:6.0f} per second, {cpu / tasks / each * 1e6:4.0f} us of CPU time each")
+            print(
+                f"{call}, {tasks:4} tasks, {name:5}: {tasks * each / seconds:6.0f} per second, {cpu / tasks / each * 1e6:4.0f} us of CPU time each"
+            )

@@ -1,4 +1,5 @@
 """cluster_steps.py: steps that several tests take with a cluster under load (load.py)."""
+
 from harness.faults.network import Network
 from harness.members import PATIENCE, Cluster, wait_for
 from harness.servers import IS_LONG
@@ -13,6 +14,7 @@ KEPT = 5000 if IS_LONG else 500
 
 def lead(cluster, load, member):
     """Makes a member the leader until enough entries have been applied. Repeats this if it loses an election meanwhile."""
+
     def applied():
         status = member.status()
         return status.raftAppliedIndex if status and status.leader == status.header.member_id else 0
@@ -21,8 +23,11 @@ def lead(cluster, load, member):
         cluster.move_leader(member)
         first = applied()
         load.wait_for_replies(SOME)
-        wait_for(lambda: not (now := applied()) or now >= first + ENTRIES, f"{ENTRIES} entries while {member.name} leads")
+        wait_for(
+            lambda: not (now := applied()) or now >= first + ENTRIES, f"{ENTRIES} entries while {member.name} leads"
+        )
         return first and applied()
+
     wait_for(lead_long_enough, f"a term of {member.name}")
 
 
@@ -45,6 +50,7 @@ def fall_behind(cluster, load, member):
     """Lets a member miss so many entries that it needs a snapshot. The member is only paused, so that its watchers continue when
     the snapshot replaces its data. Its connections are closed, because the leader can have thousands of entries in flight, which
     it would still receive."""
+
     def needed_snapshot():
         before = cluster.network.snapshots[member.advertised_port]
         member.pause()
@@ -54,5 +60,6 @@ def fall_behind(cluster, load, member):
         member.resume()
         member.wait_until_ready()
         return cluster.network.snapshots[member.advertised_port] > before
+
     # etcd deletes old entries in the background, so a busy leader can still have them.
     wait_for(needed_snapshot, f"a snapshot for {member.name}", 2 * PATIENCE)

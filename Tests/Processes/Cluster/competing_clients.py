@@ -1,4 +1,5 @@
 """competing_clients.py: clients that renew a lease, or compete for a lock or in an election, while members fail."""
+
 import queue
 import random
 import threading
@@ -108,6 +109,7 @@ class Candidate(Worker):
     def proclaim(self, leader, value):
         """Returns the revision, or None if this client does not lead. If an attempt to campaign fails, the server deletes the
         client's key, perhaps only after the next attempt."""
+
         def attempt():
             try:
                 return self.holder.any().ask("Proclaim", pb.ProclaimRequest(leader=leader, value=value), timeout=20)
@@ -115,6 +117,7 @@ class Candidate(Worker):
                 if error.details() == "election: not leader":
                     return pb.ProclaimResponse()
                 raise
+
         return retry(attempt, "Proclaim").header.revision or None
 
 
@@ -126,6 +129,7 @@ def wait_for_turns(clients, what):
         errors = [error for client in clients if (error := client.error or client.holder.error)]
         assert not errors, "; ".join(errors)
         return all(client.done >= least[client] for client in clients)
+
     wait_for(all_had_it, what)
 
 

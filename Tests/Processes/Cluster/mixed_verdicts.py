@@ -11,6 +11,7 @@ The first part are the rules that etcd has changed up to 3.5.30 (StateMachine/Ru
 members disagree with each other, or newer ones with older ones. Tutorials/reference/differences.md explains these rows, and
 test_mixed_agreement.py leaves them out.
 """
+
 import re
 import subprocess
 from typing import NamedTuple
@@ -68,26 +69,78 @@ def alarm(action, kind):
 RULES = [
     Row("a put without permission, in a nested transaction", "alice", nested(put(b"x1")), b"x1", "none"),
     Row("a deletion without permission, in a nested transaction", "alice", nested(delete(b"x2")), b"x2", "none"),
-    Row("a put in a transaction, whose `prev_kv` the user may not read", "alice", txn(put(b"c", prev_kv=True)), b"c", "none"),
+    Row(
+        "a put in a transaction, whose `prev_kv` the user may not read",
+        "alice",
+        txn(put(b"c", prev_kv=True)),
+        b"c",
+        "none",
+    ),
     Row("a put in a transaction, with a lease that has other keys", "alice", txn(put(b"a1", lease=7)), b"a1", "none"),
-    Row("a permission for an empty range", "root", pb.AuthRoleGrantPermissionRequest(
-        name="web", perm=pb.Permission(key=b"b", range_end=b"a")), b"x8", "none"),
+    Row(
+        "a permission for an empty range",
+        "root",
+        pb.AuthRoleGrantPermissionRequest(name="web", perm=pb.Permission(key=b"b", range_end=b"a")),
+        b"x8",
+        "none",
+    ),
     Row("the next put of a user", "alice", pb.PutRequest(key=b"a2"), b"a2", "all"),
-    Row("the revocation of a lease by root, with an outdated token", "outdated", pb.LeaseRevokeRequest(ID=8), b"leased", "all"),
+    Row(
+        "the revocation of a lease by root, with an outdated token",
+        "outdated",
+        pb.LeaseRevokeRequest(ID=8),
+        b"leased",
+        "all",
+    ),
 ]
 #: Requests without a row are sent by root, to prepare the next rows.
 DISAGREEMENTS = [
-    Row("a transaction that may write one key, but not read another", "alice", txn(put(b"a3"), get(b"x1")), b"a3", "follower", until=(3, 7)),
+    Row(
+        "a transaction that may write one key, but not read another",
+        "alice",
+        txn(put(b"a3"), get(b"x1")),
+        b"a3",
+        "follower",
+        until=(3, 7),
+    ),
     Row("the same, received by this server", "alice", txn(put(b"a4"), get(b"x1")), b"a4", "none", is_ours=True),
-    Row("a transaction that writes, and reads a future revision", "root", txn(put(b"x3"), get(b"x1", revision=1 << 40)), b"x3", "follower",
-        until=(3, 7)),
-    Row("the same, received by this server", "root", txn(put(b"x9"), get(b"x1", revision=1 << 40)), b"x9", "none", is_ours=True),
+    Row(
+        "a transaction that writes, and reads a future revision",
+        "root",
+        txn(put(b"x3"), get(b"x1", revision=1 << 40)),
+        b"x3",
+        "follower",
+        until=(3, 7),
+    ),
+    Row(
+        "the same, received by this server",
+        "root",
+        txn(put(b"x9"), get(b"x1", revision=1 << 40)),
+        b"x9",
+        "none",
+        is_ours=True,
+    ),
     alarm(RAISE, NOSPACE),
     Row("a put during the alarm NOSPACE", "root", pb.PutRequest(key=b"x4"), b"x4", "none"),
     Row("a nested put during NOSPACE", "root", nested(put(b"x5")), b"x5", "etcd", until=(3, 5, 33)),
-    Row("a deletion without permission during NOSPACE", "alice", pb.DeleteRangeRequest(key=b"x6"), b"x6", "etcd", until=(3, 5, 36)),
-    alarm(RAISE, CORRUPT), alarm(CLEAR, CORRUPT),
-    Row("a put during NOSPACE, after CORRUPT was raised and cleared", "root", pb.PutRequest(key=b"x7"), b"x7", "etcd", until=(3, 6)),
+    Row(
+        "a deletion without permission during NOSPACE",
+        "alice",
+        pb.DeleteRangeRequest(key=b"x6"),
+        b"x6",
+        "etcd",
+        until=(3, 5, 36),
+    ),
+    alarm(RAISE, CORRUPT),
+    alarm(CLEAR, CORRUPT),
+    Row(
+        "a put during NOSPACE, after CORRUPT was raised and cleared",
+        "root",
+        pb.PutRequest(key=b"x7"),
+        b"x7",
+        "etcd",
+        until=(3, 6),
+    ),
 ]
 
 
@@ -104,7 +157,12 @@ class Table:
         self.users, self.revision = Secured(0), 1
         self.cluster = Cluster(["newest", "newest", "ours"], flags=STEADY + self.users.flags)
         self.first, self.follower, self.ours = self.cluster.members
-        self.groups = {"all": self.cluster.members, "none": [], "etcd": [self.first, self.follower], "follower": [self.follower]}
+        self.groups = {
+            "all": self.cluster.members,
+            "none": [],
+            "etcd": [self.first, self.follower],
+            "follower": [self.follower],
+        }
 
     def prepare(self):
         """Creates the users, the leases and the keys, and makes the first etcd the leader."""
@@ -145,7 +203,11 @@ class Table:
         """Sends the request of a row. Returns None if the expected members execute it, and otherwise a text."""
         self.send(row.request, row.user, self.ours if row.is_ours else self.first)
         wanted, found = "none" if self.version >= row.until else row.executed_by, self.changed(row.key)
-        how = "the members have different users" if found is None else f"it was executed by {[member.name for member in found]}"
+        how = (
+            "the members have different users"
+            if found is None
+            else f"it was executed by {[member.name for member in found]}"
+        )
         return None if found == self.groups[wanted] else f"{row.what} should be executed by {wanted}, but {how}"
 
     def check_restart(self):

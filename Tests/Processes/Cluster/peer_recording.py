@@ -1,4 +1,5 @@
 """peer_recording.py: reads what members of etcd have sent each other, from a file of tcpdump (IPv4 on the loopback interface)."""
+
 import io
 import lzma
 import struct
@@ -57,8 +58,10 @@ def appends(body, sender, receiver):
         elif kind == b"\x01":
             entries = [stream.read(number()) for _ in range(number())]
             head = [(1, MSG_APP), (2, receiver), (3, sender), (4, term), (5, term), (6, index), (8, number())]
-            yield (b"".join(varint_field(*field) for field in head)
-                   + b"".join(b"\x3a" + encoder._VarintBytes(len(entry)) + entry for entry in entries))
+            yield (
+                b"".join(varint_field(*field) for field in head)
+                + b"".join(b"\x3a" + encoder._VarintBytes(len(entry)) + entry for entry in entries)
+            )
             index += len(entries)
 
 
@@ -69,20 +72,28 @@ class Recording:
         link_bytes, place = {1: 14, 113: 16, 276: 20}[struct.unpack_from("<I", data, 20)[0]], 24
         flows = {}
         while place < len(data):
-            size, = struct.unpack_from("<I", data, place + 8)
-            packet, place = data[place + 16 + link_bytes:place + 16 + size], place + 16 + size
-            segment = packet[4 * (packet[0] & 15):]
+            (size,) = struct.unpack_from("<I", data, place + 8)
+            packet, place = data[place + 16 + link_bytes : place + 16 + size], place + 16 + size
+            segment = packet[4 * (packet[0] & 15) :]
             source, target, sequence = struct.unpack_from(">HHI", segment)
-            if payload := segment[4 * (segment[12] >> 4):]:
+            if payload := segment[4 * (segment[12] >> 4) :]:
                 flows.setdefault((source, target), {})[sequence] = payload
         flows = {ports: b"".join(segments.values()) for ports, segments in flows.items()}
         #: Each request with its response.
-        self.exchanges = [pair for (source, target), sent in flows.items() if sent.startswith((b"GET ", b"POST "))
-                          for pair in zip(http_messages(sent), http_messages(flows.get((target, source), b"")))]
+        self.exchanges = [
+            pair
+            for (source, target), sent in flows.items()
+            if sent.startswith((b"GET ", b"POST "))
+            for pair in zip(http_messages(sent), http_messages(flows.get((target, source), b"")))
+        ]
 
     def last_reply(self, path):
         """The header fields and the body of the last successful response to this path."""
-        return [(fields, body) for (line, _, _), (status, fields, body) in self.exchanges if line[1] == path and status[1] == "200"][-1]
+        return [
+            (fields, body)
+            for (line, _, _), (status, fields, body) in self.exchanges
+            if line[1] == path and status[1] == "200"
+        ][-1]
 
     def messages_for(self, member):
         """The snapshot that a member has received, and the entries after it, each as the path and body of a POST request."""
@@ -94,5 +105,10 @@ class Recording:
                 messages.append(sent)
             elif line[1] == f"/raft/stream/msgapp/{member:x}" and status[1] == "200":
                 messages += appends(body, int(fields["x-raft-to"], 16), member)
-        entries = [message for message in messages if (numbers(message).get(1), numbers(message).get(2)) == (MSG_APP, member)]
-        return snapshots + [("/raft", message) for message in sorted(entries, key=lambda one: [numbers(one).get(field, 0) for field in (4, 6, 8)])]
+        entries = [
+            message for message in messages if (numbers(message).get(1), numbers(message).get(2)) == (MSG_APP, member)
+        ]
+        return snapshots + [
+            ("/raft", message)
+            for message in sorted(entries, key=lambda one: [numbers(one).get(field, 0) for field in (4, 6, 8)])
+        ]

@@ -4,6 +4,7 @@ A test with clients ends with the checks of consistency.py: no acknowledged writ
 each watcher received all events, and the clients cannot tell the cluster from a single server. Most faults among members of this
 server are left to the simulator (Tests/Processes/WholeServer), which tries thousands of them in the same time.
 """
+
 import math
 import os
 import socket
@@ -105,6 +106,7 @@ def test_a_member_without_a_majority_closes_the_connections_of_clients_that_gave
 
     def descriptors():
         return len(os.listdir(f"/proc/{member.pid}/fd"))
+
     wait_for(connect, "a member that listens")
     time.sleep(1)
     before = descriptors()
@@ -154,7 +156,9 @@ def test_a_member_whose_clock_is_an_hour_late_works_and_logs_the_difference():
     late = cluster.members[0]
     preload(LATE, late)
     cluster.start().ask("Put", pb.PutRequest(key=b"a"))
-    wait_for(lambda: late.tail(200).count("prober found high clock drift") == 2, "warnings about the clocks", PATIENCE / 2)
+    wait_for(
+        lambda: late.tail(200).count("prober found high clock drift") == 2, "warnings about the clocks", PATIENCE / 2
+    )
 
 
 #: A library that makes SIGSTOP look like a suspended machine: the monotonic clock skips any gap of more than half a second.
@@ -199,6 +203,7 @@ def test_a_suspended_leader_that_wakes_up_without_a_network_does_not_renew_a_rev
 
 class Expected(NamedTuple):
     """What a member without a majority must reply, and after how many seconds."""
+
     name: str
     request: object
     codes: tuple
@@ -231,6 +236,7 @@ def read_while_there_is_a_leader(member, name, request):
     def requests():
         yield request.SerializeToString()
         ended.wait()
+
     with member.channel() as channel:
         try:
             list(channel.stream_stream(METHODS[name].path)(requests(), timeout=30, metadata=[("hasleader", "true")]))
@@ -241,8 +247,11 @@ def read_while_there_is_a_leader(member, name, request):
 def health_delay(member, limit):
     """Runs `etcdctl endpoint health` with a time limit. Returns a text if it takes longer, and None otherwise."""
     begin = time.monotonic()
-    done = subprocess.run([program("etcdctl"), f"--endpoints={member.address}", f"--command-timeout={limit}s", "endpoint", "health"],
-                          capture_output=True, text=True)
+    done = subprocess.run(
+        [program("etcdctl"), f"--endpoints={member.address}", f"--command-timeout={limit}s", "endpoint", "health"],
+        capture_output=True,
+        text=True,
+    )
     seconds = time.monotonic() - begin
     assert "is unhealthy" in done.stderr, done.stdout
     return f"`etcdctl endpoint health` took {seconds:.1f} s instead of {limit} s" if seconds > limit + SLACK else None
@@ -264,31 +273,56 @@ def lose_quorum(cluster, load):
     watch = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"nothing"))
     expected = [
         # etcd 3.6 changed the code of this error.
-        Expected("Put", pb.PutRequest(key=b"rejected"), ("UNKNOWN", "DEADLINE_EXCEEDED"), "context deadline exceeded", 7, 7),
+        Expected(
+            "Put", pb.PutRequest(key=b"rejected"), ("UNKNOWN", "DEADLINE_EXCEEDED"), "context deadline exceeded", 7, 7
+        ),
         # A read waits for the reads before it, which can take as long.
         Expected("Range", key, ("UNAVAILABLE",), TIMED_OUT, 7, 14),
         Expected("Range", pb.RangeRequest(key=b"marker", serializable=True), ("OK",), "", 0, 0),
         Expected("MemberAdd", add, ("UNAVAILABLE",), "etcdserver: unhealthy cluster", 0, 0),
-        *(Expected(name, request, ("UNAVAILABLE",), "etcdserver: no leader", 0, 0) for name, request in (
-            ("Watch", watch), ("Observe", pb.LeaderRequest(name=b"nobody")), ("Lock", pb.LockRequest(name=b"nothing")))),
+        *(
+            Expected(name, request, ("UNAVAILABLE",), "etcdserver: no leader", 0, 0)
+            for name, request in (
+                ("Watch", watch),
+                ("Observe", pb.LeaderRequest(name=b"nobody")),
+                ("Lock", pb.LockRequest(name=b"nothing")),
+            )
+        ),
     ]
     load.wait_for_replies(SOME)
     left, *lost = cluster.members
     lease = retry(lambda: left.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=100)), "a lease").ID
     # After one to two election timeouts, there is no leader. After three more, these streams are cancelled.
-    streams = [Expected(name, request, ("UNAVAILABLE",), "etcdserver: no leader", 3, 5) for name, request in (
-        ("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=lease)), ("Observe", pb.LeaderRequest(name=b"nobody")), ("Watch", watch))]
+    streams = [
+        Expected(name, request, ("UNAVAILABLE",), "etcdserver: no leader", 3, 5)
+        for name, request in (
+            ("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=lease)),
+            ("Observe", pb.LeaderRequest(name=b"nobody")),
+            ("Watch", watch),
+        )
+    ]
     with ThreadPoolExecutor(len(expected) + len(streams) + 1) as pool:
         watchers = metric(left, WATCHERS)
         calls = [pool.submit(stream.delay, left) for stream in streams]
         wait_for(lambda: metric(left, WATCHERS) >= watchers + 2, "the watcher and the observer")
         for member in lost:
             member.kill()
-        wait_for(lambda: (status := left.status()) and status.leader == 0, "a member that knows that there is no leader")
+        wait_for(
+            lambda: (status := left.status()) and status.leader == 0, "a member that knows that there is no leader"
+        )
         calls += [pool.submit(one.delay, left) for one in expected] + [pool.submit(health_delay, left, 4)]
         delays = [delay for call in calls if (delay := call.result())]
     # HTTP clients ask for the same behavior with a header.
-    over_http = ["curl", "-sm", "20", "-H", "Grpc-Metadata-hasleader: true", "-d", '{"create_request":{"key":"YQ=="}}', f"{left.address}/v3/watch"]
+    over_http = [
+        "curl",
+        "-sm",
+        "20",
+        "-H",
+        "Grpc-Metadata-hasleader: true",
+        "-d",
+        '{"create_request":{"key":"YQ=="}}',
+        f"{left.address}/v3/watch",
+    ]
     assert "etcdserver: no leader" in subprocess.run(over_http, capture_output=True, text=True).stdout
     lost[0].spawn()
     load.wait_for_replies(SOME)

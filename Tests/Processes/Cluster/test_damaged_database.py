@@ -1,4 +1,5 @@
 """test_damaged_database.py: the other members notice if the database of one member was damaged while it was stopped."""
+
 import time
 
 import grpc
@@ -15,11 +16,19 @@ RIGHT, WRONG = b"one letter of this changes", b"one better of this changes"
 REFUSAL = "found data inconsistency with peers"
 
 
-@pytest.mark.parametrize("others, kind", [
-    ("ours", "ours"), pytest.param("real", "ours", marks=pytest.mark.etcd), pytest.param("ours", "real", marks=pytest.mark.etcd)])
+@pytest.mark.parametrize(
+    "others, kind",
+    [
+        ("ours", "ours"),
+        pytest.param("real", "ours", marks=pytest.mark.etcd),
+        pytest.param("ours", "real", marks=pytest.mark.etcd),
+    ],
+)
 def test_damage_is_found_at_the_start_and_later_and_stops_all_writes_until_its_repair(others, kind):
     # When etcd 3.5 starts, it knows the other members only from a snapshot.
-    cluster = Cluster([others, others, kind], flags=["--experimental-corrupt-check-time=1s", "--snapshot-count=5"] + STEADY).start()
+    cluster = Cluster(
+        [others, others, kind], flags=["--experimental-corrupt-check-time=1s", "--snapshot-count=5"] + STEADY
+    ).start()
     leader, _, damaged = cluster.members
     cluster.move_leader(leader)
     for _ in range(10):
@@ -74,6 +83,7 @@ def alarms(member):
 
 def put_error(member):
     """The reply to a put, or None if it succeeds. Errors that only mean `try again` do not count."""
+
     def attempt():
         try:
             member.ask("Put", pb.PutRequest(key=b"after", value=b"damage"))
@@ -82,4 +92,5 @@ def put_error(member):
             if error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED):
                 raise
             return [f"{error.code().name}: {error.details()}"]
+
     return retry(attempt, "a put")[0]

@@ -10,6 +10,7 @@ dnsmasq serves the domain cluster.test:
 
 This needs root, or a kernel that lets users create network namespaces.
 """
+
 import os
 import socket
 import ssl
@@ -34,7 +35,9 @@ def start(command, name):
     """Starts a program that ends with the test. Its output is in a file."""
     environment = {key: value for key, value in os.environ.items() if not key.startswith("ETCD")}
     with open(os.path.join(work_directory(), name + ".log"), "wb") as log:
-        process = subprocess.Popen(KILLED_WITH_SCRIPT + command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment)
+        process = subprocess.Popen(
+            KILLED_WITH_SCRIPT + command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment
+        )
     process.log = log.name
     at_end(kill, process)
     return process
@@ -50,11 +53,25 @@ def text(process):
 
 
 def member(kind, name, address, *flags):
-    return start([
-        PROGRAMS[kind], "--name", name, "--data-dir", os.path.join(work_directory(), name),
-        "--listen-client-urls", f"http://{address}:2379", "--advertise-client-urls", f"http://{address}:2379",
-        "--listen-peer-urls", f"http://{address}:2380", "--initial-advertise-peer-urls", f"http://{address}:2380", *flags,
-    ], name)
+    return start(
+        [
+            PROGRAMS[kind],
+            "--name",
+            name,
+            "--data-dir",
+            os.path.join(work_directory(), name),
+            "--listen-client-urls",
+            f"http://{address}:2379",
+            "--advertise-client-urls",
+            f"http://{address}:2379",
+            "--listen-peer-urls",
+            f"http://{address}:2380",
+            "--initial-advertise-peer-urls",
+            f"http://{address}:2380",
+            *flags,
+        ],
+        name,
+    )
 
 
 def gateway(*flags):
@@ -65,7 +82,9 @@ def control(endpoints, *words):
     """Runs etcd's etcdctl, again and again until it succeeds or the patience ends. Returns its output."""
     end = time.monotonic() + PATIENCE
     while True:
-        result = subprocess.run([ETCDCTL, "--endpoints", endpoints, *words], capture_output=True, text=True, env={"ETCDCTL_API": "3"})
+        result = subprocess.run(
+            [ETCDCTL, "--endpoints", endpoints, *words], capture_output=True, text=True, env={"ETCDCTL_API": "3"}
+        )
         if result.returncode == 0 or time.monotonic() > end:
             assert result.returncode == 0, f"etcdctl {' '.join(words)}: {result.stderr}"
             return result.stdout
@@ -74,8 +93,10 @@ def control(endpoints, *words):
 
 def wait_for_names(endpoint, expected):
     """A member can serve clients before the others have announced their names."""
+
     def members():
         return sorted(row.split(", ")[1:3] for row in control(endpoint, "member", "list").splitlines())
+
     wait_for(lambda: members() == [["started", name] for name in expected], f"{endpoint} to list {expected}")
 
 
@@ -89,14 +110,17 @@ def dns():
     settings.write_text("nameserver 127.0.0.1\noptions timeout:30\n")
     subprocess.run(["mount", "--bind", settings, "/etc/resolv.conf"], check=True)
     names = [f"m{number}.cluster.test" for number in (1, 2, 3)]
-    start(["dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--user=root", "--pid-file"]
-          + [f"--host-record=m{number}.cluster.test,127.0.1.{number}" for number in (1, 2, 3)]
-          # Nothing responds there.
-          + ["--server=/silent.test/127.0.0.1#5300"]
-          # Nothing listens at the first address. The order of the two changes with each request.
-          + ["--host-record=all.cluster.test,127.0.1.0", "--host-record=all.cluster.test,127.0.1.2"]
-          + [f"--srv-host=_etcd-server._tcp.cluster.test,{name},2380" for name in names]
-          + [f"--srv-host=_etcd-client-blue._tcp.cluster.test,{name},2379" for name in names], "dnsmasq")
+    start(
+        ["dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--user=root", "--pid-file"]
+        + [f"--host-record=m{number}.cluster.test,127.0.1.{number}" for number in (1, 2, 3)]
+        # Nothing responds there.
+        + ["--server=/silent.test/127.0.0.1#5300"]
+        # Nothing listens at the first address. The order of the two changes with each request.
+        + ["--host-record=all.cluster.test,127.0.1.0", "--host-record=all.cluster.test,127.0.1.2"]
+        + [f"--srv-host=_etcd-server._tcp.cluster.test,{name},2380" for name in names]
+        + [f"--srv-host=_etcd-client-blue._tcp.cluster.test,{name},2379" for name in names],
+        "dnsmasq",
+    )
     # A member that starts before the DNS server gets no records, and exits.
     wait_for(lambda: socket.socket().connect_ex(("127.0.0.1", 53)) == 0, "the DNS server")
 
@@ -104,8 +128,10 @@ def dns():
 @pytest.fixture
 def members():
     """m1, m2 and m3, which know only the domain. Each has the key `large`."""
-    members = [member(kind, f"m{number}", f"127.0.1.{number}", "--discovery-srv=cluster.test")
-               for number, kind in enumerate(["ours", "ours", "real"], 1)]
+    members = [
+        member(kind, f"m{number}", f"127.0.1.{number}", "--discovery-srv=cluster.test")
+        for number, kind in enumerate(["ours", "ours", "real"], 1)
+    ]
     for number in (1, 2, 3):
         control(f"127.0.1.{number}:2379", "put", "large", LARGE)
     return members
@@ -114,8 +140,14 @@ def members():
 def test_three_members_find_each_other_in_srv_records(members):
     for number in (1, 2, 3):
         wait_for_names(f"127.0.1.{number}:2379", ["m1", "m2", "m3"])
-    fails(member("ours", "m9", "127.0.1.9", "--discovery-srv=cluster.test"), 'cannot find local etcd member \\"m9\\" in SRV records')
-    fails(member("ours", "m8", "127.0.1.8", "--discovery-srv=other.test"), "error querying DNS SRV records for _etcd-server")
+    fails(
+        member("ours", "m9", "127.0.1.9", "--discovery-srv=cluster.test"),
+        'cannot find local etcd member \\"m9\\" in SRV records',
+    )
+    fails(
+        member("ours", "m8", "127.0.1.8", "--discovery-srv=other.test"),
+        "error querying DNS SRV records for _etcd-server",
+    )
 
 
 def reaches_each_member_through_the_gateway():
@@ -129,7 +161,12 @@ def test_the_gateway_continues_when_a_member_fails_and_finds_members_in_dns(memb
     assert reaches_each_member_through_the_gateway()
     kill(members[0])
     for _ in range(6):
-        subprocess.run([ETCDCTL, f"--endpoints={GATEWAY}", *PATIENT_READ], check=True, capture_output=True, env={"ETCDCTL_API": "3"})
+        subprocess.run(
+            [ETCDCTL, f"--endpoints={GATEWAY}", *PATIENT_READ],
+            check=True,
+            capture_output=True,
+            env={"ETCDCTL_API": "3"},
+        )
     assert text(process).count("deactivated endpoint") == 1, text(process)
     kill(process)
 
@@ -151,13 +188,27 @@ def test_the_gateway_avoids_a_member_that_does_not_reply_to_a_connection(members
         client.setblocking(False)
         client.connect_ex(busy.getsockname())
     process = gateway("--endpoints=127.0.1.9:2379,127.0.1.2:2379")
-    wait_for(lambda: control(GATEWAY, "get", "large") and "it does not respond" in text(process), "the gateway to avoid the member")
+    wait_for(
+        lambda: control(GATEWAY, "get", "large") and "it does not respond" in text(process),
+        "the gateway to avoid the member",
+    )
 
 
 def test_our_etcdctl_finds_the_remaining_members_in_dns(members):
     kill(members[0])
-    found = subprocess.run([program("etcdctl"), "--discovery-srv=cluster.test", "--discovery-srv-name=blue", *PATIENT_READ, "--print-value-only"],
-                           capture_output=True, text=True, env={}, check=True)
+    found = subprocess.run(
+        [
+            program("etcdctl"),
+            "--discovery-srv=cluster.test",
+            "--discovery-srv-name=blue",
+            *PATIENT_READ,
+            "--print-value-only",
+        ],
+        capture_output=True,
+        text=True,
+        env={},
+        check=True,
+    )
     assert found.stdout == LARGE + "\n"
 
 
@@ -186,8 +237,18 @@ def test_two_members_elect_a_leader_and_accept_tls_while_lookups_of_the_third_ge
     silent = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     silent.bind(("127.0.0.1", 5300))
     cluster = "--initial-cluster=e1=http://127.0.4.1:2380,e2=http://127.0.4.2:2380,e3=http://e3.silent.test:2380"
-    members = [member("ours", f"e{number}", f"127.0.4.{number}", cluster, "--auto-tls", f"--listen-client-urls=https://127.0.4.{number}:2379",
-                      f"--advertise-client-urls=https://127.0.4.{number}:2379") for number in (1, 2)]
+    members = [
+        member(
+            "ours",
+            f"e{number}",
+            f"127.0.4.{number}",
+            cluster,
+            "--auto-tls",
+            f"--listen-client-urls=https://127.0.4.{number}:2379",
+            f"--advertise-client-urls=https://127.0.4.{number}:2379",
+        )
+        for number in (1, 2)
+    ]
     wait_for(lambda: all("ready to serve client requests" in text(one) for one in members), "a leader")
     context = ssl.create_default_context()
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE

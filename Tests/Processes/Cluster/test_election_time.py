@@ -1,7 +1,8 @@
 """test_election_time.py: measures how long clients cannot write after the leader was killed, with default timings.
 
-    ETCD_BENCH=1 pytest Tests/Processes/Cluster/test_election_time.py -s      kills 20 leaders, and judges the median
+ETCD_BENCH=1 pytest Tests/Processes/Cluster/test_election_time.py -s      kills 20 leaders, and judges the median
 """
+
 import contextlib
 import statistics
 import time
@@ -34,7 +35,9 @@ def median_outage(kind):
         times.append(first_put(cluster.running) - begin)
         leader.spawn().wait_until_ready()
     cluster.close()
-    print(f"{kind}: the first put succeeded after {min(times):.2f} to {max(times):.2f} s, median {statistics.median(times):.2f} s")
+    print(
+        f"{kind}: the first put succeeded after {min(times):.2f} to {max(times):.2f} s, median {statistics.median(times):.2f} s"
+    )
     return statistics.median(times)
 
 

@@ -1,4 +1,5 @@
 """test_exchanged_programs.py: etcd 3.4, 3.5 and this server continue with each other's directories, while clients use the cluster."""
+
 import pytest
 from cluster_steps import lead
 
@@ -6,7 +7,12 @@ from harness.members import wait_for
 from harness.workloads.load import cluster_under_load
 from harness.workloads.versions import versions
 
-pytestmark = [pytest.mark.prerelease, pytest.mark.releases, pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
+pytestmark = [
+    pytest.mark.prerelease,
+    pytest.mark.releases,
+    pytest.mark.slow,
+    pytest.mark.usefixtures("repeated_at_night"),
+]
 
 
 def exchange(cluster, load, members, kind):

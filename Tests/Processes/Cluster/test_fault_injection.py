@@ -3,6 +3,7 @@
 Clients and watchers use the cluster all the time. At the end, consistency.py checks that no acknowledged write was lost
 and that all members have the same data.
 """
+
 import contextlib
 import re
 import time
@@ -84,8 +85,13 @@ def test_a_fault_is_listed_until_it_ends(cluster):
     member, other, _ = cluster.members
     identity = f"{other.ask('Status').header.member_id:x}"
     number = begin(member, "drop", percent=1, peers=[identity], direction="to")
-    wanted = {"id": number, "fault": "drop", "peers": [other.name], "direction": "to",
-              "effect": f"1% of messages to {other.name} are lost"}
+    wanted = {
+        "id": number,
+        "fault": "drop",
+        "peers": [other.name],
+        "direction": "to",
+        "effect": f"1% of messages to {other.name} are lost",
+    }
     assert request(member, "GET") == [wanted]
     assert request(member, "DELETE", f"/{number}") == [wanted] and request(member, "GET") == [], "the fault did not end"
 
@@ -115,7 +121,11 @@ def test_a_put_takes_longer_while_the_messages_of_the_leader_are_delayed(cluster
 def test_every_member_serves_linearizable_reads_when_a_round_trip_takes_600_ms(cluster):
     begin(cluster.leader(), "delay", milliseconds=300)
     for member in cluster.members:
-        retry(lambda: member.ask("Range", pb.RangeRequest(key=b"marker"), timeout=10), f"a read at {member.name}", PATIENCE / 3)
+        retry(
+            lambda: member.ask("Range", pb.RangeRequest(key=b"marker"), timeout=10),
+            f"a read at {member.name}",
+            PATIENCE / 3,
+        )
 
 
 def test_after_a_pause_of_the_leader_the_logs_say_why_requests_were_slow(cluster, load):
@@ -123,7 +133,10 @@ def test_after_a_pause_of_the_leader_the_logs_say_why_requests_were_slow(cluster
         old, _ = replaced(cluster, load, "pause")
         heal(old)
         old.wait_until_ready()
-        return any(re.search("request stats.*became the leader meanwhile", member.tail(1000)) for member in cluster.members)
+        return any(
+            re.search("request stats.*became the leader meanwhile", member.tail(1000)) for member in cluster.members
+        )
+
     # Perhaps all clients used the old leader, so that no request has waited at the others.
     wait_for(is_explained, "a line in a log that names the new leader")
 
@@ -161,6 +174,7 @@ def test_the_faults_above_have_lost_no_write(load):
 
 
 # ---- Clusters of their own --------------------------------------------------------------------------------
+
 
 def test_a_member_logs_from_which_others_the_network_separates_it():
     network = Network()
@@ -204,8 +218,13 @@ def test_the_leader_stays_when_all_syncs_take_longer_than_an_election_timeout():
         for member in reversed(members):
             heal(member)
         # The clients may have left the leader.
-        wait_for(lambda: any(re.search("request stats.*syncing the write-ahead log took [1-9]", member.tail(1000)) for member in members),
-                 "a line in a log that names the slow disk")
+        wait_for(
+            lambda: any(
+                re.search("request stats.*syncing the write-ahead log took [1-9]", member.tail(1000))
+                for member in members
+            ),
+            "a line in a log that names the slow disk",
+        )
         load.wait_for_replies(SOME)
 
 

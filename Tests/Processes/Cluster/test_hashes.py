@@ -3,6 +3,7 @@
 etcd's hash has special cases where a store has hardly any keys (MVCC/KeyspaceHash.swift). The random calls of
 test_differential.py seldom reach them, so these tests use one or two keys.
 """
+
 import random
 
 import pytest
@@ -24,13 +25,17 @@ def delete(key):
 
 def delete_and_put(key):
     """Only a deletion without an end may be in one transaction with a put of its key."""
-    return "Txn", pb.TxnRequest(success=[pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key, range_end=b"\0")),
-                                         pb.RequestOp(request_put=pb.PutRequest(key=key, value=b"3"))])
+    return "Txn", pb.TxnRequest(
+        success=[
+            pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key, range_end=b"\0")),
+            pb.RequestOp(request_put=pb.PutRequest(key=key, value=b"3")),
+        ]
+    )
 
 
 def hashes_of(kind, steps):
     """The hash of the newest revision after each step."""
-    server, = Cluster([kind]).start().members
+    (server,) = Cluster([kind]).start().members
     found, revision, compacted = [], 1, 0
     for name, request in steps:
         if name != "Compact":
@@ -45,7 +50,9 @@ def hashes_of(kind, steps):
 
 def compare(steps):
     for number, (ours, theirs) in enumerate(zip(hashes_of("ours", steps), hashes_of("newest", steps))):
-        assert ours == theirs, f"after {[name for name, _ in steps[:number + 1]][-6:]}: revision, compaction and hash are {ours}, in etcd {theirs}"
+        assert ours == theirs, (
+            f"after {[name for name, _ in steps[: number + 1]][-6:]}: revision, compaction and hash are {ours}, in etcd {theirs}"
+        )
 
 
 @pytest.mark.releases

@@ -3,6 +3,7 @@
 A client can rely on a lease until its TTL has passed since it sent the last successful renewal. No server may delete the
 lease's key earlier, whichever member leads, and the leader must delete the key soon after.
 """
+
 import base64
 import http.client
 import json
@@ -55,6 +56,7 @@ def test_renewed_leases_outlive_killed_and_paused_leaders_and_then_end_in_time(f
             if holder not in gone and not holder.exists():
                 gone[holder] = time.monotonic()
         return len(gone) == len(holders)
+
     wait_for(all_are_gone, "the end of all leases")
     # After an election, which a busy machine can cause, each lease gets its whole time again.
     extension = 0 if cluster.ask("Status").raftTerm == term else max(holder.ttl for holder in holders)
@@ -62,7 +64,9 @@ def test_renewed_leases_outlive_killed_and_paused_leaders_and_then_end_in_time(f
         assert 0 <= gone[holder] - ends[holder] <= LATE + ELECTION + extension
 
 
-@pytest.mark.parametrize("first", [pytest.param("ours", marks=pytest.mark.debug_build), pytest.param("real", marks=pytest.mark.etcd)])
+@pytest.mark.parametrize(
+    "first", [pytest.param("ours", marks=pytest.mark.debug_build), pytest.param("real", marks=pytest.mark.etcd)]
+)
 def test_a_lock_has_one_owner_at_a_time_while_leaders_are_killed(first):
     cluster = Cluster([first, "ours", "ours"]).start()
     turns = take_turns(cluster, Worker)
@@ -74,7 +78,11 @@ def test_a_lock_has_one_owner_at_a_time_while_leaders_are_killed(first):
 def wait_for_queue(member, name, length, patience=PATIENCE):
     """Waits until this many clients have a lock or wait for it."""
     keys = pb.RangeRequest(key=f"{name}/".encode(), range_end=f"{name}0".encode())
-    wait_for(lambda: member.ask("Range", keys).count == length, f"{length} clients in the queue for the lock `{name}`", patience)
+    wait_for(
+        lambda: member.ask("Range", keys).count == length,
+        f"{length} clients in the queue for the lock `{name}`",
+        patience,
+    )
 
 
 def give_up(member):
@@ -92,6 +100,7 @@ def give_up(member):
 def shut_down(member):
     """A member is shut down while a client waits for a lock, and others open one stream after the other. The member does not wait for
     them, and their errors say that they can continue at another one."""
+
     def connect():
         channel = member.channel()
         at_end(channel.close)
@@ -108,6 +117,7 @@ def shut_down(member):
     def open_streams(channel):
         while not ended.wait(0.001):
             calls.append(begin(channel, "Observe", pb.LeaderRequest(name=b"nobody")))
+
     clients = [threading.Thread(target=open_streams, args=[connect()]) for _ in range(8)]
     at_end(ended.set)
     for client in clients:
@@ -124,8 +134,19 @@ def shut_down(member):
 
 
 def test_2000_clients_that_give_up_on_a_lock_cost_no_memory():
-    member, = Cluster(["ours"], flags=["--snapshot-count=200", "--experimental-snapshot-catchup-entries=50",
-                                       "--auto-compaction-mode=revision", "--auto-compaction-retention=50"]).start().members
+    (member,) = (
+        Cluster(
+            ["ours"],
+            flags=[
+                "--snapshot-count=200",
+                "--experimental-snapshot-catchup-entries=50",
+                "--auto-compaction-mode=revision",
+                "--auto-compaction-retention=50",
+            ],
+        )
+        .start()
+        .members
+    )
     leases = [member.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=1000)).ID for _ in range(101)]
     member.ask("Lock", pb.LockRequest(name=b"busy", lease=leases.pop()))
     wait_in_vain(member, leases)
@@ -141,7 +162,10 @@ def wait_in_vain(member, leases):
     with member.direct_channel() as channel:
         lock = channel.unary_unary(METHODS["Lock"].path)
         for _ in range(5):
-            calls = [lock.future(pb.LockRequest(name=b"busy", lease=lease).SerializeToString(), timeout=0.3) for lease in leases]
+            calls = [
+                lock.future(pb.LockRequest(name=b"busy", lease=lease).SerializeToString(), timeout=0.3)
+                for lease in leases
+            ]
             assert {call.code() for call in calls} == {grpc.StatusCode.DEADLINE_EXCEEDED}
 
 
@@ -167,10 +191,13 @@ def test_an_election_has_one_leader_at_a_time_and_an_observer_sees_them_in_order
     member = cluster.leader()
 
     def wait_for_observer(*values):
-        wait_for(lambda: [key.value for key in observed[-len(values):]] == list(values), f"an observer who sees {values}")
+        wait_for(
+            lambda: [key.value for key in observed[-len(values) :]] == list(values), f"an observer who sees {values}"
+        )
 
     def ask(name, request, timeout=5):
         return retry(lambda: member.ask(name, request, timeout=timeout), name)
+
     leases = [ask("LeaseGrant", pb.LeaseGrantRequest(TTL=60)).ID for _ in range(2)]
     first = ask("Campaign", pb.CampaignRequest(name=b"app", lease=leases[0], value=b"a"), timeout=30).leader
     wait_for_observer(b"a")
@@ -201,7 +228,9 @@ def observe(cluster, observed):
     while members := cluster.running:
         with random.choice(members).channel() as channel:
             try:
-                for raw in channel.unary_stream(METHODS["Observe"].path)(pb.LeaderRequest(name=b"app").SerializeToString()):
+                for raw in channel.unary_stream(METHODS["Observe"].path)(
+                    pb.LeaderRequest(name=b"app").SerializeToString()
+                ):
                     observed.append(METHODS["Observe"].response.FromString(raw).kv)
             except grpc.RpcError:
                 time.sleep(0.1)  # the member has failed
@@ -215,4 +244,5 @@ def expect_error(member, name, request, text):
             if error.code() == grpc.StatusCode.UNAVAILABLE:
                 raise
             return error.code(), error.details()
+
     assert retry(attempt, name) == (grpc.StatusCode.UNKNOWN, text)

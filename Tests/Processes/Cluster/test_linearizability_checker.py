@@ -1,4 +1,5 @@
 """test_linearizability_checker.py: linearizable.py, which judges the clients of all clusters, judges known histories correctly."""
+
 import re
 
 import pytest
@@ -58,7 +59,9 @@ def read_drawing(lines):
             kind, *words = found[1].split()
             words = [{"yes": True, "no": False, "nothing": None}.get(word, word) for word in words]
             fields = {"put": ("value",), "get": ("reply",), "delete": (), "replace": ("old", "value", "reply")}[kind]
-            history.append(Operation(found.start(), found.end() if found[2] == "|" else NEVER, kind, **dict(zip(fields, words))))
+            history.append(
+                Operation(found.start(), found.end() if found[2] == "|" else NEVER, kind, **dict(zip(fields, words)))
+            )
     return history
 
 
@@ -69,5 +72,9 @@ LOST_WRITES = [Operation(0, NEVER, "put", f"lost {number}") for number in range(
 @pytest.mark.parametrize("lost", [[], LOST_WRITES], ids=["alone", "among_lost_writes"])
 def test_it_accepts_the_good_histories_and_rejects_the_bad_ones(lost):
     drawings = [drawing.splitlines() for drawing in re.split(r"\n(?=good|bad)", DRAWINGS)[1:]]
-    misjudged = [title for title, *lines in drawings if (contradiction(read_drawing(lines) + lost) is None) != title.startswith("good")]
+    misjudged = [
+        title
+        for title, *lines in drawings
+        if (contradiction(read_drawing(lines) + lost) is None) != title.startswith("good")
+    ]
     assert drawings and not misjudged

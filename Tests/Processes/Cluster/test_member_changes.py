@@ -2,6 +2,7 @@
 
 MemberChangeTests sends the same requests to three members in memory, without processes and without waiting.
 """
+
 import base64
 import json
 import re
@@ -15,16 +16,24 @@ import pytest
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
 from harness.servers import current_scope
 
-PATHS = {"add": "cluster/member/add", "learner": "cluster/member/add", "remove": "cluster/member/remove",
-         "update": "cluster/member/update", "promote": "cluster/member/promote",
-         "move": "maintenance/transfer-leadership", "downgrade": "maintenance/downgrade"}
+PATHS = {
+    "add": "cluster/member/add",
+    "learner": "cluster/member/add",
+    "remove": "cluster/member/remove",
+    "update": "cluster/member/update",
+    "promote": "cluster/member/promote",
+    "move": "maintenance/transfer-leadership",
+    "downgrade": "maintenance/downgrade",
+}
 
 
 def call(server, path, request):
     """Returns the response, or the gRPC code and the text of the error."""
     body = json.dumps(request).encode()
     try:
-        with urllib.request.urlopen(urllib.request.Request(f"http://{server.address}/v3/{path}", body), timeout=PATIENCE) as reply:
+        with urllib.request.urlopen(
+            urllib.request.Request(f"http://{server.address}/v3/{path}", body), timeout=PATIENCE
+        ) as reply:
             return json.loads(reply.read()), "ok"
     except urllib.error.HTTPError as error:
         status = json.loads(error.read())
@@ -34,10 +43,12 @@ def call(server, path, request):
 def settle(servers):
     """Waits until all members have applied the whole log, and know its leader. A leader drops a change of the membership while it has
     not applied the one before."""
+
     def agree():
         replies = [call(server, "maintenance/status", {})[0] for server in servers]
         indexes = {reply.get(name) for reply in replies for name in ("raftIndex", "raftAppliedIndex")}
         return len(indexes) == 1 and all(reply.get("leader") == replies[0].get("leader", "") for reply in replies)
+
     wait_for(agree, "members with the same leader and the same log")
 
 
@@ -68,8 +79,12 @@ def changed(request):
     current_scope().version = "3.5"
     cluster = Cluster([request.param] * 3, STEADY).start()
     leader = cluster.leader()
-    members = dict(zip(["leader", "follower", "other"], sorted(cluster.members, key=lambda member: member is not leader)))
-    ids = {name: call(member, "maintenance/status", {})[0]["header"]["member_id"] for name, member in members.items()} | {"unknown": "4660"}
+    members = dict(
+        zip(["leader", "follower", "other"], sorted(cluster.members, key=lambda member: member is not leader))
+    )
+    ids = {
+        name: call(member, "maintenance/status", {})[0]["header"]["member_id"] for name, member in members.items()
+    } | {"unknown": "4660"}
     # etcd rejects new members until the voters have been connected for five seconds.
     time.sleep(6)
     responses = []
@@ -122,7 +137,9 @@ def test_after_these_changes_one_member_continues_alone_with_this_server_and_the
 def test_the_ids_of_added_members_differ_in_most_digits(server):
     ids = []
     for _ in range(2):
-        added = call(server, PATHS["learner"], {"peerURLs": ["http://127.0.0.1:9"], "isLearner": True})[0]["member"]["ID"]
+        added = call(server, PATHS["learner"], {"peerURLs": ["http://127.0.0.1:9"], "isLearner": True})[0]["member"][
+            "ID"
+        ]
         call(server, PATHS["remove"], {"ID": added})
         ids.append(f"{int(added):016x}")
     assert sum(a != b for a, b in zip(*ids)) >= 7, ids

@@ -11,6 +11,7 @@ and roles, and alarms. In between, members are killed, and the other program con
 step, all members must have the same keys, hash, leases, alarms, users and permissions. A seed always sends the same
 requests to the same members. It leaves out the requests about which etcd's members disagree (mixed_verdicts.py).
 """
+
 import collections
 import random
 import time
@@ -54,8 +55,18 @@ class Requests(Secured):
         super().__init__(seed)
         self.unused = []
         self.plan += [Call("LeaseGrant", pb.LeaseGrantRequest(ID=lease, TTL=1_000_000)) for lease in LEASES]
-        self.kinds = [(16, self.put), (8, self.delete), (50, self.txn), (3, self.compact), (8, self.lease), (10, self.users),
-                      (1, self.corrupt), (0.7, self.full), (3, Replace), (2, Lead)]
+        self.kinds = [
+            (16, self.put),
+            (8, self.delete),
+            (50, self.txn),
+            (3, self.compact),
+            (8, self.lease),
+            (10, self.users),
+            (1, self.corrupt),
+            (0.7, self.full),
+            (3, Replace),
+            (2, Lead),
+        ]
 
     def authorize(self, revision):
         super().authorize(revision)
@@ -120,8 +131,10 @@ class Requests(Secured):
 
     def lease(self):
         lease = self.pick(*LEASES)
-        return self.pick(*[Call("LeaseGrant", pb.LeaseGrantRequest(ID=lease, TTL=1_000_000), self.metadata())] * 2,
-                         Call("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), self.metadata()))
+        return self.pick(
+            *[Call("LeaseGrant", pb.LeaseGrantRequest(ID=lease, TTL=1_000_000), self.metadata())] * 2,
+            Call("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), self.metadata()),
+        )
 
     def users(self):
         """Changes users and roles. Some permissions are for an empty range."""
@@ -142,14 +155,22 @@ class Requests(Secured):
                 return Call(call.name, call.request)
 
     def corrupt(self):
-        return [Call("Alarm", alarm(RAISE, CORRUPT)), *[self.by_root] * self.random.randrange(2, 8), Call("Alarm", alarm(CLEAR, CORRUPT))]
+        return [
+            Call("Alarm", alarm(RAISE, CORRUPT)),
+            *[self.by_root] * self.random.randrange(2, 8),
+            Call("Alarm", alarm(CLEAR, CORRUPT)),
+        ]
 
     def full(self):
         """The second put raises the alarm NOSPACE."""
         puts = [Call("Put", pb.PutRequest(key=key, value=bytes(HALF))) for key in (b"large/1", b"large/2")]
-        return [*puts, *[self.by_root] * self.random.randrange(2, 8),
-                Call("DeleteRange", pb.DeleteRangeRequest(key=b"large/", range_end=b"large0")),
-                lambda: Call("Compact", pb.CompactionRequest(revision=self.revision, physical=True)), FreeSpace()]
+        return [
+            *puts,
+            *[self.by_root] * self.random.randrange(2, 8),
+            Call("DeleteRange", pb.DeleteRangeRequest(key=b"large/", range_end=b"large0")),
+            lambda: Call("Compact", pb.CompactionRequest(revision=self.revision, physical=True)),
+            FreeSpace(),
+        ]
 
 
 #: What to compare: a call, and the part of its reply that all members must have. The first one is an entry of the log. When a member
@@ -160,8 +181,11 @@ NAMES = {
     "roles": ("RoleList", pb.AuthRoleListRequest(), lambda reply: list(reply.roles)),
 }
 DATA = {
-    "keys": ("Range", pb.RangeRequest(key=b"\0", range_end=b"\0", serializable=True),
-             lambda reply: [(one.key, one.value[:9], one.mod_revision, one.lease) for one in reply.kvs]),
+    "keys": (
+        "Range",
+        pb.RangeRequest(key=b"\0", range_end=b"\0", serializable=True),
+        lambda reply: [(one.key, one.value[:9], one.mod_revision, one.lease) for one in reply.kvs],
+    ),
     "hash": ("HashKV", pb.HashKVRequest(), lambda reply: (reply.header.revision, reply.compact_revision, reply.hash)),
     "leases": ("LeaseLeases", pb.LeaseLeasesRequest(), lambda reply: sorted(lease.ID for lease in reply.leases)),
     "alarms": ("Alarm", pb.AlarmRequest(), lambda reply: sorted((one.memberID, one.alarm) for one in reply.alarms)),
@@ -178,7 +202,9 @@ class Mixture:
     def __init__(self, seed, counts):
         self.seed, self.random, self.work, self.counts = seed, random.Random(seed), Requests(seed), counts
         self.steps, self.alarms, self.auth = [], [], None
-        self.cluster = Cluster(["newest", "ours", self.random.choice(["newest", "ours"])], flags=FLAGS + self.work.flags)
+        self.cluster = Cluster(
+            ["newest", "ours", self.random.choice(["newest", "ours"])], flags=FLAGS + self.work.flags
+        )
         self.threads = ThreadPoolExecutor(len(self.cluster.members))
 
     def run(self):
@@ -189,7 +215,9 @@ class Mixture:
                 self.take(step() if isinstance(step, type) else step)
                 self.compare()
         except AssertionError as error:
-            error.add_note("\n   ".join([f"seed {self.seed}, after {len(self.steps)} steps. The last ones:", *self.steps[-3:]]))
+            error.add_note(
+                "\n   ".join([f"seed {self.seed}, after {len(self.steps)} steps. The last ones:", *self.steps[-3:]])
+            )
             raise
         finally:
             self.cluster.close()
@@ -256,28 +284,46 @@ class Mixture:
             # Each change of users and roles increases the auth revision.
             self.work.authorize(auth[1])
             names = self.agreed(NAMES)
-            self.agreed({f"user {name!r}": ("UserGet", pb.AuthUserGetRequest(name=name), lambda reply: list(reply.roles))
-                         for name in names["users"]})
-            self.agreed({f"role {name!r}": ("RoleGet", pb.AuthRoleGetRequest(role=name), lambda reply: list(reply.perm))
-                         for name in names["roles"]})
+            self.agreed(
+                {
+                    f"user {name!r}": ("UserGet", pb.AuthUserGetRequest(name=name), lambda reply: list(reply.roles))
+                    for name in names["users"]
+                }
+            )
+            self.agreed(
+                {
+                    f"role {name!r}": ("RoleGet", pb.AuthRoleGetRequest(role=name), lambda reply: list(reply.perm))
+                    for name in names["roles"]
+                }
+            )
             self.auth = auth
         data = self.agreed(DATA)
         self.alarms = data["alarms"]
         self.work.revision, self.work.compacted, _ = data["hash"]
         # The leader answers which keys a lease has. These must be the keys that name it.
         for lease in data["leases"]:
-            keys = sorted(self.ask(self.cluster.members[0], "LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease, keys=True)).keys)
+            keys = sorted(
+                self.ask(
+                    self.cluster.members[0], "LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease, keys=True)
+                ).keys
+            )
             if keys != (wanted := [key for key, _, _, owner in data["keys"] if owner == lease]):
                 raise Different(f"   lease {lease} has the keys {keys} instead of {wanted}")
 
     def agreed(self, views):
         """Makes these calls to all members. Returns their data if all of them agree."""
+
         def ask(member):
             return {what: view(self.ask(member, name, request)) for what, (name, request, view) in views.items()}
+
         members = self.cluster.members
         states = list(self.threads.map(ask, members))
-        if lines := [f"   {what} of {member.name} ({member.kind}): {str(state[what])[:1500]}" for what in views
-                     if any(state[what] != states[0][what] for state in states) for member, state in zip(members, states)]:
+        if lines := [
+            f"   {what} of {member.name} ({member.kind}): {str(state[what])[:1500]}"
+            for what in views
+            if any(state[what] != states[0][what] for state in states)
+            for member, state in zip(members, states)
+        ]:
             raise Different("\n".join(lines))
         return states[0]
 

@@ -1,4 +1,5 @@
 """test_mixed_crashes.py: members of etcd and of this server repair each other's logs, and send each other snapshots, under load."""
+
 import contextlib
 import re
 
@@ -33,6 +34,7 @@ def truncate(cluster, load, leader):
         _, log, _ = snapshots.run("ours", "wal", "dump", leader.directory)
         found = re.search(r'entry (\d+)@(\d+)  put "lost"(?s:.*) entry \1@(\d+)', log)
         return found and int(found[3]) > int(found[2])
+
     wait_for(was_truncated, f"a truncated log of {leader.name}")
 
 

@@ -1,4 +1,5 @@
 """test_mixed_members.py: members of this server join a cluster of etcd, and take it over, while clients use it."""
+
 import grpc
 import pytest
 from cluster_steps import lead

@@ -1,4 +1,5 @@
 """test_mixed_requests.py: in a cluster of one etcd and two of our members, it does not matter which one a client asks, or which leads."""
+
 import contextlib
 import time
 
@@ -22,9 +23,13 @@ def cluster():
 
 def test_the_token_of_any_member_has_the_same_permissions_at_all(cluster):
     for name, request in (
-            ("UserAdd", pb.AuthUserAddRequest(name="root", password="r")), ("UserAdd", pb.AuthUserAddRequest(name="alice", password="a")),
-            ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root")), ("RoleAdd", pb.AuthRoleAddRequest(name="web")),
-            ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="alice", role="web")), ("AuthEnable", pb.AuthEnableRequest())):
+        ("UserAdd", pb.AuthUserAddRequest(name="root", password="r")),
+        ("UserAdd", pb.AuthUserAddRequest(name="alice", password="a")),
+        ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="root", role="root")),
+        ("RoleAdd", pb.AuthRoleAddRequest(name="web")),
+        ("UserGrantRole", pb.AuthUserGrantRoleRequest(user="alice", role="web")),
+        ("AuthEnable", pb.AuthEnableRequest()),
+    ):
         cluster.ask(name, request)
     for number, leader in enumerate(cluster.members):
         for member in cluster.members:
@@ -42,7 +47,14 @@ def test_the_token_of_any_member_has_the_same_permissions_at_all(cluster):
 
 def log_in(member, name, password):
     """Returns the metadata with a new token."""
-    return [("token", retry(lambda: member.ask("Authenticate", pb.AuthenticateRequest(name=name, password=password)), "a login").token)]
+    return [
+        (
+            "token",
+            retry(
+                lambda: member.ask("Authenticate", pb.AuthenticateRequest(name=name, password=password)), "a login"
+            ).token,
+        )
+    ]
 
 
 def put_error(member, token, key):
@@ -82,7 +94,17 @@ class SpreadRun(Run):
     """The run of the differential test, with a single etcd on one side and a cluster on the other."""
 
     #: Members may respond to these calls before they have applied the newest entries, or describe only themselves.
-    LOCAL = {"Status", "MemberList", "HashKV", "Hash", "Defragment", "Snapshot", "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases"}
+    LOCAL = {
+        "Status",
+        "MemberList",
+        "HashKV",
+        "Hash",
+        "Defragment",
+        "Snapshot",
+        "LeaseKeepAlive",
+        "LeaseTimeToLive",
+        "LeaseLeases",
+    }
 
     def __init__(self, cluster, seed):
         self.seed, self.step, self.allowed, self.found = seed, 0, 1, []
@@ -115,19 +137,27 @@ class SpreadRun(Run):
 
     def compare_buckets(self):
         """Compares keys, leases, users, roles and alarms in the files of all members with those of the single server."""
+
         def buckets(server):
             with server.direct_channel() as channel:
                 # The linearizable read waits until the member has applied everything.
                 channel.unary_unary(METHODS["Range"].path)(pb.RangeRequest(key=b"a").SerializeToString(), timeout=30)
                 parts = channel.unary_stream(METHODS["Snapshot"].path)(b"", timeout=60)
                 entries = boltfile.contents(b"".join(pb.SnapshotResponse.FromString(part).blob for part in parts)[:-32])
-            return {path: value for path, value in entries.items() if path[0] not in (b"meta", b"members", b"members_removed", b"cluster")}
+            return {
+                path: value
+                for path, value in entries.items()
+                if path[0] not in (b"meta", b"members", b"members_removed", b"cluster")
+            }
+
         wanted = buckets(self.servers[0])
         for member in self.cluster.members:
             found = buckets(member)
             for path in sorted(set(wanted) | set(found)):
                 if wanted.get(path) != found.get(path):
-                    self.found_one(f"the file of {member.name}: {path}", str(wanted.get(path))[:300], str(found.get(path))[:300])
+                    self.found_one(
+                        f"the file of {member.name}: {path}", str(wanted.get(path))[:300], str(found.get(path))[:300]
+                    )
 
 
 def test_random_calls_get_the_replies_of_a_single_etcd_while_leadership_moves(cluster):

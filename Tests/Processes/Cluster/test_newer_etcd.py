@@ -7,6 +7,7 @@ The random test of mixed clusters also runs with these programs:
 
     ETCD_TEST_VERSION=3.7 ETCD_NEWEST=FOLDER/3.7/etcd pytest Tests/Processes/Cluster/test_mixed_agreement.py
 """
+
 import os
 import subprocess
 
@@ -18,8 +19,12 @@ from harness.servers import PROGRAMS, RELEASES, work_directory
 from harness.workloads.load import SOME, Load
 from harness.workloads.versions import downgrade, has_logged, replace, set_up, wait_for_version
 
-pytestmark = [pytest.mark.night, pytest.mark.releases, pytest.mark.slow,
-              pytest.mark.skipif(not RELEASES, reason="ETCD_RELEASES names no folder with etcd 3.6 and 3.7")]
+pytestmark = [
+    pytest.mark.night,
+    pytest.mark.releases,
+    pytest.mark.slow,
+    pytest.mark.skipif(not RELEASES, reason="ETCD_RELEASES names no folder with etcd 3.6 and 3.7"),
+]
 each_version = pytest.mark.parametrize("version", ["3.6", "3.7"])
 
 
@@ -60,13 +65,18 @@ def test_either_program_joins_the_other_by_its_log_and_by_a_snapshot(version):
         replace(cluster, load, version, [etcd])
         load.write_many(500)
         for kind, leader in ((version, ours), ("ours", etcd)):
-            assert has_logged(join(cluster, load, kind, leader), "database snapshot"), f"{kind} has not received a snapshot"
+            assert has_logged(join(cluster, load, kind, leader), "database snapshot"), (
+                f"{kind} has not received a snapshot"
+            )
         load.finish()
 
 
-@pytest.mark.parametrize("is_ours, leader", [([True, False, True], 0), ([True, False, False], 1)], ids=["ours_leads", "etcd_leads"])
+@pytest.mark.parametrize(
+    "is_ours, leader", [([True, False, True], 0), ([True, False, False], 1)], ids=["ours_leads", "etcd_leads"]
+)
 def test_a_mixed_cluster_goes_up_to_3_7_and_back(is_ours, leader):
     """From 3.5 to 3.7 and back, with a cancelled downgrade. After each step, the other program takes over one directory."""
+
     def program(number, version, is_swapped=False):
         return f"ours@{version}" if is_ours[number] != is_swapped else {"3.5": "newest"}.get(version, version)
 
@@ -109,13 +119,29 @@ def test_a_restored_snapshot_starts_with_the_other_server_at_its_version_and_wit
         wait_for_version(cluster, version)
         cluster.ask("Put", pb.PutRequest(key=b"a", value=path.encode()))
         before = cluster.ask("HashKV").hash
-        subprocess.run([PROGRAMS[version] + "ctl", f"--endpoints={cluster.members[0].address}", "snapshot", "save", path],
-                       env={}, check=True, capture_output=True)
+        subprocess.run(
+            [PROGRAMS[version] + "ctl", f"--endpoints={cluster.members[0].address}", "snapshot", "save", path],
+            env={},
+            check=True,
+            capture_output=True,
+        )
     with set_up([second], starts=False) as cluster:
         member = cluster.members[0]
-        subprocess.run([PROGRAMS["ours" if tool == "ours" else version] + "utl", "snapshot", "restore", path, f"--data-dir={member.directory}",
-                        f"--name={member.name}", member.initial[0], f"--initial-advertise-peer-urls={member.peer_url}"],
-                       env={}, check=True, capture_output=True)
+        subprocess.run(
+            [
+                PROGRAMS["ours" if tool == "ours" else version] + "utl",
+                "snapshot",
+                "restore",
+                path,
+                f"--data-dir={member.directory}",
+                f"--name={member.name}",
+                member.initial[0],
+                f"--initial-advertise-peer-urls={member.peer_url}",
+            ],
+            env={},
+            check=True,
+            capture_output=True,
+        )
         wait_for_version(cluster.start(), version)
         assert cluster.ask("HashKV").hash == before
 
@@ -133,6 +159,9 @@ def test_etcd_3_7_that_founds_a_cluster_of_3_5_gets_no_entries_until_3_6_replace
     with set_up(["ours@3.5", "ours@3.5", "3.7"], starts=False) as cluster:
         for member in [member.spawn() for member in cluster.members][:2]:
             member.wait_until_ready()
-        wait_for(lambda: any(has_logged(member, "its version of etcd would panic") for member in cluster.members), "the refusal")
+        wait_for(
+            lambda: any(has_logged(member, "its version of etcd would panic") for member in cluster.members),
+            "the refusal",
+        )
         assert cluster.members[2].is_running, f"etcd has ended:\n{cluster.members[2].tail()}"
         cluster.members[2].become("3.6").wait_until_ready()

@@ -3,6 +3,7 @@
 Each test has its own network namespace, whose resolv.conf points to a name server inside the test.
 ETCD_TEST_KIND=newest shows what etcd does.
 """
+
 import json
 import socket
 import struct
@@ -48,16 +49,23 @@ class NameServer(threading.Thread):
         """RFC 1035, section 4.1 describes the format."""
         labels, end = [], 12
         while length := query[end]:
-            labels.append(query[end + 1:end + 1 + length].decode())
+            labels.append(query[end + 1 : end + 1 + length].decode())
             end += 1 + length
         name = ".".join(labels)
         if name in self.hanging:
             self.dropped.add(name)
             return None
-        known, wants_ipv4 = self.addresses.get(name, []), query[end + 1:end + 3] == b"\0\1"
-        records = [struct.pack("!HHHIH4s", 0xC00C, 1, 1, 0, 4, socket.inet_aton(address)) for address in known if wants_ipv4]
+        known, wants_ipv4 = self.addresses.get(name, []), query[end + 1 : end + 3] == b"\0\1"
+        records = [
+            struct.pack("!HHHIH4s", 0xC00C, 1, 1, 0, 4, socket.inet_aton(address)) for address in known if wants_ipv4
+        ]
         no_error, no_such_name = 0x8580, 0x8583
-        return query[:2] + struct.pack("!HHH4x", no_error if known else no_such_name, 1, len(records)) + query[12:end + 5] + b"".join(records)
+        return (
+            query[:2]
+            + struct.pack("!HHH4x", no_error if known else no_such_name, 1, len(records))
+            + query[12 : end + 5]
+            + b"".join(records)
+        )
 
 
 @pytest.fixture
@@ -88,15 +96,26 @@ def test_a_silent_name_server_does_not_lock_out_tls_clients(dns):
     """The leader looks up the name in a peer's certificate for each connection, and a restarted follower keeps opening new ones."""
     folder = certificates()
     dns.addresses["db.example"] = ["127.0.0.1"]
-    flags = [f"--cert-file={folder}/server.pem", f"--key-file={folder}/server.key",
-             f"--peer-cert-file={folder}/server.pem", f"--peer-key-file={folder}/server.key",
-             f"--peer-trusted-ca-file={folder}/ca.pem", "--peer-client-cert-auth", *STEADY]
-    cluster = Cluster([KIND] * 3, flags, credentials=grpc.ssl_channel_credentials(Path(folder, "ca.pem").read_bytes())).start()
+    flags = [
+        f"--cert-file={folder}/server.pem",
+        f"--key-file={folder}/server.key",
+        f"--peer-cert-file={folder}/server.pem",
+        f"--peer-key-file={folder}/server.key",
+        f"--peer-trusted-ca-file={folder}/ca.pem",
+        "--peer-client-cert-auth",
+        *STEADY,
+    ]
+    cluster = Cluster(
+        [KIND] * 3, flags, credentials=grpc.ssl_channel_credentials(Path(folder, "ca.pem").read_bytes())
+    ).start()
     leader, follower = cluster.leader(), cluster.followers()[0]
     lease = cluster.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=3600)).ID
 
     # Only the follower's certificate needs a lookup. Otherwise its own lookups could keep it from dialing.
-    follower.flags += [f"--peer-client-cert-file={folder}/elsewhere.pem", f"--peer-client-key-file={folder}/elsewhere.key"]
+    follower.flags += [
+        f"--peer-client-cert-file={folder}/elsewhere.pem",
+        f"--peer-client-key-file={folder}/elsewhere.key",
+    ]
     follower.kill()
     dns.answering.clear()
     follower.spawn()
@@ -111,7 +130,10 @@ def test_a_silent_name_server_does_not_lock_out_tls_clients(dns):
     dns.answering.set()
     wait_for(lambda: follower.ask("Put", put(0)), "the follower to rejoin")
     # Unlike a put, this is always forwarded on a connection that the follower has opened.
-    wait_for(lambda: follower.ask("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease)).TTL > 0, "the leader to accept the follower's certificate")
+    wait_for(
+        lambda: follower.ask("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease)).TTL > 0,
+        "the leader to accept the follower's certificate",
+    )
 
 
 def test_leases_are_renewed_at_a_follower_while_the_names_of_dead_members_hang(dns):
@@ -137,10 +159,34 @@ def test_a_peer_is_accepted_while_other_names_in_its_certificate_hang(dns):
     dns.addresses["healthy.test"] = ["127.0.0.1"]
     names = ",".join(f"DNS:{name}" for name in [*dns.hanging, "healthy.test"])
     pem, private_key = f"{work_directory()}/shared.pem", f"{work_directory()}/shared.key"
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=peer",
-                    "-addext", f"subjectAltName={names}", "-out", pem, "-keyout", private_key], check=True)
-    flags = [f"--peer-cert-file={pem}", f"--peer-key-file={private_key}", f"--peer-trusted-ca-file={pem}", "--peer-client-cert-auth"]
-    member, = Cluster(["ours"], flags, peer_scheme="https").start().members
+    subprocess.run(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:P-256",
+            "-nodes",
+            "-subj",
+            "/CN=peer",
+            "-addext",
+            f"subjectAltName={names}",
+            "-out",
+            pem,
+            "-keyout",
+            private_key,
+        ],
+        check=True,
+    )
+    flags = [
+        f"--peer-cert-file={pem}",
+        f"--peer-key-file={private_key}",
+        f"--peer-trusted-ca-file={pem}",
+        "--peer-client-cert-auth",
+    ]
+    (member,) = Cluster(["ours"], flags, peer_scheme="https").start().members
     assert is_accepted(member.peer_port, pem, private_key)
     # Shutdown mustn't wait for the lookups either.
     member.stop()
@@ -166,7 +212,9 @@ def test_a_follower_that_dies_during_a_snapshot_catches_up_at_its_new_address(dn
     for address in old, new:
         subprocess.run(["ip", "address", "add", f"{address}/32", "dev", "lo"], check=True)
     network = Network("0.0.0.0")
-    cluster = NamedCluster(dns, "127.0.0.1", ["--snapshot-count=100", "--experimental-snapshot-catchup-entries=10"], network).start()
+    cluster = NamedCluster(
+        dns, "127.0.0.1", ["--snapshot-count=100", "--experimental-snapshot-catchup-entries=10"], network
+    ).start()
     leader, (follower, other) = cluster.leader(), cluster.followers()
     dns.addresses[follower.peer_host] = [old]
     follower.kill()
@@ -199,9 +247,15 @@ def test_a_new_member_that_cannot_dial_out_logs_why_it_ignores_its_peers(dns):
     late.spawn()
 
     def logged(words):
-        return [json.loads(line) for line in late.tail(10_000).splitlines(keepends=True) if words in line and line.endswith("\n")]
+        return [
+            json.loads(line)
+            for line in late.tail(10_000).splitlines(keepends=True)
+            if words in line and line.endswith("\n")
+        ]
 
-    warning, *_ = wait_for(lambda: logged("ignoring a peer's Raft messages") or logged("peer became active"), "a log line about the peers")
+    warning, *_ = wait_for(
+        lambda: logged("ignoring a peer's Raft messages") or logged("peer became active"), "a log line about the peers"
+    )
     # Give both founders time to open their streams.
     time.sleep(1)
     assert not logged("peer became active")

@@ -1,4 +1,5 @@
 """test_peer_tls.py: members that use TLS with each other."""
+
 import os
 import re
 from pathlib import Path
@@ -31,9 +32,19 @@ def folder():
 @pytest.mark.essential
 @pytest.mark.both_builds
 def test_a_killed_leader_loses_no_write_while_clients_and_members_check_certificates(folder):
-    flags = [f"--{prefix}{name}" for prefix in ("", "peer-") for name in (
-        f"cert-file={folder}/server.pem", f"key-file={folder}/server.key", f"trusted-ca-file={folder}/ca.pem", "client-cert-auth")]
-    credentials = grpc.ssl_channel_credentials(*((folder / name).read_bytes() for name in ("ca.pem", "alice.key", "alice.pem")))
+    flags = [
+        f"--{prefix}{name}"
+        for prefix in ("", "peer-")
+        for name in (
+            f"cert-file={folder}/server.pem",
+            f"key-file={folder}/server.key",
+            f"trusted-ca-file={folder}/ca.pem",
+            "client-cert-auth",
+        )
+    ]
+    credentials = grpc.ssl_channel_credentials(
+        *((folder / name).read_bytes() for name in ("ca.pem", "alice.key", "alice.pem"))
+    )
     with cluster_under_load(["ours"] * 3, flags=flags, credentials=credentials) as (cluster, load):
         crash_and_recover(load, cluster.leader())
         load.wait_for_replies(SOME)
@@ -42,7 +53,10 @@ def test_a_killed_leader_loses_no_write_while_clients_and_members_check_certific
 
 @pytest.mark.etcd
 def test_members_of_both_programs_create_their_own_certificates():
-    with cluster_under_load(["ours", "ours", "real"], flags=["--peer-auto-tls"], peer_scheme="https") as (cluster, load):
+    with cluster_under_load(["ours", "ours", "real"], flags=["--peer-auto-tls"], peer_scheme="https") as (
+        cluster,
+        load,
+    ):
         for member in cluster.members:
             cluster.move_leader(member)
             load.wait_for_replies(SOME)
@@ -55,18 +69,33 @@ def test_members_of_both_programs_create_their_own_certificates():
 def test_a_member_accepts_others_only_from_the_addresses_in_their_certificates(folder, kind, skips):
     """Or from the addresses to which the names in them resolve. A flag skips the check."""
     accepted = {"server": True, "named": True, "bare": True, "alice": skips, "moved": skips}
-    server = Server(kind, flags=[f"--peer-{name}" for name in (
-        f"cert-file={folder}/server.pem", f"key-file={folder}/server.key", f"trusted-ca-file={folder}/ca.pem")])
+    server = Server(
+        kind,
+        flags=[
+            f"--peer-{name}"
+            for name in (
+                f"cert-file={folder}/server.pem",
+                f"key-file={folder}/server.key",
+                f"trusted-ca-file={folder}/ca.pem",
+            )
+        ],
+    )
     server.flags += [f"--listen-peer-urls=https://127.0.0.1:{server.peer_port}"]
     server.flags += ["--experimental-peer-skip-client-san-verification"] * skips
     server.start()
-    assert {name: is_accepted(server.peer_port, f"{folder}/{name}.pem", f"{folder}/{name}.key") for name in accepted} == accepted
+    assert {
+        name: is_accepted(server.peer_port, f"{folder}/{name}.pem", f"{folder}/{name}.key") for name in accepted
+    } == accepted
 
 
 @pytest.mark.etcd
 def test_the_log_explains_why_certificates_with_only_a_common_name_fail(folder):
     """Many guides create such certificates."""
-    flags = [f"--peer-cert-file={folder}/guide.pem", f"--peer-key-file={folder}/guide.key", f"--peer-trusted-ca-file={folder}/ca.pem"]
+    flags = [
+        f"--peer-cert-file={folder}/guide.pem",
+        f"--peer-key-file={folder}/guide.key",
+        f"--peer-trusted-ca-file={folder}/ca.pem",
+    ]
     ours, _ = [member.spawn() for member in Cluster(["ours", "real"], flags=flags, peer_scheme="https").members]
     for explanation in EXPLANATIONS:
         wait_for(lambda: re.search(explanation, ours.tail(1000)), f"this line in the log: {explanation}")

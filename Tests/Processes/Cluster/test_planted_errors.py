@@ -2,6 +2,7 @@
 
 The clusters run etcd, so a bug of this server cannot hide or cause an error.
 """
+
 import os
 import shutil
 
@@ -72,11 +73,22 @@ def test_two_owners_at_the_same_time_are_found(client):
 
 
 def test_each_rule_about_a_history_finds_the_replies_that_violate_it():
-    history = History([(2, b"a", b"1", None), (3, b"a", b"2", None), (3, b"b", b"2", None), (4, b"a", None, None), (5, b"a", b"3", None)],
-                      last=5, leases={b"3": 7})
+    history = History(
+        [
+            (2, b"a", b"1", None),
+            (3, b"a", b"2", None),
+            (3, b"b", b"2", None),
+            (4, b"a", None, None),
+            (5, b"a", b"3", None),
+        ],
+        last=5,
+        leases={b"3": 7},
+    )
 
     def pair(key, value, created, changed, version, lease=0):
-        return pb.KeyValue(key=key, value=value, create_revision=created, mod_revision=changed, version=version, lease=lease)
+        return pb.KeyValue(
+            key=key, value=value, create_revision=created, mod_revision=changed, version=version, lease=lease
+        )
 
     def read(revision, *pairs):
         request = pb.RangeRequest(key=b"a", range_end=b"z", revision=revision)
@@ -84,19 +96,37 @@ def test_each_rule_about_a_history_finds_the_replies_that_violate_it():
 
     def watch(*responses, compacted=0, **options):
         """A list is a response with these events, and a number is a bookmark."""
-        request = pb.WatchCreateRequest(**{"key": b"a", "range_end": b"z", "start_revision": 2, "prev_kv": True} | options)
-        responses = [pb.WatchResponse(events=one) if isinstance(one, list) else pb.WatchResponse(header={"revision": one})
-                     if isinstance(one, int) else one for one in responses]
+        request = pb.WatchCreateRequest(
+            **{"key": b"a", "range_end": b"z", "start_revision": 2, "prev_kv": True} | options
+        )
+        responses = [
+            pb.WatchResponse(events=one)
+            if isinstance(one, list)
+            else pb.WatchResponse(header={"revision": one})
+            if isinstance(one, int)
+            else one
+            for one in responses
+        ]
         return lambda: history.check_watch(Watch(request, [(response, compacted) for response in responses]))
 
-    a2, b3, a5 = (pb.Event(kv=kv) for kv in (pair(b"a", b"1", 2, 2, 1), pair(b"b", b"2", 3, 3, 1), pair(b"a", b"3", 5, 5, 1, lease=7)))
+    a2, b3, a5 = (
+        pb.Event(kv=kv)
+        for kv in (pair(b"a", b"1", 2, 2, 1), pair(b"b", b"2", 3, 3, 1), pair(b"a", b"3", 5, 5, 1, lease=7))
+    )
     a3 = pb.Event(kv=pair(b"a", b"2", 2, 3, 2), prev_kv=a2.kv)
     a4 = pb.Event(type=DELETE, kv=pair(b"a", b"", 0, 4, 0), prev_kv=a3.kv)
     end = pb.WatchResponse(canceled=True, compact_revision=4)
     cases = {
-        None: [read(3, a3.kv, b3.kv), read(0, a5.kv, b3.kv), lambda: check_revisions([(0, 2, 5), (1, 3, 4)]),
-               lambda: history.check_revocation(7, 4), watch([a2], 2, [a3, b3, a4], [a5], 5), watch([a4], 5, filters=[PUT]),
-               watch([a2, pb.Event(kv=a3.kv), b3], compacted=3), watch([a2], end, compacted=4)],
+        None: [
+            read(3, a3.kv, b3.kv),
+            read(0, a5.kv, b3.kv),
+            lambda: check_revisions([(0, 2, 5), (1, 3, 4)]),
+            lambda: history.check_revocation(7, 4),
+            watch([a2], 2, [a3, b3, a4], [a5], 5),
+            watch([a4], 5, filters=[PUT]),
+            watch([a2, pb.Event(kv=a3.kv), b3], compacted=3),
+            watch([a2], end, compacted=4),
+        ],
         "H1": [read(3, a5.kv, b3.kv), read(4, a3.kv, b3.kv), read(0, a5.kv)],
         "H2": [lambda: check_revisions([(0, 1, 5), (2, 3, 4)])],
         "H3": [lambda: history.check_revocation(7, 5)],
@@ -106,8 +136,11 @@ def test_each_rule_about_a_history_finds_the_replies_that_violate_it():
         "W4": [watch([a2], [a4]), watch([a3, b3]), watch([a2], start_revision=3)],
         "W5": [watch([a2], 3), watch([a2, a3, b3], 2)],
         "W6": [watch([pb.Event(kv=pair(b"a", b"3", 2, 5, 3, lease=7))], start_revision=5)],
-        "W7": [watch([a2, pb.Event(kv=a3.kv), b3], compacted=2), watch([a2, pb.Event(kv=a3.kv, prev_kv=b3.kv), b3]),
-               watch([a2, a3, b3], prev_kv=False)],
+        "W7": [
+            watch([a2, pb.Event(kv=a3.kv), b3], compacted=2),
+            watch([a2, pb.Event(kv=a3.kv, prev_kv=b3.kv), b3]),
+            watch([a2, a3, b3], prev_kv=False),
+        ],
         "W8": [watch([a2], end), watch([a2, a3, b3], end, compacted=4)],
     }
     found = {rule: [violated_rule(check) for check in checks] for rule, checks in cases.items()}

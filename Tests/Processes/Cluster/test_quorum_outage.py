@@ -2,6 +2,7 @@
 
 ETCD_TEST_KIND=newest shows what etcd does.
 """
+
 import queue
 import socket
 import time
@@ -21,7 +22,7 @@ END_STREAM, END_HEADERS = 1, 4
 @pytest.fixture(scope="module")
 def survivor():
     cluster = Cluster([KIND] * 2).start()
-    follower, = cluster.followers()
+    (follower,) = cluster.followers()
     cluster.leader().kill()
     wait_for(lambda: follower.ask("Status").leader == 0, "the follower to miss its leader")
     return follower
@@ -29,7 +30,13 @@ def survivor():
 
 def read(stream, serializable=False):
     """The frames of a range request."""
-    fields = {":method": "POST", ":scheme": "http", ":path": METHODS["Range"].path, ":authority": "x", "content-type": "application/grpc"}
+    fields = {
+        ":method": "POST",
+        ":scheme": "http",
+        ":path": METHODS["Range"].path,
+        ":authority": "x",
+        "content-type": "application/grpc",
+    }
     head = "".join(f"\0{len(name):c}{name}{len(value):c}{value}" for name, value in fields.items()).encode()
     body = framed(pb.RangeRequest(key=b"k", serializable=serializable))
     return frame(HEADERS, END_HEADERS, stream, head) + frame(DATA, END_STREAM, stream, body)
@@ -59,13 +66,22 @@ def test_reads_that_time_out_are_not_mistaken_for_an_attack(survivor, deadline):
             client.sendall(b"".join(frame(RST_STREAM, 0, stream, b"\0\0\0\x08") for stream in doomed))
 
 
-@pytest.mark.parametrize("path", [
-    "etcdserverpb.Watch/Watch", "etcdserverpb.Lease/LeaseKeepAlive", "etcdserverpb.Maintenance/Snapshot", "etcdserverpb.KV/RangeStream",
-    "v3electionpb.Election/Observe"])
+@pytest.mark.parametrize(
+    "path",
+    [
+        "etcdserverpb.Watch/Watch",
+        "etcdserverpb.Lease/LeaseKeepAlive",
+        "etcdserverpb.Maintenance/Snapshot",
+        "etcdserverpb.KV/RangeStream",
+        "v3electionpb.Election/Observe",
+    ],
+)
 def test_a_stream_that_requires_a_leader_fails_before_its_first_message(survivor, path):
     requests = queue.Queue()
     with survivor.channel() as channel:
-        stream = channel.stream_stream(f"/{path}")(iter(requests.get, None), timeout=PATIENCE, metadata=[("hasleader", "true")])
+        stream = channel.stream_stream(f"/{path}")(
+            iter(requests.get, None), timeout=PATIENCE, metadata=[("hasleader", "true")]
+        )
         status = stream.code(), stream.details()
     requests.put(None)
     assert status == (grpc.StatusCode.UNAVAILABLE, "etcdserver: no leader")

@@ -1,4 +1,5 @@
 """test_reconfiguration.py: members are added, replaced, promoted, and restored from snapshots."""
+
 import os
 import shutil
 import subprocess
@@ -55,7 +56,10 @@ def check_health(member):
     assert '"hash":' in subprocess.run(page, capture_output=True, text=True).stdout
     for path, wanted in {"/health": '{"health":"true","reason":""}', "/readyz?exclude=non_learner": "ok\n"}.items():
         page = ["curl", "-s", "-m", "10", f"http://{member.address}{path}"]
-        wait_for(lambda: subprocess.run(page, capture_output=True, text=True).stdout == wanted, f"the text {wanted} at {path} of a learner")
+        wait_for(
+            lambda: subprocess.run(page, capture_output=True, text=True).stdout == wanted,
+            f"the text {wanted} at {path} of a learner",
+        )
 
 
 @pytest.mark.etcd
@@ -68,8 +72,16 @@ def test_a_cluster_keeps_its_data_when_it_is_restored_reduced_to_one_member_and_
     cluster = Cluster(OURS)
     for member in cluster.members:
         os.rmdir(member.directory)
-        tool(ETCDUTL, "snapshot", "restore", file, f"--data-dir={member.directory}", f"--name={member.name}",
-             f"--initial-advertise-peer-urls={member.peer_url}", member.initial[0])
+        tool(
+            ETCDUTL,
+            "snapshot",
+            "restore",
+            file,
+            f"--data-dir={member.directory}",
+            f"--name={member.name}",
+            f"--initial-advertise-peer-urls={member.peer_url}",
+            member.initial[0],
+        )
     assert contents(cluster.start()) == wanted
     Load(cluster).start().run_until_checked()
     wanted = contents(cluster)
@@ -137,12 +149,22 @@ def test_members_that_are_restored_beside_their_old_cluster_say_so():
     for member in restored:
         member.kill()
         shutil.rmtree(member.directory)
-        tool(program("etcdutl"), "snapshot", "restore", file, f"--data-dir={member.directory}", f"--name={member.name}",
-             f"--initial-advertise-peer-urls={member.peer_url}", member.initial[0])
+        tool(
+            program("etcdutl"),
+            "snapshot",
+            "restore",
+            file,
+            f"--data-dir={member.directory}",
+            f"--name={member.name}",
+            f"--initial-advertise-peer-urls={member.peer_url}",
+            member.initial[0],
+        )
     for member in restored:
         assert member.spawn().process.wait(PATIENCE) == 1
         text = member.tail(3)
-        assert "was restored from a snapshot" in text and "--initial-cluster-token" in text and "member remove" not in text, text
+        assert (
+            "was restored from a snapshot" in text and "--initial-cluster-token" in text and "member remove" not in text
+        ), text
 
 
 def test_a_member_that_hears_late_from_the_last_founder_continues():

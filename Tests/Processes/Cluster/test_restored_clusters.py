@@ -3,6 +3,7 @@
 With ETCD_RELEASES (see test_newer_etcd.py), Go etcd is 3.7 instead of Debian's 3.5. Only 3.6 and later keep the backup's version without
 announcing it, so in CI it's VersionTests that covers such a leader.
 """
+
 import json
 import os
 import urllib.request
@@ -34,8 +35,18 @@ def restored(backup, servers, tools, leader):
     cluster = Cluster(servers, ["--initial-election-tick-advance=false"])
     for index, (member, tool) in enumerate(zip(cluster.members, tools)):
         os.rmdir(member.directory)
-        must(PROGRAMS[tool] + "utl", "snapshot", "restore", backup.path, f"--data-dir={member.directory}", f"--name={member.name}",
-             f"--initial-advertise-peer-urls={member.peer_url}", member.initial[0], "--bump-revision=1000", "--mark-compacted")
+        must(
+            PROGRAMS[tool] + "utl",
+            "snapshot",
+            "restore",
+            backup.path,
+            f"--data-dir={member.directory}",
+            f"--name={member.name}",
+            f"--initial-advertise-peer-urls={member.peer_url}",
+            member.initial[0],
+            "--bump-revision=1000",
+            "--mark-compacted",
+        )
         member.flags = [] if index == leader else [FOLLOWER]
     return cluster
 
@@ -53,7 +64,9 @@ def check_agreement(cluster, version):
     wait_for(lambda: len({state_of(member) for member in cluster.running}) == 1, "equal hashes")
 
 
-@pytest.mark.parametrize("leader", range(4), ids=["ours-by-our-tool", "ours-by-go-tool", "go-by-our-tool", "go-by-go-tool"])
+@pytest.mark.parametrize(
+    "leader", range(4), ids=["ours-by-our-tool", "ours-by-go-tool", "go-by-our-tool", "go-by-go-tool"]
+)
 def test_every_combination_of_tool_server_and_leader_agrees(leader):
     cluster = restored(backup_of(GO), ["ours", "ours", GO, GO], ["ours", GO, "ours", GO], leader).start()
     assert cluster.leader() is cluster.members[leader]

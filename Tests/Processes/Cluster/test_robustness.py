@@ -1,4 +1,5 @@
 """test_robustness.py: the four kinds of traffic in etcd's robustness tests, on members of several versions (Tests/robustness.md)."""
+
 import pytest
 from cluster_steps import cluster_with_short_logs, fall_behind
 
@@ -7,12 +8,29 @@ from harness.workloads import traffic
 pytestmark = [pytest.mark.etcd, pytest.mark.releases, pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
 
 
-@pytest.mark.parametrize("mix, kinds, needs_snapshot", [
-    pytest.param(traffic.ETCD_HIGH, ["ours", "real", "newest"], False, id="etcd_high_traffic", marks=pytest.mark.prerelease),
-    pytest.param(traffic.ETCD_DELETE_LEASES, ["ours", "ours", "old"], False, id="etcd_delete_leases", marks=pytest.mark.prerelease),
-    pytest.param(traffic.KUBERNETES_HIGH, ["ours", "ours", "newest"], True, id="kubernetes_high_traffic"),
-    pytest.param(traffic.KUBERNETES_LOW, ["ours", "old", "real"], False, id="kubernetes_low_traffic", marks=pytest.mark.prerelease),
-])
+@pytest.mark.parametrize(
+    "mix, kinds, needs_snapshot",
+    [
+        pytest.param(
+            traffic.ETCD_HIGH, ["ours", "real", "newest"], False, id="etcd_high_traffic", marks=pytest.mark.prerelease
+        ),
+        pytest.param(
+            traffic.ETCD_DELETE_LEASES,
+            ["ours", "ours", "old"],
+            False,
+            id="etcd_delete_leases",
+            marks=pytest.mark.prerelease,
+        ),
+        pytest.param(traffic.KUBERNETES_HIGH, ["ours", "ours", "newest"], True, id="kubernetes_high_traffic"),
+        pytest.param(
+            traffic.KUBERNETES_LOW,
+            ["ours", "old", "real"],
+            False,
+            id="kubernetes_low_traffic",
+            marks=pytest.mark.prerelease,
+        ),
+    ],
+)
 def test_reads_and_watches_agree_with_one_history_despite_faults(mix, kinds, needs_snapshot):
     """The first member is ours, and the last is an etcd. Each of them crashes while it leads. Then ours is isolated while it leads,
     loses its connections while it follows, and all messages are slow."""

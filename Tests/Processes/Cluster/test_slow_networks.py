@@ -3,6 +3,7 @@
 The tests check counts and outcomes rather than times, so they pass on a busy machine. ETCD_TEST_LONG=1 runs them at full size,
 and ETCD_TEST_KIND=newest shows what etcd does.
 """
+
 import asyncio
 import collections
 import math
@@ -37,7 +38,11 @@ def start(*flags, tls=False):
         flags.append("--enable-fault-injection")
     if tls:
         folder = certificates()
-        flags += [f"--peer-trusted-ca-file={folder}/ca.pem", f"--peer-cert-file={folder}/server.pem", f"--peer-key-file={folder}/server.key"]
+        flags += [
+            f"--peer-trusted-ca-file={folder}/ca.pem",
+            f"--peer-cert-file={folder}/server.pem",
+            f"--peer-key-file={folder}/server.key",
+        ]
     cluster = Cluster([KIND] * 3, flags, Network(), peer_scheme="https" if tls else "http").start()
     return cluster.network, cluster.leader(), *cluster.followers()
 
@@ -52,10 +57,13 @@ def write_megabytes(member, count):
 
 # ---- Catching up ------------------------------------------------------------------------------------------
 
+
 def test_a_follower_catches_up_under_load_with_one_snapshot():
     """The leader must keep the entries after the snapshot until the follower has installed it. Slow fsyncs widen that window."""
     megabytes, rate, snapshot_count = (50, 1000, 2000) if IS_LONG else (6, 200, 200)
-    network, leader, follower, other = start(f"--snapshot-count={snapshot_count}", f"{CATCHUP_FLAG}={snapshot_count // 2}")
+    network, leader, follower, other = start(
+        f"--snapshot-count={snapshot_count}", f"{CATCHUP_FLAG}={snapshot_count // 2}"
+    )
     network.close_links([follower], [leader, other])
     write_megabytes(leader, megabytes)
     put_all(leader, lambda _: (b"small", b""), 3 * snapshot_count, batch=1)
@@ -72,7 +80,10 @@ def test_a_follower_catches_up_under_load_with_one_snapshot():
         # The follower needs the snapshot, then the entries written during the transfer, and then it has to keep up.
         for _ in range(3):
             target = revision(leader)
-            wait_for(lambda: revision(follower) >= target or network.snapshots[follower.advertised_port] > 1, "the follower to catch up")
+            wait_for(
+                lambda: revision(follower) >= target or network.snapshots[follower.advertised_port] > 1,
+                "the follower to catch up",
+            )
 
     # An entry is the request plus a header with its ID, term and index.
     needed = snapshot_bytes + (revision(leader) - first) * (put(0).ByteSize() + 30)
@@ -81,7 +92,11 @@ def test_a_follower_catches_up_under_load_with_one_snapshot():
     assert link.bytes <= 1.2 * needed
 
 
-@pytest.mark.parametrize("stream", [b"/raft/stream/message/", b"/raft/stream/msgapp/", b"/raft/stream/"], ids=["heartbeats", "appends", "both"])
+@pytest.mark.parametrize(
+    "stream",
+    [b"/raft/stream/message/", b"/raft/stream/msgapp/", b"/raft/stream/"],
+    ids=["heartbeats", "appends", "both"],
+)
 def test_reconnecting_to_a_lagging_follower_does_not_multiply_the_traffic(stream):
     """If only the stream for heartbeats breaks, a full window of appends is still on its way, and mustn't be queued again."""
     megabytes = 63 if IS_LONG else 40
@@ -129,6 +144,7 @@ def test_a_former_leader_stops_replicating_to_a_lagging_follower(backlog):
 
 # ---- Backpressure -----------------------------------------------------------------------------------------
 
+
 def test_forwarded_proposals_wait_for_a_slow_link():
     clients = 70 if IS_LONG else 50
     # Requests time out after 5 s plus two election timeouts.
@@ -138,8 +154,16 @@ def test_forwarded_proposals_wait_for_a_slow_link():
         # Let the queue build up even if the clients are slow.
         network.limit(8 * MBIT, [follower], [leader])
     with ThreadPoolExecutor(clients) as pool:
-        puts = [pool.submit(call, follower, "Put", pb.PutRequest(key=key(number), value=bytes(MB))) for number in range(clients)]
-        wait_for(lambda: metric(follower, "etcd_server_proposals_pending") >= clients or sum(one.done() for one in puts) >= 2, "a queue")
+        puts = [
+            pool.submit(call, follower, "Put", pb.PutRequest(key=key(number), value=bytes(MB)))
+            for number in range(clients)
+        ]
+        wait_for(
+            lambda: (
+                metric(follower, "etcd_server_proposals_pending") >= clients or sum(one.done() for one in puts) >= 2
+            ),
+            "a queue",
+        )
         network.limit(100 * MBIT, [follower], [leader])
     assert not collections.Counter(one.exception().details() for one in puts if one.exception())
 
@@ -155,7 +179,10 @@ def test_proposals_beyond_the_memory_bound_are_rejected_and_never_applied():
             puts[name] = send.future(pb.PutRequest(key=name, value=bytes(MB)), timeout=PATIENCE)
             # Sent all at once, half-received requests could hit the limit on client memory instead.
             time.sleep(0.01)
-        errors = wait_for(lambda: collections.Counter(one.details() for one in puts.values() if one.done() and one.exception()), "a rejection")
+        errors = wait_for(
+            lambda: collections.Counter(one.details() for one in puts.values() if one.done() and one.exception()),
+            "a rejection",
+        )
         assert "etcdserver: too many requests" in errors
         network.heal()
         rejected = {name for name, one in puts.items() if one.details() == "etcdserver: too many requests"}
@@ -179,15 +206,19 @@ def test_a_stalled_follower_does_not_block_writes_through_the_other():
 
 # ---- Leases -----------------------------------------------------------------------------------------------
 
+
 async def grant(at_leader, at_follower, ttl):
     """Grants a lease. Returns a function that renews it on its own stream to the follower and returns the TTL, or 0 once it has expired."""
-    reply = await at_leader.unary_unary(METHODS["LeaseGrant"].path)(pb.LeaseGrantRequest(TTL=ttl).SerializeToString(), timeout=PATIENCE)
+    reply = await at_leader.unary_unary(METHODS["LeaseGrant"].path)(
+        pb.LeaseGrantRequest(TTL=ttl).SerializeToString(), timeout=PATIENCE
+    )
     request = pb.LeaseKeepAliveRequest(ID=pb.LeaseGrantResponse.FromString(reply).ID).SerializeToString()
     stream = at_follower.stream_stream(METHODS["LeaseKeepAlive"].path)(timeout=2 * PATIENCE)
 
     async def renew():
         await stream.write(request)
         return pb.LeaseKeepAliveResponse.FromString(await stream.read()).TTL
+
     return renew
 
 
@@ -213,9 +244,13 @@ def test_leases_renewed_at_a_distant_follower_do_not_expire():
 
     async def run():
         async with connect(leader) as at_leader, connect(follower) as at_follower:
-            return await asyncio.gather(*(keep_alive(number, at_leader, at_follower) for number in range(leases)), return_exceptions=True)
+            return await asyncio.gather(
+                *(keep_alive(number, at_leader, at_follower) for number in range(leases)), return_exceptions=True
+            )
 
-    outcomes = collections.Counter(one.details() if isinstance(one, grpc.RpcError) else one for one in asyncio.run(run()))
+    outcomes = collections.Counter(
+        one.details() if isinstance(one, grpc.RpcError) else one for one in asyncio.run(run())
+    )
     assert outcomes == {"alive": leases}
     assert KIND != "ours" or network.link(follower, leader).connections <= 512 + 20
 
@@ -245,6 +280,7 @@ def test_forwarded_renewals_reuse_their_tls_connections():
 
 # ---- Compaction -------------------------------------------------------------------------------------------
 
+
 def test_compactions_finish_although_new_ones_keep_arriving():
     """Writes throttle a compaction so that it outlasts the interval. If each request restarted the scan, none would finish."""
     keys, interval, requests = (200_000, 3, 15) if IS_LONG else (60_000, 0.1, 300)
@@ -261,12 +297,16 @@ def test_compactions_finish_although_new_ones_keep_arriving():
 
 # ---- Linearizable reads -----------------------------------------------------------------------------------
 
+
 @pytest.mark.benchmark
 def test_a_read_takes_only_the_round_trips_that_read_index_needs():
     round_trip = 0.05
     network, *members = start()
     network.delay(round_trip / 2, members, members)
-    at_leader, at_follower = (median_latency(member, "Range", pb.RangeRequest(key=b"a"), 100, sized(500, 100)) / round_trip for member in members[:2])
+    at_leader, at_follower = (
+        median_latency(member, "Range", pb.RangeRequest(key=b"a"), 100, sized(500, 100)) / round_trip
+        for member in members[:2]
+    )
     # A faster read can't have confirmed the leadership with a quorum.
     assert at_leader >= 1 and at_follower >= 2
     judge("round trips per read at the leader", at_leader, most=1.2)
@@ -292,8 +332,14 @@ class NearWriterOrFarReader(Client):
         return b"k/%d" % (next(self.load.requests) // 100)
 
 
-@pytest.mark.parametrize("kinds", [
-    "ours-ours-ours", pytest.param("real-ours-ours", marks=pytest.mark.etcd), pytest.param("ours-ours-real", marks=pytest.mark.etcd)])
+@pytest.mark.parametrize(
+    "kinds",
+    [
+        "ours-ours-ours",
+        pytest.param("real-ours-ours", marks=pytest.mark.etcd),
+        pytest.param("ours-ours-real", marks=pytest.mark.etcd),
+    ],
+)
 def test_reads_stay_linearizable_over_slow_asymmetric_links(kinds):
     """The far follower's ReadIndex request reaches the leader quickly, but the answer takes 150 ms. Meanwhile the other two members
     acknowledge several writes, so a later read that reused that answer would be stale."""

@@ -2,6 +2,7 @@
 
 No package has etcd 3.6 or 3.7, so these tests use recordings of them in Golden/versions. test_newer_etcd.py runs the programs themselves.
 """
+
 import contextlib
 import http.server
 import json
@@ -27,8 +28,12 @@ HELD_BACK = "only --cluster-version holds back an upgrade"
 
 
 def migrate(member, target, *flags):
-    done = subprocess.run([program("etcdutl"), "migrate", "--data-dir", member.directory, "--target-version", target, *flags],
-                          capture_output=True, text=True, timeout=PATIENCE)
+    done = subprocess.run(
+        [program("etcdutl"), "migrate", "--data-dir", member.directory, "--target-version", target, *flags],
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE,
+    )
     return done.returncode, done.stderr
 
 
@@ -37,9 +42,15 @@ def refuses_to_start(member, reason):
     assert reason in member.tail(), f"{member.name} has ended for another reason:\n{member.tail()}"
 
 
-@pytest.mark.parametrize("other, version", [
-    ("ours", "3.7"), ("ours@3.6", "3.6"),
-    pytest.param("newest", "3.5", marks=pytest.mark.releases), pytest.param("old", "3.4", marks=pytest.mark.releases)])
+@pytest.mark.parametrize(
+    "other, version",
+    [
+        ("ours", "3.7"),
+        ("ours@3.6", "3.6"),
+        pytest.param("newest", "3.5", marks=pytest.mark.releases),
+        pytest.param("old", "3.4", marks=pytest.mark.releases),
+    ],
+)
 def test_a_new_cluster_has_the_lowest_version_of_its_first_members(other, version):
     with set_up(["ours", other]) as cluster:
         wait_for_version(cluster, version)
@@ -58,13 +69,22 @@ def test_a_late_founder_with_etcd_3_4_lowers_the_version():
         retry(lambda: cluster.members[2].ask("Put", pb.PutRequest(key=b"a")), "a put")
 
 
-@pytest.mark.parametrize("kind, wanted", [("ours", ("3.7.1", "3.7.0", 2 << 30, True, True)), ("ours@3.5", ("3.5.33", "", 0, False, False))],
-                         ids=["3.7", "3.5"])
+@pytest.mark.parametrize(
+    "kind, wanted",
+    [("ours", ("3.7.1", "3.7.0", 2 << 30, True, True)), ("ours@3.5", ("3.5.33", "", 0, False, False))],
+    ids=["3.7", "3.5"],
+)
 def test_status_hash_and_version_page_have_the_fields_of_the_announced_version(kind, wanted):
     with set_up([kind]) as cluster:
         cluster.ask("Put", pb.PutRequest(key=b"a"))
         reply, hashed = cluster.ask("Status"), cluster.ask("HashKV")
-        assert (reply.version, reply.storageVersion, reply.dbSizeQuota, reply.HasField("downgradeInfo"), hashed.hash_revision > 0) == wanted
+        assert (
+            reply.version,
+            reply.storageVersion,
+            reply.dbSizeQuota,
+            reply.HasField("downgradeInfo"),
+            hashed.hash_revision > 0,
+        ) == wanted
         assert versions(cluster.members[0]).get("storage", "") == wanted[1]
 
 
@@ -97,8 +117,15 @@ def test_a_round_trip_from_3_5_to_3_7_loses_nothing():
         load.finish()
 
 
-@pytest.mark.parametrize("step, name, version", [
-    (1, "3.5", "3.5"), (2, "3.6", "3.6"), (3, "3.7-downgrade-enabled", "3.6"), (4, "back-to-3.6-downgrade-enabled", "3.5")])
+@pytest.mark.parametrize(
+    "step, name, version",
+    [
+        (1, "3.5", "3.5"),
+        (2, "3.6", "3.6"),
+        (3, "3.7-downgrade-enabled", "3.6"),
+        (4, "back-to-3.6-downgrade-enabled", "3.5"),
+    ],
+)
 def test_it_continues_with_a_directory_of_etcd_ends_its_downgrade_and_can_upgrade(step, name, version):
     with set_up(["ours"], starts=False) as cluster:
         member = cluster.members[0]
@@ -120,7 +147,10 @@ def test_a_setting_or_migration_that_etcd_would_not_survive_is_refused_with_the_
         replace(cluster, None, "ours@3.6")
         wait_for_version(cluster, "3.6")
         member.stop()
-        assert migrate(member, "3.7") == (0, f"updated storage version: {member.directory} can now be used by etcd 3.7.\n")
+        assert migrate(member, "3.7") == (
+            0,
+            f"updated storage version: {member.directory} can now be used by etcd 3.7.\n",
+        )
         assert "etcdctl downgrade enable 3.5" in migrate(member, "3.5")[1], "a migration below the cluster version"
         member.version = "3.5"
         refuses_to_start(member.spawn(), "etcdctl downgrade enable 3.5")
@@ -140,7 +170,11 @@ def test_a_forced_migration_warns_instead_of_promising_a_usable_directory():
 def test_max_learners_counts_from_3_6_on_and_a_lower_value_removes_no_learner():
     def add(cluster, port):
         try:
-            return cluster.leader().ask("MemberAdd", pb.MemberAddRequest(peerURLs=[f"http://127.0.0.1:{port}"], isLearner=True), PATIENCE).member.ID
+            return (
+                cluster.leader()
+                .ask("MemberAdd", pb.MemberAddRequest(peerURLs=[f"http://127.0.0.1:{port}"], isLearner=True), PATIENCE)
+                .member.ID
+            )
         except grpc.RpcError as error:
             assert "too many learner" in error.details(), error.details()
 
@@ -162,7 +196,11 @@ def test_max_learners_counts_from_3_6_on_and_a_lower_value_removes_no_learner():
         member.stop()
         member.flags = ["--max-learners=1"]
         member.start()
-        left = [one.ID for one in cluster.ask("MemberList", pb.MemberListRequest(linearizable=True)).members if one.isLearner]
+        left = [
+            one.ID
+            for one in cluster.ask("MemberList", pb.MemberListRequest(linearizable=True)).members
+            if one.isLearner
+        ]
         assert left == [second]
 
 
@@ -172,21 +210,36 @@ def test_the_leader_of_a_cluster_of_3_5_sends_entries_to_3_6_but_not_to_3_7():
         added = cluster.ask("MemberAdd", pb.MemberAddRequest(peerURLs=["http://127.0.0.1:1"], isLearner=True))
         header = added.header
         # The reply of an empty member to the first MsgApp: type, to, from, term, reject.
-        reply = b"".join(varint_field(*field) for field in [(1, 4), (2, header.member_id), (3, added.member.ID), (4, header.raft_term), (10, 1)])
+        reply = b"".join(
+            varint_field(*field)
+            for field in [(1, 4), (2, header.member_id), (3, added.member.ID), (4, header.raft_term), (10, 1)]
+        )
         for version in ("3.6.14", "3.7.1"):
-            post(leader, "/raft", reply, {"X-Etcd-Cluster-ID": f"{header.cluster_id:x}", "X-Server-From": f"{added.member.ID:x}",
-                                          "X-Server-Version": version, "X-Min-Cluster-Version": "3.0.0"})
+            post(
+                leader,
+                "/raft",
+                reply,
+                {
+                    "X-Etcd-Cluster-ID": f"{header.cluster_id:x}",
+                    "X-Server-From": f"{added.member.ID:x}",
+                    "X-Server-Version": version,
+                    "X-Min-Cluster-Version": "3.0.0",
+                },
+            )
         wait_for(lambda: has_logged(leader, refusal), "the refusal")
         assert has_logged(leader, '"remote-peer-version":"3.7.1"') and not has_logged(leader, "3.6.14"), leader.tail()
 
 
 def post(member, path, body, fields):
-    urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{member.peer_port}{path}", body, fields), timeout=PATIENCE).close()
+    urllib.request.urlopen(
+        urllib.request.Request(f"http://127.0.0.1:{member.peer_port}{path}", body, fields), timeout=PATIENCE
+    ).close()
 
 
 @contextlib.contextmanager
 def pages(replies):
     """A server that responds to GET requests like a member. `replies` has the header fields and the body for each path."""
+
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             fields, body = replies.get(self.path, ({}, b""))
@@ -216,7 +269,9 @@ def test_it_takes_the_place_of_a_learner_in_a_recording_of_etcd(release):
         fields, body = recording.last_reply("/members")
         peers = json.loads(body)
         for peer in peers:
-            peer["peerURLs"] = [member.peer_url if peer.get("isLearner") else f"http://127.0.0.{peers.index(peer) + 1}:{port}"]
+            peer["peerURLs"] = [
+                member.peer_url if peer.get("isLearner") else f"http://127.0.0.{peers.index(peer) + 1}:{port}"
+            ]
         own = next(peer for peer in peers if peer.get("isLearner"))
         replies["/members"] = {"X-Etcd-Cluster-ID": fields["x-etcd-cluster-id"]}, json.dumps(peers).encode()
         replies["/version"] = {}, recording.last_reply("/version")[1]
@@ -224,18 +279,34 @@ def test_it_takes_the_place_of_a_learner_in_a_recording_of_etcd(release):
         member.initial = [f"--initial-cluster={urls}", "--initial-cluster-state=existing"]
         member.spawn()
         wait_for(lambda: has_logged(member, "starting local member"), "the start")
-        sender = {"X-Etcd-Cluster-ID": fields["x-etcd-cluster-id"], "X-Server-Version": release, "X-Min-Cluster-Version": "3.0.0"}
+        sender = {
+            "X-Etcd-Cluster-ID": fields["x-etcd-cluster-id"],
+            "X-Server-Version": release,
+            "X-Min-Cluster-Version": "3.0.0",
+        }
         wait_for(lambda: accepts_messages(member), "the peer port")
         for path, body in recording.messages_for(own["id"]):
             # The member must not connect to the ports of the recording.
-            post(member, path, body.replace(b"http://127.0.0.1:2", b"http://127.0.0.1:0") if path != "/raft" else body, sender)
-        wait_for(lambda: (page := peer_page(member, "/version"))["etcdcluster"][:3] == release[:3] == page["etcdserver"][:3], "the version")
-        wait_for(lambda: [peer.get("isLearner") for peer in peer_page(member, "/members")] == [None] * 4, "the promotion")
+            post(
+                member,
+                path,
+                body.replace(b"http://127.0.0.1:2", b"http://127.0.0.1:0") if path != "/raft" else body,
+                sender,
+            )
+        wait_for(
+            lambda: (page := peer_page(member, "/version"))["etcdcluster"][:3] == release[:3] == page["etcdserver"][:3],
+            "the version",
+        )
+        wait_for(
+            lambda: [peer.get("isLearner") for peer in peer_page(member, "/members")] == [None] * 4, "the promotion"
+        )
         wait_for(lambda: peer_page(member, "/members/hashkv", b"{}")["header"]["revision"] == 32, "all 31 puts")
 
 
 def peer_page(member, path, body=None):
-    with urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{member.peer_port}{path}", body, method="GET"), timeout=PATIENCE) as reply:
+    with urllib.request.urlopen(
+        urllib.request.Request(f"http://127.0.0.1:{member.peer_port}{path}", body, method="GET"), timeout=PATIENCE
+    ) as reply:
         return json.load(reply)
 
 

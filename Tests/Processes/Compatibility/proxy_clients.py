@@ -1,4 +1,5 @@
 """proxy_clients.py: the clients of test_grpc_proxy.py. Their connections and calls end with the test."""
+
 import queue
 import re
 import subprocess
@@ -23,7 +24,9 @@ class Client:
     def ask(self, call, **fields):
         method = METHODS[call]
         request = method.request(**fields).SerializeToString()
-        return method.response.FromString(self.channel.unary_unary(method.path)(request, timeout=PATIENCE, metadata=self.metadata))
+        return method.response.FromString(
+            self.channel.unary_unary(method.path)(request, timeout=PATIENCE, metadata=self.metadata)
+        )
 
     def put(self, key, value=b"", **fields):
         return self.ask("Put", key=key, value=value, **fields).header.revision
@@ -43,8 +46,9 @@ class Stream:
 
     def __init__(self, client, call, metadata=()):
         self.method, self.requests = METHODS[call], queue.Queue()
-        self.call = client.channel.stream_stream(self.method.path)(iter(self.requests.get, None), timeout=3 * PATIENCE,
-                                                                   metadata=client.metadata + list(metadata))
+        self.call = client.channel.stream_stream(self.method.path)(
+            iter(self.requests.get, None), timeout=3 * PATIENCE, metadata=client.metadata + list(metadata)
+        )
         at_end(self.close)
 
     def send(self, **fields):
@@ -79,14 +83,18 @@ class Watch(Stream):
 
 def page(server, path, scheme="http", context=None):
     try:
-        with urllib.request.urlopen(f"{scheme}://{server.address}{path}", timeout=PATIENCE, context=context) as response:
+        with urllib.request.urlopen(
+            f"{scheme}://{server.address}{path}", timeout=PATIENCE, context=context
+        ) as response:
             return response.status, response.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()
 
 
 def metric(server, name, path="/metrics"):
-    return sum(float(line.split()[-1]) for line in page(server, path)[1].splitlines() if re.match(rf"{name}[ {{]", line))
+    return sum(
+        float(line.split()[-1]) for line in page(server, path)[1].splitlines() if re.match(rf"{name}[ {{]", line)
+    )
 
 
 def own(proxy, name):
@@ -99,6 +107,18 @@ def watchers(cluster):
 
 
 def etcdctl(proxy, *words, text=""):
-    done = subprocess.run([ETCDCTL, f"--endpoints={proxy.address}", f"--command-timeout={PATIENCE}s", f"--dial-timeout={PATIENCE}s", *words],
-                          input=text, capture_output=True, text=True, env={}, timeout=2 * PATIENCE)
+    done = subprocess.run(
+        [
+            ETCDCTL,
+            f"--endpoints={proxy.address}",
+            f"--command-timeout={PATIENCE}s",
+            f"--dial-timeout={PATIENCE}s",
+            *words,
+        ],
+        input=text,
+        capture_output=True,
+        text=True,
+        env={},
+        timeout=2 * PATIENCE,
+    )
     return done.stdout + done.stderr

@@ -3,6 +3,7 @@
 It is a program of its own, because these tests fork and need changes to Python's library. Its last line is JSON: the number of
 tests, and the names of those that have failed.
 """
+
 import http.client
 import json
 import multiprocessing.queues
@@ -38,14 +39,17 @@ def wait_for_servers(helpers):
         process.kill()
         process.wait()
         kill(helper, slot)
+
     helpers.EtcdProcessHelper.run, helpers.EtcdProcessHelper.kill_one = run_and_wait, kill_and_wait
 
 
 def wait_for_watchers(test_simple):
     """The tests of watches sleep until a new process has begun to watch, and give it only a few seconds for its result."""
+
     def sleep(seconds):
         servers = [process for _, process in test_simple.TestWatch.processHelper.processes.values()]
         wait_idle(seconds, *(process.pid for process in multiprocessing.active_children() + servers))
+
     test_simple.time = types.SimpleNamespace(sleep=sleep)
     get, join = multiprocessing.queues.Queue.get, multiprocessing.Process.join
     multiprocessing.queues.Queue.get = lambda queue, timeout=None: get(queue, timeout=PATIENCE)
@@ -57,6 +61,7 @@ if __name__ == "__main__":
     for name, content in (("nose", {}), ("nose.tools", {"nottest": lambda test: test}), ("OpenSSL", {"crypto": None})):
         sys.modules[name] = types.SimpleNamespace(**content)
     from etcd.tests.integration import helpers, test_simple
+
     wait_for_servers(helpers)
     wait_for_watchers(test_simple)
     result = unittest.TextTestRunner(warnings="ignore").run(unittest.defaultTestLoader.loadTestsFromModule(test_simple))

@@ -3,6 +3,7 @@
 Three members are behind most proxies. Their own metrics show how many watches, renewals and reads have reached them.
 test_client_libraries.py uses two client libraries through a proxy.
 """
+
 import json
 import os
 import queue
@@ -21,7 +22,18 @@ from proxy_clients import Client, Stream, Watch, etcdctl, metric, own, page, wat
 
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
-from harness.servers import ETCDCTL, IS_LONG, PROGRAMS, Proxy, Server, at_end, certificates, free_ports, program, work_directory
+from harness.servers import (
+    ETCDCTL,
+    IS_LONG,
+    PROGRAMS,
+    Proxy,
+    Server,
+    at_end,
+    certificates,
+    free_ports,
+    program,
+    work_directory,
+)
 
 
 @pytest.fixture(scope="module")
@@ -38,11 +50,13 @@ def start():
     def start(members, *flags):
         proxies.append(Proxy(members, flags))
         return proxies[-1].start()
+
     yield start
     assert all(proxy.process is None or proxy.process.poll() is None for proxy in proxies), "a proxy has ended"
 
 
 # ---- Watches ------------------------------------------------------------------------------------------------
+
 
 def test_2000_equal_watchers_are_one_at_the_members_and_each_receives_each_event(cluster, start):
     proxy = start(cluster.members)
@@ -61,7 +75,9 @@ def test_2000_equal_watchers_are_one_at_the_members_and_each_receives_each_event
         received = {}
         while sum(map(len, received.values())) < 1000:
             reply = stream.next()
-            received.setdefault(reply.watch_id, []).extend((event.kv.mod_revision, event.HasField("prev_kv")) for event in reply.events)
+            received.setdefault(reply.watch_id, []).extend(
+                (event.kv.mod_revision, event.HasField("prev_kv")) for event in reply.events
+            )
         assert received == {number: [(revision, False) for revision in revisions] for number in range(500)}
         stream.close()
     assert own(proxy, "events_coalescing_total") == 2 * 1999
@@ -73,11 +89,14 @@ def test_2000_equal_watchers_are_one_at_the_members_and_each_receives_each_event
 
 def test_watch_requests_are_answered_as_by_a_member(cluster, start):
     """IDs, cancellations, progress, fragments and compactions."""
+
     def conversation(server, key):
         client = Client(server)
         first = client.put(key + b"0")
         watch = Watch(client, key, range_end=key + b"z", watch_id=1, fragment=True, prev_kv=True)
-        replies = [watch.created] + [watch.add(b"quiet", **fields).next() for fields in ({}, {}, {"watch_id": 1}, {"range_end": b"a"})]
+        replies = [watch.created] + [
+            watch.add(b"quiet", **fields).next() for fields in ({}, {}, {"watch_id": 1}, {"range_end": b"a"})
+        ]
         replies.append(watch.send(cancel_request=pb.WatchCancelRequest(watch_id=2)).next())
         for number in range(3):
             client.put(key + b"%d" % number, b"x" * 900_000)
@@ -95,7 +114,10 @@ def test_watch_requests_are_answered_as_by_a_member(cluster, start):
         replies += [progress, watch.add(key, start_revision=first).next(), watch.next()]
         assert replies[-1].compact_revision == last
         watch.close()
-        return [(reply.watch_id, reply.created, reply.canceled, reply.cancel_reason, len(reply.events)) for reply in replies]
+        return [
+            (reply.watch_id, reply.created, reply.canceled, reply.cancel_reason, len(reply.events)) for reply in replies
+        ]
+
     direct, proxied = conversation(cluster.members[0], b"direct"), conversation(start(cluster.members), b"proxied")
     assert direct == proxied
 
@@ -132,6 +154,7 @@ def test_a_watcher_neither_repeats_nor_misses_events_when_it_moves_between_watch
 
 # ---- Leases, the cache, and everything else -----------------------------------------------------------------
 
+
 def test_600_keep_alives_cause_few_renewals_and_a_lease_expires_when_they_stop(server, start):
     proxy = start([server])
     client = Client(proxy)
@@ -148,7 +171,9 @@ def test_600_keep_alives_cause_few_renewals_and_a_lease_expires_when_they_stop(s
     proxy.process.send_signal(signal.SIGCONT)
     for stream in streams:
         replies = [pb.LeaseKeepAliveResponse.FromString(reply) for reply in stream.call]
-        assert sorted((reply.TTL, reply.ID) for reply in replies) == [(1000, leases[0])] * 100 + [(2000, leases[1])] * 100
+        assert (
+            sorted((reply.TTL, reply.ID) for reply in replies) == [(1000, leases[0])] * 100 + [(2000, leases[1])] * 100
+        )
     renewals = metric(server, "etcd_debugging_lease_renewed_total") - before
     assert 2 <= renewals <= 30, renewals
     short = client.ask("LeaseGrant", TTL=2).ID
@@ -160,8 +185,10 @@ def test_serializable_reads_come_from_the_cache_until_a_write_or_their_expiry(cl
     member = cluster.members[0]
     proxy = start([member], "--cache-ttl=1h")
     client, direct = Client(proxy), Client(member)
+
     def read():
         return client.values(b"cache/", range_end=b"cache0", serializable=True)
+
     client.put(b"cache/a", b"1")
     before = metric(member, "etcd_mvcc_range_total")
     assert [read() for _ in range(100)] == [[b"1"]] * 100
@@ -171,9 +198,15 @@ def test_serializable_reads_come_from_the_cache_until_a_write_or_their_expiry(cl
     client.put(b"cache0")
     assert read() == [b"1"] and client.values(b"cache/", range_end=b"cache0") == [b"2"]
     lease = client.ask("LeaseGrant", TTL=1000).ID
-    nested = pb.RequestOp(request_txn=pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"cache/c", value=b"4"))]))
-    for call, fields, wanted in (("Put", dict(key=b"cache/b", value=b"3", lease=lease), [b"2", b"3"]), ("LeaseRevoke", dict(ID=lease), [b"2"]),
-                                 ("Txn", dict(success=[nested]), [b"2", b"4"]), ("DeleteRange", dict(key=b"cache", range_end=b"cache/b"), [b"4"])):
+    nested = pb.RequestOp(
+        request_txn=pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"cache/c", value=b"4"))])
+    )
+    for call, fields, wanted in (
+        ("Put", dict(key=b"cache/b", value=b"3", lease=lease), [b"2", b"3"]),
+        ("LeaseRevoke", dict(ID=lease), [b"2"]),
+        ("Txn", dict(success=[nested]), [b"2", b"4"]),
+        ("DeleteRange", dict(key=b"cache", range_end=b"cache/b"), [b"4"]),
+    ):
         client.ask(call, **fields)
         assert read() == wanted, call
     for number in range(2100):
@@ -250,7 +283,10 @@ def test_a_client_that_reads_none_of_60_long_lists_delays_no_other_and_most_of_t
     # A short call on the same connection does not wait.
     assert slow.values(b"list/2") == [] and len(client.values(b"list/", range_end=b"list0")) == 2
     with ThreadPoolExecutor(len(calls)) as pool:
-        assert list(pool.map(lambda call: [len(pb.RangeResponse.FromString(reply).kvs) for reply in call], calls)) == [[2]] * 60
+        assert (
+            list(pool.map(lambda call: [len(pb.RangeResponse.FromString(reply).kvs) for reply in call], calls))
+            == [[2]] * 60
+        )
 
 
 def test_a_client_with_more_streams_than_a_member_allows_on_a_connection_blocks_no_other(start):
@@ -260,6 +296,7 @@ def test_a_client_with_more_streams_than_a_member_allows_on_a_connection_blocks_
 
     def descriptors():
         return len(os.listdir(f"/proc/{member.pid}/fd"))
+
     client.put(b"many/0")
     before = descriptors()
     health = [greedy.channel.unary_stream("/grpc.health.v1.Health/Watch")(b"", timeout=PATIENCE) for _ in range(60)]
@@ -286,7 +323,9 @@ def test_a_namespace_has_its_own_keys_watches_locks_and_elections(cluster, start
     watch = Watch(client, b"", range_end=b"\0", prev_kv=True, start_revision=direct.put(b"app", b"before"))
     direct.put(b"app0", b"after", lease=lease)
     client.put(b"a", b"1", lease=lease)
-    assert client.ask("Put", key=b"a", value=b"2", lease=lease, prev_kv=True).prev_kv.key == b"a" and direct.values(b"app/a") == [b"2"]
+    assert client.ask("Put", key=b"a", value=b"2", lease=lease, prev_kv=True).prev_kv.key == b"a" and direct.values(
+        b"app/a"
+    ) == [b"2"]
     events = []
     while len(events) < 2:
         events += [(event.kv.key, event.prev_kv.key) for event in watch.next().events]
@@ -294,15 +333,22 @@ def test_a_namespace_has_its_own_keys_watches_locks_and_elections(cluster, start
     assert etcdctl(proxy, "get", "", "--from-key") == "a\n2\n"
     assert etcdctl(proxy, "txn", text='value("a") = "2"\n\nput b 3\nget a c\n\n\n') == "SUCCESS\n\nOK\n\na\n2\nb\n3\n"
     assert client.ask("LeaseTimeToLive", ID=lease, keys=True).keys == [b"a"]
-    assert "key is not provided" in client.error("Range", range_end=b"z") and "key is not provided" in client.error("Put")
+    assert "key is not provided" in client.error("Range", range_end=b"z") and "key is not provided" in client.error(
+        "Put"
+    )
     lock = client.ask("Lock", name=b"lock", lease=lease).key
     assert lock.startswith(b"lock/") and direct.values(b"app/" + lock) == [b""]
     client.ask("Unlock", key=lock)
     leader = client.ask("Campaign", name=b"vote", lease=lease, value=b"me").leader
     client.ask("Proclaim", leader=leader, value=b"still me")
-    assert client.ask("Leader", name=b"vote").kv.key == leader.key and direct.values(b"app/" + leader.key) == [b"still me"]
+    assert client.ask("Leader", name=b"vote").kv.key == leader.key and direct.values(b"app/" + leader.key) == [
+        b"still me"
+    ]
     client.ask("Resign", leader=leader)
-    assert [pair.key for pair in client.ask("DeleteRange", key=b"\0", range_end=b"\0", prev_kv=True).prev_kvs] == [b"a", b"b"]
+    assert [pair.key for pair in client.ask("DeleteRange", key=b"\0", range_end=b"\0", prev_kv=True).prev_kvs] == [
+        b"a",
+        b"b",
+    ]
     assert direct.values(b"app", range_end=b"app1") == [b"before", b"after"]
 
 
@@ -324,7 +370,9 @@ def test_a_client_that_cancels_its_call_leaves_the_queue_of_a_lock(cluster, star
     client = Client(start(cluster.members))
     first, second = (client.ask("LeaseGrant", TTL=1000).ID for _ in range(2))
     client.ask("Lock", name=b"queue", lease=first)
-    waiting = client.channel.unary_unary(METHODS["Lock"].path).future(pb.LockRequest(name=b"queue", lease=second).SerializeToString())
+    waiting = client.channel.unary_unary(METHODS["Lock"].path).future(
+        pb.LockRequest(name=b"queue", lease=second).SerializeToString()
+    )
     wait_for(lambda: len(client.values(b"queue/", range_end=b"queue0")) == 2, "a second client in the queue")
     waiting.cancel()
     wait_for(lambda: len(client.values(b"queue/", range_end=b"queue0")) == 1, "it to leave")
@@ -333,49 +381,77 @@ def test_a_client_that_cancels_its_call_leaves_the_queue_of_a_lock(cluster, star
 def test_the_list_of_members_has_the_proxies_that_are_running(cluster, server, start):
     def listed(proxy):
         return sorted(url for member in Client(proxy).ask("MemberList").members for url in member.clientURLs)
+
     alone = start(cluster.members)
     assert listed(alone) == [alone.address]
     first, second = (start([server], "--resolver-prefix=proxies", "--resolver-ttl=2") for _ in range(2))
     wait_for(lambda: listed(first) == sorted([first.address, second.address]), "both proxies")
     direct = Client(server)
-    entry, = wait_for(lambda: direct.ask("Range", key=f"proxies/{first.address}".encode()).kvs, "the key of a proxy")
-    assert json.loads(entry.value) == {"Op": 0, "Addr": first.address, "Metadata": '{"name":"%s"}' % os.uname().nodename}
+    (entry,) = wait_for(lambda: direct.ask("Range", key=f"proxies/{first.address}".encode()).kvs, "the key of a proxy")
+    assert json.loads(entry.value) == {
+        "Op": 0,
+        "Addr": first.address,
+        "Metadata": '{"name":"%s"}' % os.uname().nodename,
+    }
     second.kill()
     direct.error("LeaseRevoke", ID=entry.lease)
-    wait_for(lambda: [pair.key for pair in direct.ask("Range", key=b"proxies/", range_end=b"proxies0").kvs] == [entry.key], "one proxy")
+    wait_for(
+        lambda: [pair.key for pair in direct.ask("Range", key=b"proxies/", range_end=b"proxies0").kvs] == [entry.key],
+        "one proxy",
+    )
 
 
 def test_health_and_metrics_are_served_on_both_addresses(cluster, start):
-    port, = free_ports(1)
+    (port,) = free_ports(1)
     proxy = start(cluster.members, f"--metrics-addr=http://127.0.0.1:{port}")
     for server in (proxy, SimpleNamespace(address=f"127.0.0.1:{port}")):
-        wait_for(lambda: page(server, "/health") == page(server, "/proxy/health") == (200, '{"health":"true","reason":""}'), "health")
-        text = wait_for(lambda: "etcd_server_has_leader 1" in (text := page(server, "/metrics")[1]) and text, "the metrics of a member")
+        wait_for(
+            lambda: page(server, "/health") == page(server, "/proxy/health") == (200, '{"health":"true","reason":""}'),
+            "health",
+        )
+        text = wait_for(
+            lambda: "etcd_server_has_leader 1" in (text := page(server, "/metrics")[1]) and text,
+            "the metrics of a member",
+        )
         assert len(re.findall(r"^etcd_grpc_proxy_\w+ 0$", text, re.MULTILINE)) == 5
 
 
 @pytest.mark.etcd
 def test_the_help_has_all_flags_of_etcd():
-    real, ours = (subprocess.run([PROGRAMS[kind], "grpc-proxy", "start", "--help"], capture_output=True, text=True).stdout
-                  for kind in ("real", "ours"))
+    real, ours = (
+        subprocess.run([PROGRAMS[kind], "grpc-proxy", "start", "--help"], capture_output=True, text=True).stdout
+        for kind in ("real", "ours")
+    )
     flags = set(re.findall(r"^ +(--[a-z-]+)", real, re.MULTILINE))
     assert len(flags) > 30 and flags <= set(re.findall(r"--[a-z-]+", ours))
 
 
 def test_a_mistake_in_the_flags_is_reported(server):
-    for flag, message in (("--resolver-prefix=a", "invalid resolver-ttl 0"), ("--resolver-ttl=5", "invalid resolver-prefix"),
-                          ("--nothing", "unknown flag"), (f"--listen-addr={server.address}", "address already in use"),
-                          ("--endpoints=ftp://a:1", "scheme")):
-        done = subprocess.run([program("etcd"), "grpc-proxy", "start", flag], capture_output=True, text=True, timeout=PATIENCE)
+    for flag, message in (
+        ("--resolver-prefix=a", "invalid resolver-ttl 0"),
+        ("--resolver-ttl=5", "invalid resolver-prefix"),
+        ("--nothing", "unknown flag"),
+        (f"--listen-addr={server.address}", "address already in use"),
+        ("--endpoints=ftp://a:1", "scheme"),
+    ):
+        done = subprocess.run(
+            [program("etcd"), "grpc-proxy", "start", flag], capture_output=True, text=True, timeout=PATIENCE
+        )
         assert done.returncode == 1 and message in done.stderr, flag
 
 
 def test_tls_works_with_client_certificates_on_both_sides_and_with_auto_tls(start, monkeypatch):
     monkeypatch.chdir(certificates())
-    subprocess.run("openssl req -new -key alice.key -subj /O=proxies | openssl x509 -req -CA ca.pem -CAkey ca.key -days 2 -out nameless.pem",
-                   shell=True, check=True, capture_output=True)
+    subprocess.run(
+        "openssl req -new -key alice.key -subj /O=proxies | openssl x509 -req -CA ca.pem -CAkey ca.key -days 2 -out nameless.pem",
+        shell=True,
+        check=True,
+        capture_output=True,
+    )
     files = ["--cert-file=server.pem", "--key-file=server.key", "--trusted-ca-file=ca.pem"]
-    credentials = grpc.ssl_channel_credentials(*(Path(name).read_bytes() for name in ("ca.pem", "alice.key", "alice.pem")))
+    credentials = grpc.ssl_channel_credentials(
+        *(Path(name).read_bytes() for name in ("ca.pem", "alice.key", "alice.pem"))
+    )
     secure = Cluster(["ours"], files, credentials=credentials, peer_scheme="http").start()
     towards_members = ["--cacert=ca.pem", "--cert=nameless.pem", "--key=alice.key"]
     proxy = start(secure.members, *files, "--client-crl-file=revoked.crl", *towards_members)
@@ -398,6 +474,7 @@ def test_tls_works_with_client_certificates_on_both_sides_and_with_auto_tls(star
 
 # ---- Failures and users -------------------------------------------------------------------------------------
 
+
 @pytest.mark.etcd_tools
 def test_watches_renewals_and_reads_continue_when_the_leader_is_killed(start):
     """Without a majority, the proxy reports that it is unhealthy."""
@@ -405,18 +482,26 @@ def test_watches_renewals_and_reads_continue_when_the_leader_is_killed(start):
     cluster = Cluster(["ours"] * 3).start()
     proxy = start(cluster.members)
     client, keys = Client(proxy), [b"kill%d" % number for number in range(6)]
-    lease, first = retry(lambda: client.ask("LeaseGrant", TTL=1000).ID, "a grant"), retry(lambda: client.put(b"start"), "a write") + 1
+    lease, first = (
+        retry(lambda: client.ask("LeaseGrant", TTL=1000).ID, "a grant"),
+        retry(lambda: client.put(b"start"), "a write") + 1,
+    )
     for member in cluster.members:
         member.wait_until_ready(PATIENCE)
     renewals = Stream(client, "LeaseKeepAlive")
-    command = subprocess.Popen([ETCDCTL, f"--endpoints={proxy.address}", "watch", "--prefix", "kill", f"--rev={first}", "-w", "json"], env={},
-                               stdout=subprocess.PIPE, text=True)
+    command = subprocess.Popen(
+        [ETCDCTL, f"--endpoints={proxy.address}", "watch", "--prefix", "kill", f"--rev={first}", "-w", "json"],
+        env={},
+        stdout=subprocess.PIPE,
+        text=True,
+    )
     at_end(command.kill)
     stop = threading.Event()
 
     def write():
         while not stop.wait(0.002 if IS_LONG else 0.01):
             client.error("Put", key=b"kill9")
+
     writer = threading.Thread(target=write)
     writer.start()
     try:
@@ -427,6 +512,7 @@ def test_watches_renewals_and_reads_continue_when_the_leader_is_killed(start):
             if metric(member := cluster.leader(), "etcd_debugging_mvcc_watcher_total"):
                 return member
             watches.append(Watch(client, b"kill", range_end=b"kill;%d" % len(watches), start_revision=first))
+
         leader = wait_for(leader_with_a_watch, "a watch at the leader")
         wait_for(lambda: client.ask("Range", key=b"start").header.revision > first + 50, "events before the failure")
         leader.kill()
@@ -444,7 +530,7 @@ def test_watches_renewals_and_reads_continue_when_the_leader_is_killed(start):
     while last not in printed:
         printed += [event["kv"]["mod_revision"] for event in json.loads(command.stdout.readline())["Events"]]
     command.kill()
-    assert printed[:len(history)] == history
+    assert printed[: len(history)] == history
     strict = Watch(client, b"kill", metadata=[("hasleader", "true")])
     second = cluster.leader()
     second.kill()
@@ -472,20 +558,30 @@ def test_neither_the_cache_nor_a_shared_watch_shows_data_to_a_client_that_may_no
     direct.ask("RoleGrantPermission", name="alice", perm=pb.Permission(key=b"private"))
     nobody.values(b"private", serializable=True)
     nobody.ask("AuthEnable")
-    root, alice, bob = (Client(proxy, nobody.ask("Authenticate", name=name, password="pw").token) for name in ("root", "alice", "bob"))
+    root, alice, bob = (
+        Client(proxy, nobody.ask("Authenticate", name=name, password="pw").token) for name in ("root", "alice", "bob")
+    )
+
     def settle():
         for member in cluster.members:
             retry(lambda: Client(member, root.metadata[0][1]).ask("Range", key=b"all have applied it"), "a read")
+
     settle()
     for _ in range(2):
         Watch(alice, b"private")
     assert alice.values(b"private", serializable=True) == alice.values(b"private", serializable=True) == [b"1"]
     assert own(proxy, "cache_hits_total") == 1
-    for client, error in ((bob, "permission denied"), (nobody, "user name is empty"), (Client(proxy, "forged.1"), "invalid auth token")):
+    for client, error in (
+        (bob, "permission denied"),
+        (nobody, "user name is empty"),
+        (Client(proxy, "forged.1"), "invalid auth token"),
+    ):
         assert error in client.error("Range", key=b"private", serializable=True), error
         assert Watch(client, b"private").created.canceled, error
     assert own(proxy, "watchers_coalescing_total") == 1, "only alice's watchers share a watch"
     root.ask("RoleRevokePermission", role="alice", key=b"private")
     settle()
-    assert Watch(alice, b"private").created.canceled and "permission denied" in alice.error("Range", key=b"private", serializable=True)
+    assert Watch(alice, b"private").created.canceled and "permission denied" in alice.error(
+        "Range", key=b"private", serializable=True
+    )
     assert etcdctl(proxy, "--user=root:pw", "get", "private") == "private\n1\n"

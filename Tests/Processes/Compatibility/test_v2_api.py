@@ -4,6 +4,7 @@ Both servers begin at the same index, and each write takes one, so status, heade
 equal, except for what `comparable` in v2.py removes. The other tests check what Tutorials/reference/v2-api.md
 lists as different. test_v2_cluster.py has several members.
 """
+
 import base64
 import itertools
 import json
@@ -101,7 +102,11 @@ def history(server):
     index = 4
     while True:
         event = ask(server, "GET", f"?wait=true&recursive=true&waitIndex={index}")
-        yield event["action"], event["node"]["key"], re.sub(r'"expiration": "[^"]*", "ttl": \d+', "TTL", json.dumps(event))
+        yield (
+            event["action"],
+            event["node"]["key"],
+            re.sub(r'"expiration": "[^"]*", "ttl": \d+', "TTL", json.dumps(event)),
+        )
         index = event["node"]["modifiedIndex"] + 1
         if event["node"]["key"] == "/last":
             return
@@ -111,13 +116,28 @@ def history(server):
 def test_etcdctl_3_4_prints_the_same_for_both_servers():
     servers = pair()
     for line in lines(COMMANDS):
-        done = [subprocess.run([OLD_ETCDCTL, "--no-sync", f"--endpoints=http://{server.address}", "--timeout=60s", "--total-timeout=60s",
-                                *line.split()], env={"ETCDCTL_API": "2"}, capture_output=True, text=True) for server in servers]
+        done = [
+            subprocess.run(
+                [
+                    OLD_ETCDCTL,
+                    "--no-sync",
+                    f"--endpoints=http://{server.address}",
+                    "--timeout=60s",
+                    "--total-timeout=60s",
+                    *line.split(),
+                ],
+                env={"ETCDCTL_API": "2"},
+                capture_output=True,
+                text=True,
+            )
+            for server in servers
+        ]
         wanted, found = ((one.returncode, one.stdout, one.stderr) for one in done)
         assert found == wanted, line
 
 
 # ---- Only our server ---------------------------------------------------------------------------------------
+
 
 def event_of(response):
     event = json.loads(response.readline())
@@ -126,7 +146,10 @@ def event_of(response):
 
 def test_a_ttl_is_a_lease_and_an_expired_directory_takes_its_children_with_it():
     server = ours()
-    everything, child = send(server, "GET", "?wait=true&recursive=true&stream=true"), send(server, "GET", "d/e/kept?wait=true&waitIndex=6")
+    everything, child = (
+        send(server, "GET", "?wait=true&recursive=true&stream=true"),
+        send(server, "GET", "d/e/kept?wait=true&waitIndex=6"),
+    )
     ask(server, "PUT", "d/e/kept", "value=1&ttl=1000")
     ask(server, "PUT", "d/e/kept?refresh=true&ttl=2000")
     wait_for(lambda: len(v3(server, "lease/leases")["leases"]) == 1, "the end of the replaced lease")
@@ -137,7 +160,12 @@ def test_a_ttl_is_a_lease_and_an_expired_directory_takes_its_children_with_it():
     wait_for(lambda: not stored(server), "the deletion of the orphans")
     ask(server, "PUT", "last")
     assert [event_of(everything) for _ in range(5)] == [
-        ("set", "/d/e/kept"), ("set", "/d/plain"), ("update", "/d"), ("expire", "/d"), ("set", "/last")]
+        ("set", "/d/e/kept"),
+        ("set", "/d/plain"),
+        ("update", "/d"),
+        ("expire", "/d"),
+        ("set", "/last"),
+    ]
     assert ask(server, "GET", "/v2/stats/store")["expireCount"] == 1
     # Without a TTL, no member deletes the orphans. They must not return with the directory.
     for path in ("o/old", "o/p/old", "o/p/new"):
@@ -156,7 +184,12 @@ def test_the_history_survives_a_restart_and_ends_after_1000_events_or_at_a_compa
     assert ask(server, "GET", "a")["errorCode"] == 100
     idle = send(server, "GET", "a?wait=true")
     metrics = send(server, "GET", "/metrics").read().decode()
-    for line in ('writes_total{action="compareAndDelete"} 1', "watchers 1", "watch_requests_total 1", 'reads_total{action="get"} 1'):
+    for line in (
+        'writes_total{action="compareAndDelete"} 1',
+        "watchers 1",
+        "watch_requests_total 1",
+        'reads_total{action="get"} 1',
+    ):
         assert f"\netcd_debugging_store_{line}\n" in metrics, line
     server.stop()
     assert idle.read() == b""
@@ -164,7 +197,9 @@ def test_the_history_survives_a_restart_and_ends_after_1000_events_or_at_a_compa
     assert [ask(server, "GET", f"a?wait=true&waitIndex={index}") for index in (1, 3)] == [first, second]
     patient, leaving = send(server, "GET", "rare?wait=true"), send(server, "GET", "rare?wait=true")
     leaving.close()
-    wait_for(lambda: ask(server, "GET", "/v2/stats/store")["watchers"] == 1, "the end of a watcher whose client has left")
+    wait_for(
+        lambda: ask(server, "GET", "/v2/stats/store")["watchers"] == 1, "the end of a watcher whose client has left"
+    )
     with ThreadPoolExecutor(8) as pool:
         list(pool.map(lambda number: ask(server, "PUT", f"b{number}"), range(1000)))
     last = ask(server, "PUT", "rare")
@@ -187,6 +222,7 @@ def test_a_watcher_ends_when_its_client_has_gone():
         client = socket.create_connection(("127.0.0.1", server.port), PATIENCE)
         client.sendall(f"GET /v2/keys/a?wait=true{query} HTTP/{version}\r\nHost: a\r\n\r\n".encode())
         return client
+
     before = descriptors()
     for version, query, reads_head in itertools.product(("1.0", "1.1"), ("", "&stream=true"), (True, False)):
         with request(version, query) as client:
@@ -196,7 +232,10 @@ def test_a_watcher_ends_when_its_client_has_gone():
             client.shutdown(socket.SHUT_WR)
             while client.recv(1000):
                 pass
-    wait_for(lambda: descriptors() <= before and ask(server, "GET", "/v2/stats/store")["watchers"] == 0, "the end of the watchers")
+    wait_for(
+        lambda: descriptors() <= before and ask(server, "GET", "/v2/stats/store")["watchers"] == 0,
+        "the end of the watchers",
+    )
     with request("1.0", "&waitIndex=1") as client:
         client.shutdown(socket.SHUT_WR)
         assert json.loads(client.makefile().readlines()[-1]) == event
@@ -209,9 +248,12 @@ def test_the_history_is_compacted_near_the_quota_and_no_earlier():
     def overwrite(kilobytes):
         answer = ask(server, "PUT", "a?noValueOnSuccess=true", "value=" + "v" * 1000 * kilobytes)
         assert "errorCode" not in answer, answer
+
     for _ in range(40):
         overwrite(50)
-    assert v3(server, "kv/range", key=b"other", revision=2).get("count") == "1", "the history of a database that is half full"
+    assert v3(server, "kv/range", key=b"other", revision=2).get("count") == "1", (
+        "the history of a database that is half full"
+    )
     watcher = send(server, "GET", "last?wait=true")
     for _ in range(100):
         overwrite(50)
@@ -244,10 +286,20 @@ def test_the_old_api_is_no_way_around_v3_auth():
     v3(server, "auth/enable")
     server.stop()
     server.start()
-    app, other = ({"Authorization": v3(server, "auth/authenticate", name=name, password="x")["token"]} for name in ("app", "other"))
+    app, other = (
+        {"Authorization": v3(server, "auth/authenticate", name=name, password="x")["token"]}
+        for name in ("app", "other")
+    )
     adding = ("POST", "/v2/members", '{"peerURLs":["http://127.0.0.1:1"]}')
-    for request in (("GET", "a"), ("GET", "a?wait=true&waitIndex=1"), ("PUT", "a", "ttl=5"), ("DELETE", "a"), ("GET", "/v2/members"), adding,
-                    ("GET", "/v2/stats/self")):
+    for request in (
+        ("GET", "a"),
+        ("GET", "a?wait=true&waitIndex=1"),
+        ("PUT", "a", "ttl=5"),
+        ("DELETE", "a"),
+        ("GET", "/v2/members"),
+        adding,
+        ("GET", "/v2/stats/self"),
+    ):
         for credentials in ({}, {"user": "root:x"}, {"fields": other}, {"fields": {"Authorization": "forged"}}):
             response = send(server, *request, **credentials)
             assert response.status == 401 and b"v3 auth is enabled" in response.read(), f"{request} with {credentials}"
@@ -262,11 +314,18 @@ def test_requests_beyond_the_limits_and_keys_that_a_v3_client_has_damaged_do_no_
     server = ours()
     deep = "/".join("d" * 60)
     assert ask(server, "PUT", deep, "value=1&ttl=18446744073709551615")["node"]["key"] == "/" + deep
-    for request, code in ((("PUT", deep + "/d"), 209), (("POST", deep), 209), (("PUT", "k" * 5000), 209),
-                          (("PUT", "k/" * 20_000), 209),
-                          (("PUT", "a", "ttl=1000&value=" + "v" * 1_600_000), 300), (("GET", "%2E%2E%2F%2E%2E%2Fauth"), 100)):
+    for request, code in (
+        (("PUT", deep + "/d"), 209),
+        (("POST", deep), 209),
+        (("PUT", "k" * 5000), 209),
+        (("PUT", "k/" * 20_000), 209),
+        (("PUT", "a", "ttl=1000&value=" + "v" * 1_600_000), 300),
+        (("GET", "%2E%2E%2F%2E%2E%2Fauth"), 100),
+    ):
         assert ask(server, *request).get("errorCode") == code, f"{request!r:.80}"
-    wait_for(lambda: len(v3(server, "lease/leases")["leases"]) == 1, "the end of the lease of the write that was too large")
+    wait_for(
+        lambda: len(v3(server, "lease/leases")["leases"]) == 1, "the end of the lease of the write that was too large"
+    )
     assert len(ask(server, "PUT", "a", "x&" * 500_000 + "value=" + "%01" * 1_000_000)["node"]["value"]) == 1_000_000
     assert len(ask(server, "GET", "a")["node"]["value"]) == 1_000_000
     assert send(server, "GET", "?recursive=true").status == 200
@@ -274,7 +333,15 @@ def test_requests_beyond_the_limits_and_keys_that_a_v3_client_has_damaged_do_no_
     with socket.create_connection(("127.0.0.1", server.port)) as endless:
         endless.sendall(b"PUT /v2/keys/a HTTP/1.1\r\nHost: a\r\nContent-Length: 99999999999\r\n\r\n" + b"v" * 4_800_000)
         assert endless.recv(12) in (b"HTTP/1.1 400", b"HTTP/1.1 413")
-    for key in (b"/_v2/keys", b"/_v2/keys/", b"/_v2/keys//", b"/_v2/keys//x//", b"/_v2/keys/../x", b"/_v2/keys-removed", b"/_v2/keys//raw"):
+    for key in (
+        b"/_v2/keys",
+        b"/_v2/keys/",
+        b"/_v2/keys//",
+        b"/_v2/keys//x//",
+        b"/_v2/keys/../x",
+        b"/_v2/keys-removed",
+        b"/_v2/keys//raw",
+    ):
         for value in (b"set -1 9223372036854775807\n", b"expire 1 1\n", b"\xff"):
             v3(server, "kv/put", key=key, value=value)
             assert send(server, "GET", "?recursive=true").status == 200
@@ -305,6 +372,7 @@ def test_other_threads_convert_a_long_listing_and_a_large_deletion():
     def all_threads():
         with open(f"/proc/{server.pid}/stat") as file:
             return sum(map(int, file.read().split()[13:15])) / os.sysconf("SC_CLK_TCK")
+
     before = busy_time(server), all_threads()
     assert len(ask(server, "GET", "?recursive=true")["node"]["nodes"][0]["nodes"]) == count
     loop, total = busy_time(server) - before[0], all_threads() - before[1]
@@ -322,8 +390,12 @@ def test_without_enable_v2_the_response_names_the_flag():
     server.flags = []
     response = send(server.start(), "GET", "a")
     assert response.status == 404 and b"--enable-v2" in response.read()
-    done = subprocess.run([OLD_ETCDCTL, "--no-sync", f"--endpoints=http://{server.address}", "--timeout=60s", "get", "a"],
-                          env={"ETCDCTL_API": "2"}, capture_output=True, text=True)
+    done = subprocess.run(
+        [OLD_ETCDCTL, "--no-sync", f"--endpoints=http://{server.address}", "--timeout=60s", "get", "a"],
+        env={"ETCDCTL_API": "2"},
+        capture_output=True,
+        text=True,
+    )
     assert "--enable-v2" in done.stderr, done.stderr
 
 
@@ -331,8 +403,10 @@ def test_v2_deprecation_refuses_a_directory_with_keys_of_the_old_api():
     server = ours()
     ask(server, "PUT", "a")
     server.stop()
-    for server.flags, text in ((["--v2-deprecation=write-only"], "disallowed custom content"),
-                               (["--v2-deprecation=gone", "--enable-v2"], "mutually exclusive")):
+    for server.flags, text in (
+        (["--v2-deprecation=write-only"], "disallowed custom content"),
+        (["--v2-deprecation=gone", "--enable-v2"], "mutually exclusive"),
+    ):
         assert server.spawn().process.wait(PATIENCE) == 1
         assert text in server.tail(), server.tail()
     Server("ours", flags=["--v2-deprecation=write-only"]).start().stop()

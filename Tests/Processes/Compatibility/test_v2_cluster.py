@@ -1,4 +1,5 @@
 """test_v2_cluster.py: the old API, version 2, with several members, and together with etcd."""
+
 import collections
 import http.client
 import json
@@ -68,7 +69,10 @@ def test_no_swap_or_job_is_lost_or_repeated_when_the_leader_is_killed():
     leader.start()
     nodes = wait_for(lambda: ask(leader, "GET", "queue?quorum=true").get("node"), "the queue")["nodes"]
     counter = int(wait_for(lambda: ask(leader, "GET", "counter?quorum=true").get("node"), "the counter")["value"])
-    counted, unknown = [value for client in clients for value in client.counted], sum((client.unknown for client in clients), collections.Counter())
+    counted, unknown = (
+        [value for client in clients for value in client.counted],
+        sum((client.unknown for client in clients), collections.Counter()),
+    )
     assert len(set(counted)) == len(counted), "two clients have swapped in the same value"
     assert len(counted) <= counter <= len(counted) + unknown["PUT"] and counter >= 10, (counter, len(counted), unknown)
     names = {node["value"]: node["key"] for node in nodes}
@@ -76,7 +80,7 @@ def test_no_swap_or_job_is_lost_or_repeated_when_the_leader_is_killed():
     for client in clients:
         assert {job: names.get(job) for job in client.appended} == client.appended, "acknowledged jobs"
     assert nodes == sorted(nodes, key=lambda node: node["createdIndex"]), "the order of names and of creation"
-    assert nodes[:len(early)] == early, "a job has appeared before one that was listed"
+    assert nodes[: len(early)] == early, "a job has appeared before one that was listed"
     assert len(nodes) >= 30 * CLIENTS, f"only {len(nodes)} jobs"
 
 
@@ -102,18 +106,27 @@ def test_members_report_statistics_and_are_added_changed_and_removed():
         ask(cluster.followers()[0], "PUT", "present")
         followers = ask(cluster.leader(), "GET", "/v2/stats/leader").get("followers", {})
         return [one["counts"]["success"] > 0 for one in followers.values()] == [True, True]
+
     wait_for(counts_appends, "the leader's statistics")
     follower = cluster.followers()[0]
     assert send(follower, "GET", "/v2/stats/leader").status == 403
-    wait_for(lambda: ask(follower, "PUT", "present") and ask(follower, "GET", "/v2/stats/self")["recvAppendRequestCnt"], "a counted Append message")
-    assert send(follower, "GET", "/v2/machines").read().decode() == ", ".join(sorted(f"http://{one.address}" for one in cluster.members))
+    wait_for(
+        lambda: ask(follower, "PUT", "present") and ask(follower, "GET", "/v2/stats/self")["recvAppendRequestCnt"],
+        "a counted Append message",
+    )
+    assert send(follower, "GET", "/v2/machines").read().decode() == ", ".join(
+        sorted(f"http://{one.address}" for one in cluster.members)
+    )
 
     def change(method, path, port, status):
         """The cluster rejects changes until its members have been connected for five seconds."""
         body = json.dumps({"peerURLs": [f"http://127.0.0.1:{port}"]})
-        wait_for(lambda: send(follower, method, "/v2/members" + path, body).status == status, f"{status} for {method} {path}")
+        wait_for(
+            lambda: send(follower, method, "/v2/members" + path, body).status == status, f"{status} for {method} {path}"
+        )
         return {one["id"]: one["peerURLs"] for one in ask(follower, "GET", "/v2/members")["members"] if not one["name"]}
-    (added, _), = change("POST", "", 1, 201).items()
+
+    ((added, _),) = change("POST", "", 1, 201).items()
     assert change("PUT", "/" + added, 2, 204) == {added: ["http://127.0.0.1:2"]}
     assert change("DELETE", "/" + added, 0, 204) == {}
     change("DELETE", "/" + added, 0, 410)

@@ -4,6 +4,7 @@ Both tools run the same command lines, each against an etcd 3.4 with `--enable-v
 exit codes must be equal, except for ports, IDs and times. The responses have indexes, so a request with another effect
 makes later lines differ, too.
 """
+
 import os
 import re
 import subprocess
@@ -92,13 +93,31 @@ def shell(tool, line, url, **variables):
     """Returns what a line prints, without the parts that differ between two runs."""
     folder = os.path.join(work_directory(), tool)
     os.makedirs(folder, exist_ok=True)
-    environment = {"PATH": os.environ["PATH"], "ETCDCTL_API": "2", "ETCDCTL_ENDPOINTS": url, "TOOL": TOOLS[tool], "NOBODY": NOBODY, **variables}
-    done = subprocess.run(["bash", "-c", FUNCTIONS + line], cwd=folder, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                          timeout=2 * PATIENCE)
+    environment = {
+        "PATH": os.environ["PATH"],
+        "ETCDCTL_API": "2",
+        "ETCDCTL_ENDPOINTS": url,
+        "TOOL": TOOLS[tool],
+        "NOBODY": NOBODY,
+        **variables,
+    }
+    done = subprocess.run(
+        ["bash", "-c", FUNCTIONS + line],
+        cwd=folder,
+        env=environment,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        timeout=2 * PATIENCE,
+    )
     text = f"{done.stdout}--- errors\n{done.stderr}--- exit code {done.returncode}".replace(url, "URL")
     text = differences.without_removals(text)
-    for pattern, word in ((r"\b[0-9a-f]{13,16}\b", "ID"), (r'"expiration":"[^"]*"', "TIME"), (r'"ttl":(49\d\d|5000)', "5000 s"),
-                          (r'"ttl":(59\d\d|6000)', "6000 s")):
+    for pattern, word in (
+        (r"\b[0-9a-f]{13,16}\b", "ID"),
+        (r'"expiration":"[^"]*"', "TIME"),
+        (r'"ttl":(49\d\d|5000)', "5000 s"),
+        (r'"ttl":(59\d\d|6000)', "6000 s"),
+    ):
         text = re.sub(pattern, word, text)
     return text
 
@@ -107,7 +126,9 @@ def compare(lines, outputs):
     """`outputs` returns what a tool prints for a line. Each tool runs all lines before the other one begins."""
     lines = lines.strip().splitlines()
     ours, old = ([outputs(tool, line) for line in lines] for tool in TOOLS)
-    different = [f"{line}\nours:\n{one}\netcdctl 3.4:\n{other}" for line, one, other in zip(lines, ours, old) if one != other]
+    different = [
+        f"{line}\nours:\n{one}\netcdctl 3.4:\n{other}" for line, one, other in zip(lines, ours, old) if one != other
+    ]
     assert lines and not different, "\n\n".join(different)
 
 
@@ -134,7 +155,9 @@ def test_commands_for_members_do_the_same_also_after_one_has_failed():
     # The ID of a new member is a hash of its URL and the current second, and no ID can be used twice.
     new = {tool: f"http://127.0.0.1:{free_ports(1)[0]}" for tool in TOOLS}
     # Members are listed by their IDs, so the order of the lines differs.
-    compare(MEMBERS, lambda tool, line: sorted(shell(tool, line, url, NEW=new[tool]).replace(new[tool], "NEW").splitlines()))
+    compare(
+        MEMBERS, lambda tool, line: sorted(shell(tool, line, url, NEW=new[tool]).replace(new[tool], "NEW").splitlines())
+    )
     failed = cluster.followers()[0]
     failed.kill()
     compare("e cluster-health", lambda tool, line: shell(tool, line, url))
@@ -142,24 +165,41 @@ def test_commands_for_members_do_the_same_also_after_one_has_failed():
     assert text.startswith("1\n"), "a write must go to the next member if the first one refuses the connection"
 
 
-@pytest.mark.parametrize("flag, wanted", [("", "old\nkept\n---"), ("--with-v3", "old\nkept\nnew\n---")], ids=["running", "stopped-with-v3"])
+@pytest.mark.parametrize(
+    "flag, wanted", [("", "old\nkept\n---"), ("--with-v3", "old\nkept\nnew\n---")], ids=["running", "stopped-with-v3"]
+)
 def test_a_backup_has_the_v2_keys_and_the_others_only_with_a_flag(flag, wanted):
-    member, = start(1, *QUICK_ELECTION).members
+    (member,) = start(1, *QUICK_ELECTION).members
     url, copy = url_of(member), os.path.join(work_directory(), "copy")
     shell("ours", "e set /saved old; ETCDCTL_API=3 $TOOL put saved new; ETCDCTL_API=3 $TOOL put /_v2/saved kept", url)
     if flag:
         member.stop()
     # Without a time limit, a tool that waited for the lock of the running member would never end.
-    made = shell("ours", f"timeout {PATIENCE} $TOOL --timeout 0s backup --data-dir {member.directory} --backup-dir {copy} {flag}", url)
+    made = shell(
+        "ours",
+        f"timeout {PATIENCE} $TOOL --timeout 0s backup --data-dir {member.directory} --backup-dir {copy} {flag}",
+        url,
+    )
     assert made.endswith("exit code 0")
     server = Server("old", copy, ["--enable-v2", "--force-new-cluster", *QUICK_ELECTION]).start()
-    assert shell("ours", "e --no-sync get /saved; ETCDCTL_API=3 $TOOL get '' --prefix --print-value-only", url_of(server)).startswith(wanted)
+    assert shell(
+        "ours", "e --no-sync get /saved; ETCDCTL_API=3 $TOOL get '' --prefix --print-value-only", url_of(server)
+    ).startswith(wanted)
 
 
 def test_with_tls_only_a_server_of_the_trusted_ca_gets_a_request():
     folder, url = certificates(), f"https://127.0.0.1:{free_ports(1)[0]}"
-    server = Server("old", flags=["--enable-v2", *QUICK_ELECTION, f"--cert-file={folder}/server.pem", f"--key-file={folder}/server.key",
-                                  f"--trusted-ca-file={folder}/ca.pem", "--client-cert-auth"])
+    server = Server(
+        "old",
+        flags=[
+            "--enable-v2",
+            *QUICK_ELECTION,
+            f"--cert-file={folder}/server.pem",
+            f"--key-file={folder}/server.key",
+            f"--trusted-ca-file={folder}/ca.pem",
+            "--client-cert-auth",
+        ],
+    )
     server.flags += [f"--listen-client-urls=http://{server.address},{url}", f"--advertise-client-urls={url}"]
     server.start()
     alice = f"--cert-file {folder}/alice.pem --key-file {folder}/alice.key"

@@ -6,6 +6,7 @@
 
 The library's tests use fixed ports, and vip-manager changes network interfaces, so everything runs in a network namespace.
 """
+
 import json
 import os
 import subprocess
@@ -29,8 +30,11 @@ def test_python_etcd_passes_its_own_tests():
     etcd = Path(folder, "etcd")
     etcd.write_text(f'#!/bin/sh\nexec {" ".join(KILLED_WITH_SCRIPT)} {program("etcd")} --enable-v2 "$@" 2>/dev/null\n')
     etcd.chmod(0o755)
-    printed = subprocess.check_output(KILLED_WITH_SCRIPT + [sys.executable, Path(__file__).with_name("python_etcd_suite.py")], cwd=folder,
-                                      env=os.environ | {"PATH": f"{folder}:{os.environ['PATH']}", "TMPDIR": folder})
+    printed = subprocess.check_output(
+        KILLED_WITH_SCRIPT + [sys.executable, Path(__file__).with_name("python_etcd_suite.py")],
+        cwd=folder,
+        env=os.environ | {"PATH": f"{folder}:{os.environ['PATH']}", "TMPDIR": folder},
+    )
     count, failed = json.loads(printed.splitlines()[-1])
     assert count > 0 and not failed
 
@@ -39,16 +43,34 @@ def test_patroni_and_vip_manager_follow_a_failover():
     """The primary server crashes together with etcd's leader. Patroni promotes the other one, and vip-manager moves the address there."""
     cluster = Cluster(["ours"] * 3, ["--enable-v2", *STEADY]).start()
     # Each of the two machines is one end of a virtual cable.
-    for command in ("link add first type veth peer name second", "address add 10.9.9.1/24 dev first", "address add 10.9.9.2/24 dev second",
-                    "link set first up", "link set second up"):
+    for command in (
+        "link add first type veth peer name second",
+        "address add 10.9.9.1/24 dev first",
+        "address add 10.9.9.2/24 dev second",
+        "link set first up",
+        "link set second up",
+    ):
         subprocess.run(["ip", *command.split()], check=True)
     endpoints = ",".join(f"http://{member.address}" for member in cluster.members)
     for name in ("first", "second"):
-        command = ["vip-manager", f"--ip={ADDRESS}", "--netmask=24", f"--interface={name}", "--trigger-key=/service/demo/leader",
-                   f"--trigger-value={name}", f"--dcs-endpoints={endpoints}", "--interval=200"]
-        at_end(subprocess.Popen(KILLED_WITH_SCRIPT + command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL).kill)
+        command = [
+            "vip-manager",
+            f"--ip={ADDRESS}",
+            "--netmask=24",
+            f"--interface={name}",
+            "--trigger-key=/service/demo/leader",
+            f"--trigger-value={name}",
+            f"--dcs-endpoints={endpoints}",
+            "--interval=200",
+        ]
+        at_end(
+            subprocess.Popen(KILLED_WITH_SCRIPT + command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL).kill
+        )
 
     def has_address(name):
         lines = subprocess.run(["ip", "-brief", "address"], capture_output=True, text=True).stdout.splitlines()
         return [line.partition("@")[0] for line in lines if ADDRESS in line] == [name]
-    patroni.fail_over(cluster, "etcd", lambda name: wait_for(lambda: has_address(name), f"the address at the {name} server"))
+
+    patroni.fail_over(
+        cluster, "etcd", lambda name: wait_for(lambda: has_address(name), f"the address at the {name} server")
+    )

@@ -1,4 +1,5 @@
 """test_v2_removals.py: each removed part of the old API names its replacement, and its removal makes no data public."""
+
 import hashlib
 import os
 import subprocess
@@ -11,8 +12,10 @@ from harness.members import PATIENCE, STEADY, Cluster, wait_for
 from harness.servers import Server, program, work_directory
 
 #: As earlier versions wrote the key /_v2/auth. Even this one, in which guests may do everything, must be refused.
-ENABLED = (b'{"enabled":true,"users":[{"user":"root","password":"$2a$04$","roles":["root"]}],'
-           b'"roles":[{"role":"guest","permissions":{"kv":{"read":["/*"],"write":["/*"]}}}]}\n')
+ENABLED = (
+    b'{"enabled":true,"users":[{"user":"root","password":"$2a$04$","roles":["root"]}],'
+    b'"roles":[{"role":"guest","permissions":{"kv":{"read":["/*"],"write":["/*"]}}}]}\n'
+)
 WAY_OUT = "etcdctl del /_v2/auth"
 
 
@@ -22,27 +25,53 @@ def tool(line, server=None, status=0, **variables):
     if server:
         limits = ["timeout", "total-timeout"] if "ETCDCTL_API" in variables else ["dial-timeout", "command-timeout"]
         words = [f"--endpoints={server.address}", *(f"--{limit}={PATIENCE}s" for limit in limits), *words]
-    done = subprocess.run([program(name), *words], env=variables, cwd=work_directory(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, timeout=2 * PATIENCE)
+    done = subprocess.run(
+        [program(name), *words],
+        env=variables,
+        cwd=work_directory(),
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=2 * PATIENCE,
+    )
     assert done.returncode == status, done.stdout
     return done.stdout
 
 
 # ---- Users and roles ---------------------------------------------------------------------------------------
 
+
 def check_is_refused(server, **credentials):
-    for request in (("GET", "a"), ("GET", "?recursive=true&quorum=true"), ("GET", "a?wait=true&waitIndex=1"), ("PUT", "a"), ("POST", "q"),
-                    ("PUT", "a?prevValue=guess"), ("DELETE", "a"), ("POST", "/v2/members", '{"peerURLs":["http://127.0.0.1:1"]}')):
+    for request in (
+        ("GET", "a"),
+        ("GET", "?recursive=true&quorum=true"),
+        ("GET", "a?wait=true&waitIndex=1"),
+        ("PUT", "a"),
+        ("POST", "q"),
+        ("PUT", "a?prevValue=guess"),
+        ("DELETE", "a"),
+        ("POST", "/v2/members", '{"peerURLs":["http://127.0.0.1:1"]}'),
+    ):
         response = send(server, *request, **credentials)
         assert response.status == 401 and WAY_OUT in response.read().decode(), request
 
 
 def test_requests_and_commands_for_v2_users_name_those_of_v3():
     server = ours()
-    for request in (("GET", "/v2/auth/roles"), ("PUT", "/v2/auth/enable"), ("PUT", "/v2/auth/users/root", '{"user":"root","password":"r"}')):
+    for request in (
+        ("GET", "/v2/auth/roles"),
+        ("PUT", "/v2/auth/enable"),
+        ("PUT", "/v2/auth/users/root", '{"user":"root","password":"r"}'),
+    ):
         response = send(server, *request)
         assert response.status == 410 and b"`etcdctl user`" in response.read(), request
-    for line, status in (("user add root:r", 3), ("role list", 3), ("-u root:r auth disable", 3), ("-u root:r get a", 1)):
+    for line, status in (
+        ("user add root:r", 3),
+        ("role list", 3),
+        ("-u root:r auth disable", 3),
+        ("-u root:r get a", 1),
+    ):
         assert "`etcdctl user`" in tool("etcdctl " + line, status=status, ETCDCTL_API="2")
     assert "`etcdctl user`" in tool("etcdctl get a", status=1, ETCDCTL_API="2", ETCDCTL_USERNAME="root:r")
 
@@ -56,8 +85,14 @@ def test_data_with_v2_auth_is_refused_until_the_operator_follows_the_advice():
     check_is_refused(server.start())
     wait_for(lambda: WAY_OUT in server.tail(100), "the advice in the log")
     assert WAY_OUT in tool("etcdctl --no-sync get a", server, status=4, ETCDCTL_API="2")
-    for line in ("user add root:r", "user add app:p", "role add app", "role grant-permission app readwrite /_v2/ --prefix",
-                 "user grant-role app app", "auth enable"):
+    for line in (
+        "user add root:r",
+        "user add app:p",
+        "role add app",
+        "role grant-permission app readwrite /_v2/ --prefix",
+        "user grant-role app app",
+        "auth enable",
+    ):
         tool("etcdctl " + line, server)
     token = {"Authorization": v3(server, "auth/authenticate", name="app", password="p")["token"]}
     check_is_refused(server, fields=token)
@@ -67,7 +102,9 @@ def test_data_with_v2_auth_is_refused_until_the_operator_follows_the_advice():
 
 
 def test_v2_auth_that_arrives_in_an_entry_or_a_snapshot_also_stops_clients_that_wait():
-    cluster = Cluster(["ours"] * 3, ["--enable-v2", "--snapshot-count=5", "--snapshot-catchup-entries=1", *STEADY]).start()
+    cluster = Cluster(
+        ["ours"] * 3, ["--enable-v2", "--snapshot-count=5", "--snapshot-catchup-entries=1", *STEADY]
+    ).start()
     present, absent = cluster.followers()
     watcher = send(present, "GET", "a?wait=true")
     absent.kill()
@@ -80,6 +117,7 @@ def test_v2_auth_that_arrives_in_an_entry_or_a_snapshot_also_stops_clients_that_
 
 # ---- etcd's own v2 store -----------------------------------------------------------------------------------
 
+
 def digests(directory):
     return {path: hashlib.sha1(path.read_bytes()).digest() for path in Path(directory).rglob("*") if path.is_file()}
 
@@ -91,9 +129,14 @@ def test_commands_that_imported_the_v2_store_say_how_to_copy_its_keys():
 
 @pytest.mark.etcd
 @pytest.mark.parametrize("flags", [[], ["--snapshot-count=1"]], ids=["log", "snapshot"])
-@pytest.mark.parametrize("writes", [[("PUT", "a", "value=secret")],
-                                    [("PUT", "/v2/auth/users/root", '{"user":"root","password":"r"}'), ("PUT", "/v2/auth/enable")]],
-                         ids=["keys", "users"])
+@pytest.mark.parametrize(
+    "writes",
+    [
+        [("PUT", "a", "value=secret")],
+        [("PUT", "/v2/auth/users/root", '{"user":"root","password":"r"}'), ("PUT", "/v2/auth/enable")],
+    ],
+    ids=["keys", "users"],
+)
 def test_a_v2_store_of_etcd_is_refused_unchanged_and_a_snapshot_leaves_it_out(writes, flags):
     etcd = Server("real", flags=["--enable-v2", *flags]).start()
     for request in writes:
@@ -116,12 +159,15 @@ def test_a_v2_store_of_etcd_is_refused_unchanged_and_a_snapshot_leaves_it_out(wr
 
 # ---- Discovery by URL --------------------------------------------------------------------------------------
 
+
 def test_a_discovery_url_stops_a_new_member_but_not_one_with_data():
-    member, = Cluster(["ours"]).members
+    (member,) = Cluster(["ours"]).members
     url, listed = "http://127.0.0.1:1/v2/keys/token", member.initial
     file = Path(work_directory(), "etcd.yaml")
-    file.write_text(f"discovery: {url}\ndata-dir: {member.directory}\nlisten-peer-urls: {member.peer_url}\n"
-                    f"listen-client-urls: http://{member.address}\nadvertise-client-urls: http://{member.address}\n")
+    file.write_text(
+        f"discovery: {url}\ndata-dir: {member.directory}\nlisten-peer-urls: {member.peer_url}\n"
+        f"listen-client-urls: http://{member.address}\nadvertise-client-urls: http://{member.address}\n"
+    )
     ways = [([], [f"--discovery={url}"]), (["env", f"ETCD_DISCOVERY={url}"], []), ([], [f"--config-file={file}"])]
     for member.under, member.initial in ways:
         assert member.spawn().process.wait(PATIENCE) == 1 and "Use --discovery-token" in member.tail(1)

@@ -2,6 +2,7 @@
 
 This is a short version of fuzz.sh that uses the ordinary build. Replay.swift explains how it damages inputs and detects errors.
 """
+
 import os
 import subprocess
 from pathlib import Path
@@ -10,15 +11,25 @@ import pytest
 
 from harness.servers import CHECKOUT, IS_LONG, program, work_directory
 
-DECODERS = [line.split()[0] for line in Path(__file__).with_name("floors.txt").read_text().splitlines() if line and not line.startswith("#")]
+DECODERS = [
+    line.split()[0]
+    for line in Path(__file__).with_name("floors.txt").read_text().splitlines()
+    if line and not line.startswith("#")
+]
 PLANTED = ["planted-trap", "planted-overread", "planted-memory"]
 #: Damaged copies of each byte string.
 COPIES = 20 if IS_LONG else 10
 
 
 def fuzz(*words):
-    return subprocess.run(["nice", "-n2", program("fuzz"), *map(str, words)], cwd=work_directory(), env=os.environ | {"SWIFT_BACKTRACE": "enable=no"},
-                          capture_output=True, text=True, errors="replace")
+    return subprocess.run(
+        ["nice", "-n2", program("fuzz"), *map(str, words)],
+        cwd=work_directory(),
+        env=os.environ | {"SWIFT_BACKTRACE": "enable=no"},
+        capture_output=True,
+        text=True,
+        errors="replace",
+    )
 
 
 @pytest.fixture(scope="module")

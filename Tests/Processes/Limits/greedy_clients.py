@@ -3,6 +3,7 @@
 The budget is 32 MB. With ETCD_TEST_FULL_SIZE=1 it is the default of 1 GiB, and a list has 200 MB.
 Sources/Net/HTTP/Limits/ClientMemory.swift has the rules.
 """
+
 import re
 import socket
 import urllib.request
@@ -24,7 +25,13 @@ GET, GET_SHORT = pb.RangeRequest(key=b"large"), pb.RangeRequest(key=b"short")
 
 def start(*flags):
     server = Server("ours", flags=[*STEADY, "--enable-v2", f"--max-client-memory-bytes={BUDGET}", *flags]).start()
-    put_all(server, lambda number: (b"k%07d" % number, (b"%07d." % number) * (VALUE // 8)), KEYS, min(128, 1_000_000 // VALUE), at_once=1)
+    put_all(
+        server,
+        lambda number: (b"k%07d" % number, (b"%07d." % number) * (VALUE // 8)),
+        KEYS,
+        min(128, 1_000_000 // VALUE),
+        at_once=1,
+    )
     call(server, "Put", pb.PutRequest(key=b"large", value=bytes(LARGE)))
     call(server, "Put", pb.PutRequest(key=b"short", value=bytes(SHORT)))
     return server
@@ -46,8 +53,10 @@ def measures(server, kind):
 
 
 def data(stream, body, flags=0):
-    return b"".join(frame(0, flags if start + 16384 >= len(body) else 0, stream, body[start:start + 16384])
-                    for start in range(0, len(body), 16384))
+    return b"".join(
+        frame(0, flags if start + 16384 >= len(body) else 0, stream, body[start : start + 16384])
+        for start in range(0, len(body), 16384)
+    )
 
 
 class Connection:
@@ -62,14 +71,23 @@ class Connection:
 
     def request(self, path, message=None, times=1, body=None):
         """`body` replaces the message, and leaves the request incomplete."""
-        fields = {b":method": b"POST" if message else b"GET", b":scheme": b"http", b":path": path.encode(), b":authority": b"x"}
+        fields = {
+            b":method": b"POST" if message else b"GET",
+            b":scheme": b"http",
+            b":path": path.encode(),
+            b":authority": b"x",
+        }
         if message:
             fields[b"content-type"] = b"application/grpc"
         head = b"".join(b"\0" + bytes([len(key)]) + key + bytes([len(value)]) + value for key, value in fields.items())
         flags, body = 0 if body else 1, body or message and framed(message)
         streams = range(self.next, self.next + 2 * times, 2)
-        self.socket.sendall(b"".join(frame(1, 4, stream, head) + data(stream, body, flags) if body else frame(1, 5, stream, head)
-                                     for stream in streams))
+        self.socket.sendall(
+            b"".join(
+                frame(1, 4, stream, head) + data(stream, body, flags) if body else frame(1, 5, stream, head)
+                for stream in streams
+            )
+        )
         self.sizes.update(dict.fromkeys(streams, 0))
         self.open, self.next = self.open + times, streams.stop
         return self
@@ -88,8 +106,12 @@ class Connection:
             raise ConnectionError(f"the connection was closed with {self.open} open streams")
         self.input += received
         place = taken = 0
-        while len(self.input) - place >= 9 + (length := int.from_bytes(self.input[place:place + 3], "big")):
-            kind, flags, stream = self.input[place + 3], self.input[place + 4], int.from_bytes(self.input[place + 5:place + 9], "big")
+        while len(self.input) - place >= 9 + (length := int.from_bytes(self.input[place : place + 3], "big")):
+            kind, flags, stream = (
+                self.input[place + 3],
+                self.input[place + 4],
+                int.from_bytes(self.input[place + 5 : place + 9], "big"),
+            )
             if kind == 0:
                 self.sizes[stream] += length
                 taken += length
@@ -106,7 +128,7 @@ def has_its_keys(server):
     count = call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True)).count
     assert count == KEYS, f"the server has {count} of {KEYS} keys"
     for number in (0, KEYS // 2, KEYS - 2):
-        pair, = call(server, "Range", pb.RangeRequest(key=b"k%07d" % number)).kvs
+        (pair,) = call(server, "Range", pb.RangeRequest(key=b"k%07d" % number)).kvs
         assert pair.value == (b"%07d." % number) * (VALUE // 8), f"the value of {pair.key} has changed"
 
 

@@ -1,4 +1,5 @@
 """test_client_memory.py: no client makes a server grow beyond its budget, and those that read get their responses."""
+
 import contextlib
 import http.client
 import json
@@ -78,8 +79,9 @@ def serves_others(server):
 
 def test_fifty_clients_list_all_keys_with_little_memory(server):
     whole = call(server, "Range", LIST)
-    assert ([(pair.key, pair.value[-8:]) for pair in whole.kvs] == [(b"k%07d" % n, b"%07d." % n) for n in range(KEYS)]
-            and whole.count == KEYS), "the list is wrong"
+    assert [(pair.key, pair.value[-8:]) for pair in whole.kvs] == [
+        (b"k%07d" % n, b"%07d." % n) for n in range(KEYS)
+    ] and whole.count == KEYS, "the list is wrong"
     with growing_less(server, LITTLE):
         sizes = read_all([Connection(server).request(METHODS["Range"].path, LIST) for _ in range(50)])
     assert sizes == [5 + whole.ByteSize()] * 50, f"the responses have the sizes {set(sizes)}"
@@ -89,7 +91,13 @@ def test_a_transaction_of_many_lists_needs_little_memory(server):
     """The full version exceeds the 2 GiB of a message, so it ends with an error after it was measured."""
     count = 128 if FULL_SIZE else 24
     with growing_less(server, LITTLE):
-        size, = read_all([Connection(server).request(METHODS["Txn"].path, pb.TxnRequest(success=[pb.RequestOp(request_range=LIST)] * count))])
+        (size,) = read_all(
+            [
+                Connection(server).request(
+                    METHODS["Txn"].path, pb.TxnRequest(success=[pb.RequestOp(request_range=LIST)] * count)
+                )
+            ]
+        )
     assert size == 0 if FULL_SIZE else size > count * KEYS * VALUE, f"the response has {size} bytes"
 
 
@@ -102,19 +110,27 @@ def test_gets_of_large_values_wait_until_their_client_reads(server):
         address = "%s:%d" % connection.socket.getsockname()
         assert metric(server, f'largest_bytes{{remote_addr="{address}"') > LARGE, "no metric names the client"
         sizes = read_all([connection])
-    assert min(sizes) > LARGE and call(server, "Range", GET).header.raft_term == term, f"a response has {min(sizes)} bytes"
-    assert re.search(r'its share of --max-client-memory-bytes.*"remote-addr":"127', server.tail(1000)), "no line of the log names a client"
+    assert min(sizes) > LARGE and call(server, "Range", GET).header.raft_term == term, (
+        f"a response has {min(sizes)} bytes"
+    )
+    assert re.search(r'its share of --max-client-memory-bytes.*"remote-addr":"127', server.tail(1000)), (
+        "no line of the log names a client"
+    )
 
 
 def test_too_many_unread_short_responses_are_refused(server):
     """They are sent without asking for memory, so the connection is refused instead."""
     clients, count = (10, 15_000) if FULL_SIZE else (1, 12_000)
     with growing_less(server, BUDGET + BUDGET // 2 + 16 * MB):
-        connections = [Connection(server).request(METHODS["Range"].path, GET_SHORT, times=count) for _ in range(clients)]
+        connections = [
+            Connection(server).request(METHODS["Range"].path, GET_SHORT, times=count) for _ in range(clients)
+        ]
         wait_for(lambda: measures(server, "refused"), "the first refusal")
         serves_others(server)
         sizes = read_all(connections)
-    assert 0 < sizes.count(0) < len(sizes) and all(size == 0 or size > SHORT for size in sizes), f"the responses have the sizes {set(sizes)}"
+    assert 0 < sizes.count(0) < len(sizes) and all(size == 0 or size > SHORT for size in sizes), (
+        f"the responses have the sizes {set(sizes)}"
+    )
 
 
 def test_unread_tiny_responses_stay_within_the_budget(server):
@@ -123,7 +139,9 @@ def test_unread_tiny_responses_stay_within_the_budget(server):
     clients, count = (40, 15_000) if FULL_SIZE else (10, 3_000)
     with growing_less(server, BUDGET + BUDGET // 2 + 16 * MB), contextlib.ExitStack() as stack:
         for _ in range(clients):
-            connection = Connection(server, window=0).request(METHODS["Range"].path, pb.RangeRequest(key=b"tiny"), times=count)
+            connection = Connection(server, window=0).request(
+                METHODS["Range"].path, pb.RangeRequest(key=b"tiny"), times=count
+            )
             stack.enter_context(connection.socket)
             with contextlib.suppress(ConnectionError):
                 connection.read_heads()
@@ -143,8 +161,11 @@ def test_too_many_watchers_with_huge_keys_are_refused(server):
 
     def requests():
         for number in range(count):
-            yield pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"%d" % number + bytes(1_000_000))).SerializeToString()
+            yield pb.WatchRequest(
+                create_request=pb.WatchCreateRequest(key=b"%d" % number + bytes(1_000_000))
+            ).SerializeToString()
         over.wait()
+
     with growing_less(server, LITTLE), server.channel() as channel, contextlib.ExitStack() as stack:
         stack.callback(over.set)
         responses = channel.stream_stream(METHODS["Watch"].path)(requests(), timeout=10 * PATIENCE)
@@ -155,7 +176,9 @@ def test_too_many_watchers_with_huge_keys_are_refused(server):
 def test_unread_responses_to_writes_stay_within_the_budget(server):
     """Their responses can neither wait nor be refused, so later requests are refused, or the largest connections closed."""
     clients, count = (20, 10_000) if FULL_SIZE else (6, 2_000)
-    request = pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"other")), pb.RequestOp(request_range=GET_SHORT)])
+    request = pb.TxnRequest(
+        success=[pb.RequestOp(request_put=pb.PutRequest(key=b"other")), pb.RequestOp(request_range=GET_SHORT)]
+    )
     with growing_less(server, BUDGET + BUDGET // 2 + 32 * MB), contextlib.ExitStack() as stack:
         for _ in range(clients):
             connection = Connection(server, window=0)
@@ -170,14 +193,19 @@ def test_unread_responses_to_writes_stay_within_the_budget(server):
 def test_v2_watchers_that_do_not_read_a_large_event_need_little_memory(server):
     count = 400 if FULL_SIZE else 100
     with growing_less(server, LITTLE), contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(contextlib.closing(http.client.HTTPConnection(server.address, timeout=PATIENCE))) for _ in range(count)]
+        clients = [
+            stack.enter_context(contextlib.closing(http.client.HTTPConnection(server.address, timeout=PATIENCE)))
+            for _ in range(count)
+        ]
         for client in clients:
             client.connect()
             client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 << 10)
             client.request("GET", "/v2/keys/large?wait=true")
         responses = [client.getresponse() for client in clients]
-        urllib.request.urlopen(urllib.request.Request(f"http://{server.address}/v2/keys/large", b"value=" + b"v" * LARGE, method="PUT"),
-                               timeout=PATIENCE).read()
+        urllib.request.urlopen(
+            urllib.request.Request(f"http://{server.address}/v2/keys/large", b"value=" + b"v" * LARGE, method="PUT"),
+            timeout=PATIENCE,
+        ).read()
         # When the last one has its first bytes, all others have theirs.
         starts = [response.read(1) for response in responses]
         for start, response in list(zip(starts, responses))[::20]:
@@ -216,6 +244,7 @@ def test_a_large_event_for_many_watchers_stays_within_the_budget_of_the_proxy():
                 for key, _ in ready:
                     key.data.read()
                     assert key.data.open == count, "a watch has ended"
+
         read_until(1)
         call(server, "Put", pb.PutRequest(key=b"large", value=bytes(LARGE)))
         read_until(LARGE)

@@ -3,6 +3,7 @@
 The leader's file leaves the page cache, and a control group limits how often it may read. That needs root and version 1 of the
 controller blkio, so this runs only at night. SlowDiskTests shows the same with a simulated clock.
 """
+
 import ctypes
 import os
 import random
@@ -18,13 +19,18 @@ from harness.workloads.expensive import call, everything, put_all
 GROUPS = Path("/sys/fs/cgroup/blkio")
 KEYS = 10_000
 
-pytestmark = [pytest.mark.night, pytest.mark.skipif(not os.access(GROUPS, os.W_OK), reason="no control group can limit the disk")]
+pytestmark = [
+    pytest.mark.night,
+    pytest.mark.skipif(not os.access(GROUPS, os.W_OK), reason="no control group can limit the disk"),
+]
 
 
 def make_cold(member, reads_per_second):
     """Takes the member's database out of memory. Pages that are mapped leave only on request of `process_madvise`."""
     file = Path(member.directory, "member/snap/db")
-    mapping = next(line for line in Path(f"/proc/{member.pid}/maps").read_text().splitlines() if line.endswith("/snap/db"))
+    mapping = next(
+        line for line in Path(f"/proc/{member.pid}/maps").read_text().splitlines() if line.endswith("/snap/db")
+    )
     pages = (ctypes.c_size_t * 2)(int(mapping.split("-")[0], 16), file.stat().st_size)
     process, process_madvise, page_out = os.pidfd_open(member.pid), 440, 21
     with open(file) as opened:
@@ -55,6 +61,10 @@ def test_a_list_from_a_cold_file_causes_no_election(reads_per_second, tmp_path):
     term, group = leader.status().raftTerm, make_cold(leader, reads_per_second)
     assert len(call(leader, "Range", pb.RangeRequest(**everything(b"pods/", limit=KEYS))).kvs) == KEYS
     reads = int((group / "blkio.throttle.io_serviced").read_text().split(" Read ")[1].split()[0])
-    print(f"{reads} reads", *(line for line in Path(leader.log).read_text().splitlines() if "raft-waited" in line), sep="\n")
+    print(
+        f"{reads} reads",
+        *(line for line in Path(leader.log).read_text().splitlines() if "raft-waited" in line),
+        sep="\n",
+    )
     assert reads > 10, "the file was still in memory"
     assert [member.status().raftTerm for member in cluster.members] == [term] * 3

@@ -14,6 +14,7 @@ longer than 50 ms.
     ETCD_TEST_FULL_SIZE=1    ten times as many keys, and no turn may use a processor for more than 50 ms
     ETCD_TEST_KIND=real      the same requests to etcd
 """
+
 import contextlib
 import http.client
 import json
@@ -91,14 +92,21 @@ def others_are_served(cluster, limit=BESIDE_A_READ):
     assert max(times) <= limit
     check_bystanders(leader)
     if FULL_SIZE and not SANITIZE:
-        turns = [json.loads(line) for member in cluster.members for line in member.tail(100_000).splitlines() if '"raft-waited":true' in line]
+        turns = [
+            json.loads(line)
+            for member in cluster.members
+            for line in member.tail(100_000).splitlines()
+            if '"raft-waited":true' in line
+        ]
         assert not [turn for turn in turns if milliseconds(turn["processor-time"]) > 50]
 
 
 @pytest.mark.parametrize("puts", [1, 0], ids=["with a put", "read-only"])
 def test_a_transaction_of_127_sorted_ranges_stops_no_other_client(cluster, leader, puts):
     fill(leader, b"sort/", 100_000 // SCALE)
-    operations = [pb.RequestOp(request_range=pb.RangeRequest(**everything(b"sort/", limit=1, sort_order=1, sort_target=4)))] * 127
+    operations = [
+        pb.RequestOp(request_range=pb.RangeRequest(**everything(b"sort/", limit=1, sort_order=1, sort_target=4)))
+    ] * 127
     operations += [pb.RequestOp(request_put=pb.PutRequest(key=b"one"))] * puts
     with others_are_served(cluster):
         reply = call(leader, "Txn", pb.TxnRequest(success=operations))
@@ -108,7 +116,12 @@ def test_a_transaction_of_127_sorted_ranges_stops_no_other_client(cluster, leade
 @pytest.mark.parametrize("is_nested", [False, True], ids=["flat", "nested"])
 def test_comparisons_without_a_write_stop_no_other_client_and_end_with_their_own(cluster, leader, is_nested):
     fill(leader, b"compare/", 300_000 // SCALE)
-    request = pb.TxnRequest(compare=[pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"compare/"))] * 128)
+    request = pb.TxnRequest(
+        compare=[
+            pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"compare/"))
+        ]
+        * 128
+    )
     if is_nested:
         request = pb.TxnRequest(success=[pb.RequestOp(request_txn=request)] * 20)
     with others_are_served(cluster), leader.direct_channel() as channel:
@@ -123,14 +136,25 @@ def test_comparisons_without_a_write_stop_no_other_client_and_end_with_their_own
 def test_long_histories_and_long_values_stop_no_other_client(cluster, leader):
     puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"history/%d" % number)) for number in range(16)]
     with ThreadPoolExecutor(20) as pool:
-        first = min(pool.map(lambda _: call(leader, "Txn", pb.TxnRequest(success=puts)).header.revision, range(20_000 // SCALE)))
+        first = min(
+            pool.map(lambda _: call(leader, "Txn", pb.TxnRequest(success=puts)).header.revision, range(20_000 // SCALE))
+        )
     for number in range(1000 // SCALE):
-        call(leader, "Put", pb.PutRequest(key=b"value/%d" % number, value=bytes(300_000) + b"%d" % (number * 7919 % 1000)))
+        call(
+            leader,
+            "Put",
+            pb.PutRequest(key=b"value/%d" % number, value=bytes(300_000) + b"%d" % (number * 7919 % 1000)),
+        )
     gets = [pb.RequestOp(request_range=pb.RangeRequest(**everything(b"history/", revision=first)))] * 128
     with others_are_served(cluster):
         for _ in range(5):
             assert call(leader, "Txn", pb.TxnRequest(success=gets)).responses[127].response_range.count == 16
-        assert call(leader, "Range", pb.RangeRequest(**everything(b"value/", sort_order=1, sort_target=4, keys_only=True))).kvs[0].key == b"value/0"
+        assert (
+            call(leader, "Range", pb.RangeRequest(**everything(b"value/", sort_order=1, sort_target=4, keys_only=True)))
+            .kvs[0]
+            .key
+            == b"value/0"
+        )
 
 
 @pytest.mark.parametrize("clients, size", [(50, 44_000), (20, 2_100_000)], ids=["small", "large"])
@@ -143,7 +167,9 @@ def test_deeply_nested_json_stops_no_other_client(cluster, leader, clients, size
 def test_a_large_deletion_only_delays_other_writes(cluster, leader):
     fill(leader, b"delete/", 1_500_000 // SCALE)
     with others_are_served(cluster, BESIDE_A_WRITE):
-        assert call(leader, "DeleteRange", pb.DeleteRangeRequest(**everything(b"delete/"))).deleted == 1_500_000 // SCALE
+        assert (
+            call(leader, "DeleteRange", pb.DeleteRangeRequest(**everything(b"delete/"))).deleted == 1_500_000 // SCALE
+        )
     check_keys(cluster.followers()[0], b"delete/", 0)
 
 
@@ -173,6 +199,7 @@ def test_many_clients_that_wait_for_one_lock_stop_no_other_client(cluster, leade
     count = 8_000 // SCALE
     fill(leader, b"count/", count)
     with leader.direct_channel() as channel:
+
         def begin(name, request):
             return channel.unary_unary(METHODS[name].path).future(request.SerializeToString(), timeout=300)
 

@@ -2,6 +2,7 @@
 
 A sender that has used up its window waits a round trip for more. Checking the windows therefore tests latency without a clock.
 """
+
 import socket
 import struct
 import subprocess
@@ -27,12 +28,18 @@ def first_window(incoming):
     return min(of_stream, 65_535 + int.from_bytes(payloads[window_update], "big"))
 
 
-@pytest.mark.parametrize("size, member_flags, proxy_flags", [
-    (LARGE, [], []), (9 * MB, [f"--max-request-bytes={10 * MB}"], [f"--max-send-bytes={10 * MB}"])], ids=["default", "raised"])
+@pytest.mark.parametrize(
+    "size, member_flags, proxy_flags",
+    [(LARGE, [], []), (9 * MB, [f"--max-request-bytes={10 * MB}"], [f"--max-send-bytes={10 * MB}"])],
+    ids=["default", "raised"],
+)
 def test_a_large_request_takes_one_round_trip(size, member_flags, proxy_flags):
     member = Server("ours", flags=member_flags).start()
     for server in member, Proxy([member], proxy_flags).start():
-        with socket.create_connection(("127.0.0.1", server.port), PATIENCE) as client, client.makefile("rb") as incoming:
+        with (
+            socket.create_connection(("127.0.0.1", server.port), PATIENCE) as client,
+            client.makefile("rb") as incoming,
+        ):
             client.sendall(START)
             assert first_window(incoming) > size
 
@@ -40,15 +47,26 @@ def test_a_large_request_takes_one_round_trip(size, member_flags, proxy_flags):
 def test_a_backup_has_at_least_the_largest_window_of_a_go_client():
     with socket.create_server(("127.0.0.1", 0)) as listener:
         listener.settimeout(PATIENCE)
-        command = [program("etcdctl"), f"--endpoints=127.0.0.1:{listener.getsockname()[1]}", "snapshot", "save", "backup.db"]
+        command = [
+            program("etcdctl"),
+            f"--endpoints=127.0.0.1:{listener.getsockname()[1]}",
+            "snapshot",
+            "save",
+            "backup.db",
+        ]
         at_end(subprocess.Popen(command, cwd=work_directory()).kill)
         with listener.accept()[0] as client, client.makefile("rb") as incoming:
             assert incoming.read(len(PREFACE)) == PREFACE
             assert first_window(incoming) >= 16 * MB
 
 
-@pytest.mark.parametrize("name, message", [
-    ("Watch", pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))), ("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=1))])
+@pytest.mark.parametrize(
+    "name, message",
+    [
+        ("Watch", pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))),
+        ("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=1)),
+    ],
+)
 def test_requests_that_wait_in_the_proxy_count_toward_its_budget(name, message):
     unreachable = Server("ours")
     proxy = Proxy([unreachable]).start()

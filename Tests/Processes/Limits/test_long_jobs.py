@@ -3,6 +3,7 @@
 Three members run with auth and with tracing. The user alice has a lease, which she renews through each of them. With the thread
 sanitizer, these tests show that a job shares nothing with the event loop: not the leases, the users or the trace.
 """
+
 import queue
 import re
 import time
@@ -35,7 +36,9 @@ class User:
 
     def begin(self, member, call, /, **fields):
         method = METHODS[call]
-        stub = self.channels[member].unary_unary(method.path, method.request.SerializeToString, method.response.FromString)
+        stub = self.channels[member].unary_unary(
+            method.path, method.request.SerializeToString, method.response.FromString
+        )
         return stub.future(method.request(**fields), timeout=10 * PATIENCE, metadata=self.metadata)
 
     def call(self, member, call, /, **fields):
@@ -45,7 +48,9 @@ class User:
         method, requests = METHODS["LeaseKeepAlive"], queue.Queue()
         requests.put(method.request(ID=lease).SerializeToString())
         try:
-            responses = self.channels[member].stream_stream(method.path)(iter(requests.get, None), timeout=PATIENCE, metadata=self.metadata)
+            responses = self.channels[member].stream_stream(method.path)(
+                iter(requests.get, None), timeout=PATIENCE, metadata=self.metadata
+            )
             assert method.response.FromString(next(responses)).TTL > 0, f"lease {lease} has ended"
         finally:
             requests.put(None)
@@ -91,7 +96,9 @@ def alice(cluster):
 
 def comparisons(count):
     """Each of them visits all keys, and is true."""
-    return [pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"data/"))] * count
+    return [
+        pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"data/"))
+    ] * count
 
 
 def test_a_lease_is_renewed_through_each_member_while_large_leases_are_revoked(cluster, root, alice):
@@ -127,8 +134,12 @@ def test_an_endless_job_costs_no_lease_and_leaves_no_client_waiting(cluster, roo
     leader = cluster.leader()
     root.call(leader, "AuthDisable")
     alice.call(leader, "LeaseGrant", ID=ABANDONED, TTL=8)
-    write = root.begin(leader, "Txn", compare=comparisons(20_000), success=[pb.RequestOp(request_put=pb.PutRequest(key=b"data/end"))])
-    wait_for(lambda: all(metric(member, "etcd_server_job_seconds") > 2 for member in cluster.members), "a job on each member")
+    write = root.begin(
+        leader, "Txn", compare=comparisons(20_000), success=[pb.RequestOp(request_put=pb.PutRequest(key=b"data/end"))]
+    )
+    wait_for(
+        lambda: all(metric(member, "etcd_server_job_seconds") > 2 for member in cluster.members), "a job on each member"
+    )
     read = root.begin(leader, "Range", key=b"data/secret", serializable=True)
     with pytest.raises(urllib.error.HTTPError) as unready:
         urllib.request.urlopen(f"http://{leader.address}/readyz?verbose", timeout=PATIENCE)
@@ -139,7 +150,10 @@ def test_an_endless_job_costs_no_lease_and_leaves_no_client_waiting(cluster, roo
         for member in cluster.members:
             alice.renew(member, KEPT)
         time.sleep(0.2)
-        return metric(leader, "etcd_server_proposals_committed_total") == metric(leader, "etcd_server_proposals_applied_total") + 2
+        return (
+            metric(leader, "etcd_server_proposals_committed_total")
+            == metric(leader, "etcd_server_proposals_applied_total") + 2
+        )
 
     wait_for(is_revoked, "the revocation of the abandoned lease")
     for request in write, read:

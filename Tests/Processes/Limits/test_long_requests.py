@@ -11,6 +11,7 @@ The server must process the long request in small steps, so that many short requ
 too long appears as a short request with a high CPU time. So does a client that had to wait for a processor itself, which is
 why these times are judged only with ETCD_BENCH=1.
 """
+
 import contextlib
 import http.client
 import json
@@ -24,7 +25,16 @@ import pytest
 from harness.api import METHODS, pb
 from harness.members import PATIENCE
 from harness.servers import IS_LONG, JUDGES_TIMES, Server
-from harness.workloads.expensive import anonymous_memory, call, everything, main_thread_seconds, nested, post, put_all, repeating
+from harness.workloads.expensive import (
+    anonymous_memory,
+    call,
+    everything,
+    main_thread_seconds,
+    nested,
+    post,
+    put_all,
+    repeating,
+)
 
 pytestmark = pytest.mark.prerelease
 
@@ -91,11 +101,15 @@ def test_a_health_check_is_cheap_however_many_keys_there_are(filled):
 
 
 @pytest.mark.benchmark
-@pytest.mark.parametrize("fields, rank", [
-    pytest.param({}, lambda number: number, id="by key"),
-    pytest.param(dict(sort_order=2, sort_target=0), lambda number: -number, id="by key, descending"),
-    pytest.param(dict(sort_order=2, sort_target=3), lambda number: -(number // 100), id="by revision, descending"),
-    pytest.param(dict(sort_order=1, sort_target=4), value, id="by value")])
+@pytest.mark.parametrize(
+    "fields, rank",
+    [
+        pytest.param({}, lambda number: number, id="by key"),
+        pytest.param(dict(sort_order=2, sort_target=0), lambda number: -number, id="by key, descending"),
+        pytest.param(dict(sort_order=2, sort_target=3), lambda number: -(number // 100), id="by revision, descending"),
+        pytest.param(dict(sort_order=1, sort_target=4), value, id="by value"),
+    ],
+)
 def test_short_requests_are_served_during_a_list_of_all_keys(filled, fields, rank):
     request = pb.RangeRequest(**everything(b"k", **fields)).SerializeToString()
     with filled.channel() as channel, short_requests(filled, LIMIT) as costs:
@@ -167,23 +181,37 @@ def test_a_defragmentation_shrinks_the_file_in_place_while_short_requests_are_se
         fill(server)
     compact(server)
     expected, before = call(server, "HashKV").hash, os.path.getsize(path)
-    with repeating(lambda: os.path.getsize(path), pause=0.001) as sizes, short_requests(server, DEFRAGMENTATION_LIMIT) as costs:
+    with (
+        repeating(lambda: os.path.getsize(path), pause=0.001) as sizes,
+        short_requests(server, DEFRAGMENTATION_LIMIT) as costs,
+    ):
         call(server, "Defragment")
     assert os.path.getsize(path) < before / 2 and max(sizes) <= 1.1 * before
     assert len(costs) > 10
     server.stop()
-    assert call(Server("real", directory=server.directory).start(), "HashKV").hash == expected, "etcd finds other keys in this file"
+    assert call(Server("real", directory=server.directory).start(), "HashKV").hash == expected, (
+        "etcd finds other keys in this file"
+    )
 
 
 def test_a_compaction_that_leaves_every_page_half_empty_ends_the_alarm_of_the_quota():
     """Each change puts one key again and creates another. The compaction deletes half of the data, but frees no page."""
-    server = Server("ours", flags=[f"--quota-backend-bytes={24 << 20}", "--experimental-quota-counts-pages-in-use"]).start()
+    server = Server(
+        "ours", flags=[f"--quota-backend-bytes={24 << 20}", "--experimental-quota-counts-pages-in-use"]
+    ).start()
     with server.channel() as channel:
         send, number = channel.unary_unary(METHODS["Txn"].path), 0
         while not call(server, "Status").errors:
             assert number < 100_000, "the database is much larger than its quota, and there is no alarm"
-            changes = [pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=key, value=bytes(900)))
-                                              for key in (b"same", b"k%08d" % one)]) for one in range(number, number + 100)]
+            changes = [
+                pb.TxnRequest(
+                    success=[
+                        pb.RequestOp(request_put=pb.PutRequest(key=key, value=bytes(900)))
+                        for key in (b"same", b"k%08d" % one)
+                    ]
+                )
+                for one in range(number, number + 100)
+            ]
             number += 100
             for running in [send.future(change.SerializeToString(), timeout=PATIENCE) for change in changes]:
                 running.exception()  # The last ones are rejected.
@@ -213,6 +241,7 @@ def test_a_client_that_is_reading_at_a_shutdown_gets_all_keys(server):
 
 def test_streams_of_the_gateway_that_have_ended_leave_nothing_in_memory(server):
     with contextlib.closing(http.client.HTTPConnection(server.address, timeout=PATIENCE)) as connection:
+
         def memory_after(renewals):
             for _ in range(renewals):
                 connection.request("POST", "/v3/lease/keepalive", '{"ID":"5"}')

@@ -14,6 +14,7 @@ ExpensiveRequestTests searches in the same way, but only in the member, where it
 reports each turn of more than 20 ms in its log, with its processor time, because on a busy machine a turn can wait for
 a processor.
 """
+
 import base64
 import contextlib
 import gzip
@@ -33,7 +34,16 @@ import pytest
 from harness.api import METHODS, pb
 from harness.clients.http2 import frame
 from harness.servers import JUDGES_TIMES, Server, at_end
-from harness.workloads.expensive import add_bystanders, call, check_bystanders, encoded, fill, milliseconds, nested, post
+from harness.workloads.expensive import (
+    add_bystanders,
+    call,
+    check_bystanders,
+    encoded,
+    fill,
+    milliseconds,
+    nested,
+    post,
+)
 
 SECONDS, KEYS = float(os.environ.get("ETCD_SEARCH_SECONDS", 0)), int(os.environ.get("ETCD_SEARCH_KEYS", 20_000))
 #: The processor time of a turn, in milliseconds.
@@ -46,7 +56,12 @@ ALL = {"key": encoded(b"k"), "range_end": encoded(b"l")}
 
 
 def json_range(server, size, choices):
-    post(server, "/v3/kv/range", {**ALL, "limit": choices.randrange(1, size), "sort_target": choices.choice(["KEY", "VALUE", "MOD"])}, timeout=20)
+    post(
+        server,
+        "/v3/kv/range",
+        {**ALL, "limit": choices.randrange(1, size), "sort_target": choices.choice(["KEY", "VALUE", "MOD"])},
+        timeout=20,
+    )
 
 
 def json_nesting(server, size, choices):
@@ -60,7 +75,9 @@ def json_keepalives(server, size, choices):
 def json_watch(server, size, choices):
     """A watch from the beginning, whose client reads a part of the response."""
     connection = http.client.HTTPConnection("127.0.0.1", server.client_port, timeout=1)
-    connection.request("POST", "/v3/watch", json.dumps({"create_request": {**ALL, "start_revision": "2", "prev_kv": True}}))
+    connection.request(
+        "POST", "/v3/watch", json.dumps({"create_request": {**ALL, "start_revision": "2", "prev_kv": True}})
+    )
     connection.getresponse().read(choices.randrange(1 << 24))
     connection.close()
 
@@ -121,16 +138,22 @@ def streamed_pages(server, size, choices):
 
 def field(name, value):
     """A header that HPACK adds to its table. 0xbe then names the newest one, 0xbf the one before, and so on."""
-    length = bytes([len(value)]) if len(value) < 127 else bytes([127, (len(value) - 127) & 127 | 128, (len(value) - 127) >> 7])
+    length = (
+        bytes([len(value)])
+        if len(value) < 127
+        else bytes([127, (len(value) - 127) & 127 | 128, (len(value) - 127) >> 7])
+    )
     return b"\x40" + bytes([len(name)]) + name + length + value
 
 
 def calls_of(path, body, count, *headers, is_last=True, content_type=b"application/grpc"):
     """Frames for so many calls, with as few bytes as possible. 0x83 means POST."""
     headers = [(b":path", path.encode()), (b":authority", b"x"), (b"content-type", content_type), *headers]
-    first, again = b"".join(field(*header) for header in headers), bytes(range(0xbd + len(headers), 0xbd, -1))
-    return [frame(HEADERS, 4, stream, b"\x83\x86" + (first if stream == 1 else again)) + frame(DATA, is_last, stream, body)
-            for stream in range(1, 2 * max(1, count), 2)]
+    first, again = b"".join(field(*header) for header in headers), bytes(range(0xBD + len(headers), 0xBD, -1))
+    return [
+        frame(HEADERS, 4, stream, b"\x83\x86" + (first if stream == 1 else again)) + frame(DATA, is_last, stream, body)
+        for stream in range(1, 2 * max(1, count), 2)
+    ]
 
 
 def framed(message, is_compressed=False):
@@ -141,7 +164,10 @@ def framed(message, is_compressed=False):
 def flood(server, frames, sockets, choices, preface=PREFACE):
     """Sends the frames on each connection, without reading. The first goes ahead, so that the server has accepted all."""
     with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(socket.create_connection(("127.0.0.1", server.client_port), timeout=20)) for _ in range(sockets)]
+        clients = [
+            stack.enter_context(socket.create_connection(("127.0.0.1", server.client_port), timeout=20))
+            for _ in range(sockets)
+        ]
         for text, pause in ((preface + frames[0], 0.05), (b"".join(frames[1:]), choices.random())):
             for client in clients:
                 client.sendall(text)
@@ -159,42 +185,74 @@ def tiny_calls(server, size, choices, name=None, request=None, *headers):
 
 
 def tiny_gets(server, size, choices):
-    get = pb.RangeRequest(key=b"k", range_end=choices.choice([b"", b"k00000100"]), limit=1, serializable=choices.random() < 0.5,
-                          sort_target=choices.randrange(5))
+    get = pb.RangeRequest(
+        key=b"k",
+        range_end=choices.choice([b"", b"k00000100"]),
+        limit=1,
+        serializable=choices.random() < 0.5,
+        sort_target=choices.randrange(5),
+    )
     tiny_calls(server, size, choices, "Range", framed(get.SerializeToString()))
 
 
 def compressed_calls(server, size, choices):
     """Large requests, or large responses."""
-    request = choices.choice([pb.RangeRequest(key=bytes(length)) for length in (1, 20_000, 1_500_000)]
-                             + [pb.RangeRequest(key=b"k", range_end=b"k00000500")]).SerializeToString()
-    tiny_calls(server, size, choices, "Range", framed(gzip.compress(request), is_compressed=True), (b"grpc-encoding", b"gzip"))
+    request = choices.choice(
+        [pb.RangeRequest(key=bytes(length)) for length in (1, 20_000, 1_500_000)]
+        + [pb.RangeRequest(key=b"k", range_end=b"k00000500")]
+    ).SerializeToString()
+    tiny_calls(
+        server, size, choices, "Range", framed(gzip.compress(request), is_compressed=True), (b"grpc-encoding", b"gzip")
+    )
 
 
 def repeated_headers(server, size, choices):
     """Each byte repeats a header of up to 3 KB."""
     first = calls_of(METHODS["Range"].path, framed(b""), 1, (b"x", b"x" * choices.choice([0, 3_000])))
     head = b"\x83\x86\xc1\xc0\xbf" + b"\xbe" * choices.choice([1, 4, 100, 10_000])
-    with flood(server, first + [frame(HEADERS, 5, stream, head) for stream in range(3, min(30_000, 2 * size // len(head)), 2)], 8, choices):
+    with flood(
+        server,
+        first + [frame(HEADERS, 5, stream, head) for stream in range(3, min(30_000, 2 * size // len(head)), 2)],
+        8,
+        choices,
+    ):
         pass
 
 
 def tiny_messages(server, size, choices):
     """Streams with thousands of messages: renewals, new watchers, cancellations or requests for progress."""
-    name, requests = choices.choice([
-        ("LeaseKeepAlive", [b""]), ("LeaseKeepAlive", [b"\x08\x01"]), ("Watch", [b"\x0a\0"]), ("Watch", [b"\x12\0"]),
-        ("Watch", [b"\x0a\0", b"\x1a\0"])])
+    name, requests = choices.choice(
+        [
+            ("LeaseKeepAlive", [b""]),
+            ("LeaseKeepAlive", [b"\x08\x01"]),
+            ("Watch", [b"\x0a\0"]),
+            ("Watch", [b"\x12\0"]),
+            ("Watch", [b"\x0a\0", b"\x1a\0"]),
+        ]
+    )
     body = b"".join(map(framed, requests)) * (min(16_000, size // 50) // 14)
-    with flood(server, calls_of(METHODS[name].path, body, choices.choice([2, 8]), is_last=False), choices.choice([1, 8]), choices):
+    with flood(
+        server,
+        calls_of(METHODS[name].path, body, choices.choice([2, 8]), is_last=False),
+        choices.choice([1, 8]),
+        choices,
+    ):
         pass
 
 
 def many_watchers(server, size, choices):
     """One stream with up to half as many watchers as there are keys, requests for its progress, and an event."""
+
     def create(**fields):
         return framed(pb.WatchRequest(create_request=pb.WatchCreateRequest(**fields)).SerializeToString())
-    options = choices.choice([{}, {"progress_notify": True}, {"range_end": b"idlf"}, {"filters": ["NOPUT"]}, {"start_revision": 1 << 40}])
-    first, body = create(key=b"idle", start_revision=choices.choice([0, 1 << 40])), create(key=b"idle0000000", **options)
+
+    options = choices.choice(
+        [{}, {"progress_notify": True}, {"range_end": b"idlf"}, {"filters": ["NOPUT"]}, {"start_revision": 1 << 40}]
+    )
+    first, body = (
+        create(key=b"idle", start_revision=choices.choice([0, 1 << 40])),
+        create(key=b"idle0000000", **options),
+    )
     spacing = choices.choice([0, 1])
     with flood(server, [WINDOWS + calls_of(METHODS["Watch"].path, first, 1, is_last=False)[0]], 1, choices) as client:
         for start in range(0, choices.randrange(size // 2), 500):
@@ -210,7 +268,9 @@ def lease_lists(server, size, choices):
     """Many requests for all leases, or for the keys of a lease that has almost too many to list them at once."""
     lease = call(server, "LeaseGrant", pb.LeaseGrantRequest(TTL=10)).ID
     fill(server, b"leased", min(4_000, size // 50), lease=lease)
-    name, request = choices.choice([("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease, keys=True)), ("LeaseLeases", pb.LeaseLeasesRequest())])
+    name, request = choices.choice(
+        [("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease, keys=True)), ("LeaseLeases", pb.LeaseLeasesRequest())]
+    )
     tiny_calls(server, size, choices, name, framed(request.SerializeToString()))
 
 
@@ -219,7 +279,11 @@ def numbered_calls(server, name, first, count, /, **fields):
     body = framed(METHODS[name].request(**fields).SerializeToString())
     with socket.create_connection(("127.0.0.1", server.client_port), timeout=20) as client:
         calls = calls_of(METHODS[name].path, body, count)
-        client.sendall(PREFACE + WINDOWS + b"".join(one.replace(b"NUMBER_", b"%07d" % (first + place)) for place, one in enumerate(calls)))
+        client.sendall(
+            PREFACE
+            + WINDOWS
+            + b"".join(one.replace(b"NUMBER_", b"%07d" % (first + place)) for place, one in enumerate(calls))
+        )
         client.settimeout(0.2)
         with contextlib.suppress(TimeoutError):
             while client.recv(1 << 20):
@@ -257,12 +321,21 @@ def websockets(server, size, choices):
     head = b"GET /v3/watch HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
     head += b"Sec-WebSocket-Key: %s\r\n\r\n" % base64.b64encode(bytes(16))
     text = b'{"create_request":{}}'
-    with flood(server, [head, (bytes([0x81, 0x80 | len(text), 0, 0, 0, 0]) + text) * 200], size // 2_000, choices, preface=b""):
+    with flood(
+        server, [head, (bytes([0x81, 0x80 | len(text), 0, 0, 0, 0]) + text) * 200], size // 2_000, choices, preface=b""
+    ):
         pass
 
 
 def tiny_posts(server, size, choices):
-    path, body = choices.choice([("kv/range", b'{"key":"aw=="}'), ("kv/put", b'{"key":"aw=="}'), ("maintenance/status", b"{}"), ("watch", b"{}")])
+    path, body = choices.choice(
+        [
+            ("kv/range", b'{"key":"aw=="}'),
+            ("kv/put", b'{"key":"aw=="}'),
+            ("maintenance/status", b"{}"),
+            ("watch", b"{}"),
+        ]
+    )
     frames = calls_of("/v3/" + path, body, min(15_000, size // 50), content_type=b"application/json")
     with flood(server, frames, choices.choice([1, 4]), choices):
         pass
@@ -270,14 +343,22 @@ def tiny_posts(server, size, choices):
 
 def open_streams(server, size, choices):
     """Calls that stay open, on few connections or on many. All end at once, because the client disconnects."""
-    path, request = choices.choice([
-        (METHODS["Watch"].path, pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"idle"))),
-        (METHODS["LeaseKeepAlive"].path, pb.LeaseKeepAliveRequest(ID=1)),
-        (METHODS["Observe"].path, pb.LeaderRequest(name=b"office")),
-        ("/grpc.health.v1.Health/Watch", pb.LeaseLeasesRequest())])
+    path, request = choices.choice(
+        [
+            (METHODS["Watch"].path, pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"idle"))),
+            (METHODS["LeaseKeepAlive"].path, pb.LeaseKeepAliveRequest(ID=1)),
+            (METHODS["Observe"].path, pb.LeaderRequest(name=b"office")),
+            ("/grpc.health.v1.Health/Watch", pb.LeaseLeasesRequest()),
+        ]
+    )
     sockets, deadline = choices.choice([1, 10, 1_000]), choices.choice([[], [], [(b"grpc-timeout", b"1S")]])
-    calls = calls_of(path, framed(request.SerializeToString()), min(20_000, choices.randrange(size // 10) // sockets), *deadline,
-                     is_last="Observe" in path or "Health" in path)
+    calls = calls_of(
+        path,
+        framed(request.SerializeToString()),
+        min(20_000, choices.randrange(size // 10) // sockets),
+        *deadline,
+        is_last="Observe" in path or "Health" in path,
+    )
     with flood(server, calls, sockets, choices) as client:
         # Each watcher or observer gets a message.
         call(server, "Put", pb.PutRequest(key=b"idle"))
@@ -298,13 +379,24 @@ def at_once(server, name, requests):
 
 def gets(server, size, choices):
     count, limit = choices.choice([(2_000, 1), (200, 1_000), (10, 0)])
-    at_once(server, "Range", [pb.RangeRequest(key=b"k", range_end=b"l", limit=limit, sort_target=choices.randrange(5), sort_order=2)] * count)
+    at_once(
+        server,
+        "Range",
+        [pb.RangeRequest(key=b"k", range_end=b"l", limit=limit, sort_target=choices.randrange(5), sort_order=2)]
+        * count,
+    )
 
 
 def puts(server, size, choices):
     value = bytes(choices.choice([0, 1_000, 100_000]))
-    at_once(server, "Put", [pb.PutRequest(key=b"k%08d" % choices.randrange(size), value=value, lease=1, prev_kv=True)
-                            for _ in range(2_000 if len(value) < 100_000 else 100)])
+    at_once(
+        server,
+        "Put",
+        [
+            pb.PutRequest(key=b"k%08d" % choices.randrange(size), value=value, lease=1, prev_kv=True)
+            for _ in range(2_000 if len(value) < 100_000 else 100)
+        ],
+    )
 
 
 def leases(server, size, choices):
@@ -320,7 +412,10 @@ def locks(server, size, choices):
     """Clients that wait for one lock, until they give up."""
     with grpc.insecure_channel(server.address) as channel:
         lock = channel.unary_unary(METHODS["Lock"].path)
-        running = [lock.future(pb.LockRequest(name=b"lock").SerializeToString(), timeout=20) for _ in range(choices.randrange(1, 3_000))]
+        running = [
+            lock.future(pb.LockRequest(name=b"lock").SerializeToString(), timeout=20)
+            for _ in range(choices.randrange(1, 3_000))
+        ]
         time.sleep(choices.random())
         for one in running:
             one.cancel()
@@ -329,8 +424,11 @@ def locks(server, size, choices):
 def watchers(server, size, choices):
     """Many watchers on one stream, and a change that concerns all of them."""
     with grpc.insecure_channel(server.address) as channel:
-        create = pb.WatchRequest(create_request=pb.WatchCreateRequest(
-            key=b"k", range_end=b"l", start_revision=choices.choice([0, 0, 2]), prev_kv=True))
+        create = pb.WatchRequest(
+            create_request=pb.WatchCreateRequest(
+                key=b"k", range_end=b"l", start_revision=choices.choice([0, 0, 2]), prev_kv=True
+            )
+        )
         count = 5_000 if create.create_request.start_revision == 0 else 3
         stream = channel.stream_stream(METHODS["Watch"].path)(iter([create.SerializeToString()] * count), timeout=10)
         try:
@@ -344,7 +442,11 @@ def watchers(server, size, choices):
 
 
 def deletion(server, size, choices):
-    call(server, "DeleteRange", pb.DeleteRangeRequest(key=b"k%08d" % choices.randrange(size), range_end=b"l", prev_kv=choices.random() < 0.5))
+    call(
+        server,
+        "DeleteRange",
+        pb.DeleteRangeRequest(key=b"k%08d" % choices.randrange(size), range_end=b"l", prev_kv=choices.random() < 0.5),
+    )
 
 
 def compaction(server, size, choices):
@@ -362,9 +464,38 @@ def snapshot(server, size, choices):
             pass
 
 
-ACTIONS = [json_range, json_nesting, json_keepalives, json_watch, long_text, connections, pages, streamed_pages, tiny_calls,
-           tiny_gets, compressed_calls, repeated_headers, tiny_messages, many_watchers, lease_lists, users, roles, websockets,
-           tiny_posts, open_streams, gets, puts, leases, lease_keys, locks, watchers, deletion, compaction, defragmentation, snapshot]
+ACTIONS = [
+    json_range,
+    json_nesting,
+    json_keepalives,
+    json_watch,
+    long_text,
+    connections,
+    pages,
+    streamed_pages,
+    tiny_calls,
+    tiny_gets,
+    compressed_calls,
+    repeated_headers,
+    tiny_messages,
+    many_watchers,
+    lease_lists,
+    users,
+    roles,
+    websockets,
+    tiny_posts,
+    open_streams,
+    gets,
+    puts,
+    leases,
+    lease_keys,
+    locks,
+    watchers,
+    deletion,
+    compaction,
+    defragmentation,
+    snapshot,
+]
 
 
 def perform(action, server, size, seed):
@@ -382,7 +513,10 @@ def play_round(server, pool, choices):
     assert server.process.poll() is None, f"the server has ended during {names}:\n{server.tail(60)}"
     for action in ended:
         action.result()
-    if call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True, serializable=True)).count < KEYS / 2:
+    if (
+        call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True, serializable=True)).count
+        < KEYS / 2
+    ):
         perform(lambda server, size, choices: fill(server, b"k", size, lease=1), server, KEYS, 0)
     return names
 

@@ -2,6 +2,7 @@
 
 With ETCD_TEST_KIND=real, these tests measure etcd, for which the limits of memory are too low.
 """
+
 import contextlib
 import queue
 import socket
@@ -27,7 +28,9 @@ class Stream:
 
     def __init__(self, channel):
         self.outgoing = queue.SimpleQueue()
-        self.call = channel.stream_stream(METHODS["Watch"].path, response_deserializer=pb.WatchResponse.FromString)(iter(self.outgoing.get, None))
+        self.call = channel.stream_stream(METHODS["Watch"].path, response_deserializer=pb.WatchResponse.FromString)(
+            iter(self.outgoing.get, None)
+        )
         self.condition = threading.Condition()
         self.created, self.events, self.cancelled = 0, [], []
         at_end(self.outgoing.put, None)
@@ -44,7 +47,10 @@ class Stream:
                     self.created += response.created
                     if response.canceled:
                         self.cancelled.append(response)
-                    self.events += [(response.watch_id, event.kv.key, event.kv.mod_revision, event.type) for event in response.events]
+                    self.events += [
+                        (response.watch_id, event.kv.key, event.kv.mod_revision, event.type)
+                        for event in response.events
+                    ]
                     self.condition.notify_all()
 
     def watch(self, key, end=b"", **fields):
@@ -53,7 +59,9 @@ class Stream:
 
     def wait(self, condition):
         with self.condition:
-            assert self.condition.wait_for(condition, PATIENCE), f"stuck after {self.created} new watchers and {len(self.events)} events"
+            assert self.condition.wait_for(condition, PATIENCE), (
+                f"stuck after {self.created} new watchers and {len(self.events)} events"
+            )
 
     def wait_for_revision(self, revision):
         self.wait(lambda: self.events and self.events[-1][2] >= revision)
@@ -116,6 +124,7 @@ class TenStreams:
 
 def test_100000_watchers_need_little_memory_and_each_gets_only_its_own_event(server, put):
     """Stream s of 100 has the watchers of the keys s, 100 + s, 200 + s, and so on."""
+
     def key(number):
         return b"/registry/pods/%08d" % number
 
@@ -124,7 +133,10 @@ def test_100000_watchers_need_little_memory_and_each_gets_only_its_own_event(ser
     before = anonymous_memory(server)
     for first in range(0, CROWD, 10_000):
         for place, (connection, stream) in enumerate(streams):
-            requests = [pb.WatchRequest(create_request={"key": key(number)}) for number in range(first + place, first + 10_000, 100)]
+            requests = [
+                pb.WatchRequest(create_request={"key": key(number)})
+                for number in range(first + place, first + 10_000, 100)
+            ]
             assert all(response.created and not response.canceled for response in connection.ask(stream, requests))
     time.sleep(3)
     # The connections and streams already existed, so this is the cost of the watchers only.
@@ -137,10 +149,12 @@ def test_100000_watchers_need_little_memory_and_each_gets_only_its_own_event(ser
         revision, (connection, stream) = put(key(number)), streams[number % 100]
         response = connection.receive(stream)
         assert response.watch_id == number // 100
-        assert [(event.type, event.kv.key, event.kv.mod_revision) for event in response.events] == [(0, key(number), revision)]
+        assert [(event.type, event.kv.key, event.kv.mod_revision) for event in response.events] == [
+            (0, key(number), revision)
+        ]
     time.sleep(0.5)
     for connection, stream in streams:
-        response, = connection.ask(stream, [pb.WatchRequest(create_request={"key": b"unused"})])
+        (response,) = connection.ask(stream, [pb.WatchRequest(create_request={"key": b"unused"})])
         assert response.created, "an event has arrived twice, or on another stream"
 
 
@@ -194,7 +208,7 @@ def test_a_watcher_whose_missed_events_were_compacted_is_cancelled_after_the_ear
     call(server, "Compact", pb.CompactionRequest(revision=revisions[-1]))
     stream.read().wait(lambda: stream.cancelled or len(stream.events) == len(revisions))
     assert [response.compact_revision for response in stream.cancelled] == [revisions[-1]]
-    assert len(stream.events) < len(revisions) and stream.revisions == revisions[:len(stream.events)]
+    assert len(stream.events) < len(revisions) and stream.revisions == revisions[: len(stream.events)]
 
 
 def test_watchers_that_start_in_the_past_get_all_old_and_new_events_once(server, put):

@@ -1,4 +1,5 @@
 """test_open_files.py: connections never take the files that a member needs for its data."""
+
 import os
 import socket
 
@@ -11,12 +12,22 @@ FILES = 200
 
 def test_idle_connections_to_all_ports_leave_files_for_a_snapshot():
     pages, metrics = free_ports(2)
-    server = Server("ours", flags=[f"--listen-client-http-urls=http://127.0.0.1:{pages}", f"--listen-metrics-urls=http://127.0.0.1:{metrics}",
-                                   "--snapshot-count=5"])
+    server = Server(
+        "ours",
+        flags=[
+            f"--listen-client-http-urls=http://127.0.0.1:{pages}",
+            f"--listen-metrics-urls=http://127.0.0.1:{metrics}",
+            "--snapshot-count=5",
+        ],
+    )
     server.under = ["prlimit", f"--nofile={FILES}:{FILES}"]
     with server.start().channel() as channel:
+
         def put():
-            return channel.unary_unary(METHODS["Put"].path)(pb.PutRequest(key=b"key").SerializeToString(), timeout=PATIENCE)
+            return channel.unary_unary(METHODS["Put"].path)(
+                pb.PutRequest(key=b"key").SerializeToString(), timeout=PATIENCE
+            )
+
         put()
         for port in (server.peer_port, server.client_port, pages, metrics):
             for _ in range(FILES):

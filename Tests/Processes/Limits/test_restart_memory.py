@@ -1,4 +1,5 @@
 """test_restart_memory.py: a limit of memory that fits a running member also lets it start again."""
+
 import re
 from pathlib import Path
 

@@ -1,11 +1,26 @@
 """test_slow_clients.py: clients that read slowly or not at all do not keep the others waiting for memory."""
+
 import contextlib
 import socket
 import threading
 
 import grpc
 import pytest
-from greedy_clients import BUDGET, GET, GET_SHORT, KEYS, LARGE, LIST, MB, Connection, checked_server, is_released, measures, metric, start
+from greedy_clients import (
+    BUDGET,
+    GET,
+    GET_SHORT,
+    KEYS,
+    LARGE,
+    LIST,
+    MB,
+    Connection,
+    checked_server,
+    is_released,
+    measures,
+    metric,
+    start,
+)
 
 from harness.api import METHODS, pb
 from harness.clients.http2 import frame
@@ -35,6 +50,7 @@ def test_a_client_that_stalls_a_compaction_gets_an_error_that_may_be_retried():
                 while count > 0 and (part := source.recv(1 << 16)):
                     target.sendall(part)
                     count -= len(part)
+
         threading.Thread(target=copy, args=(client, upstream, 1 << 40), daemon=True).start()
         copy(upstream, client, 100_000)
         revision = call(server, "Put", pb.PutRequest(key=b"k%07d" % (KEYS - 1))).header.revision
@@ -47,6 +63,7 @@ def test_a_client_that_stalls_a_compaction_gets_an_error_that_may_be_retried():
 @contextlib.contextmanager
 def trickling(connections, step=ONE_MORE_BYTE):
     """Lets each connection read one byte of its first stream twice a second, so that none of them is ever silent."""
+
     def trickle():
         for connection in connections:
             with contextlib.suppress(OSError):
@@ -63,7 +80,9 @@ def watching(server, key, token=None):
     """Returns a function that waits for the value of the next event."""
     with server.channel() as channel, contextlib.ExitStack() as stack:
         request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=key)).SerializeToString()
-        responses = channel.stream_stream(METHODS["Watch"].path)(iter([request]), timeout=2 * PATIENCE, metadata=token and [("token", token)])
+        responses = channel.stream_stream(METHODS["Watch"].path)(
+            iter([request]), timeout=2 * PATIENCE, metadata=token and [("token", token)]
+        )
         stack.callback(responses.cancel)
         assert not pb.WatchResponse.FromString(next(responses)).canceled, "the watcher was not created"
         yield lambda: pb.WatchResponse.FromString(next(responses)).events[0].kv.value
@@ -112,7 +131,9 @@ def test_many_clients_that_each_hold_little_do_not_keep_a_large_response_waiting
 @pytest.mark.parametrize("clients, streams", [(1, 200), (8, 10)])
 def test_a_watcher_gets_its_events_while_others_read_a_byte_at_a_time(server, clients, streams):
     request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"large"))
-    connections = [Connection(server, window=0).request(METHODS["Watch"].path, request, times=streams) for _ in range(clients)]
+    connections = [
+        Connection(server, window=0).request(METHODS["Watch"].path, request, times=streams) for _ in range(clients)
+    ]
     for connection in connections:
         connection.read_heads()
     with trickling(connections), watching(server, b"large") as next_value:
@@ -127,8 +148,10 @@ def test_unread_rejections_of_strangers_do_not_stop_the_watcher_of_root():
     server = with_users()
     token = log_in(server)
     with watching(server, b"k", token) as next_value:
-        connections = [Connection(server, window=0).request(METHODS["Watch"].path, request, times=12, body=framed(request) * 1_000)
-                       for _ in range(BUDGET // 4 // MB)]
+        connections = [
+            Connection(server, window=0).request(METHODS["Watch"].path, request, times=12, body=framed(request) * 1_000)
+            for _ in range(BUDGET // 4 // MB)
+        ]
         with trickling(connections):
             wait_for(lambda: metric(server, 'bytes{use="events"') > BUDGET // 4, "the rejections")
             for value in b"1", b"2":
@@ -154,7 +177,9 @@ def test_slow_backups_through_the_proxy_do_not_delay_its_large_responses(server)
     # The first proxy has memory for all of them, and the second one for five.
     for budget in 1024 * MB, 28 * MB:
         proxy = Proxy([server], [f"--max-client-memory-bytes={budget}"]).start()
-        connections = [Connection(proxy, window=0).request(METHODS["Snapshot"].path, pb.SnapshotRequest()) for _ in range(10)]
+        connections = [
+            Connection(proxy, window=0).request(METHODS["Snapshot"].path, pb.SnapshotRequest()) for _ in range(10)
+        ]
         with trickling(connections):
             wait_for(lambda: metric(proxy, "bytes") >= 20 * MB, "the backups")
             connections[0].read_heads()

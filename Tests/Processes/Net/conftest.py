@@ -1,4 +1,5 @@
 """conftest.py: the tests of this folder use `netserver`, a small server that is built with our network modules alone."""
+
 import re
 import socket
 import ssl
@@ -24,7 +25,11 @@ class NetServer(Server):
         return [program("netserver"), "--listen", self.address, *self.flags]
 
     def wait_until_ready(self, patience=PATIENCE):
-        wait_for(lambda: len(self.lines("^listening at")) > self.flags.count("--listen") or self.process.poll() is not None, "the start", patience)
+        wait_for(
+            lambda: len(self.lines("^listening at")) > self.flags.count("--listen") or self.process.poll() is not None,
+            "the start",
+            patience,
+        )
         assert self.process.poll() is None, self.tail()
 
     def lines(self, pattern):
@@ -62,7 +67,10 @@ def netserver(certificate_folder, monkeypatch):
     def start(*flags, certificate=None):
         servers.append(NetServer(flags, certificate))
         return servers[-1].start()
+
     yield start
     for server in servers:
-        assert not server.lines("WARNING: ThreadSanitizer|ERROR: (Thread|Address)Sanitizer"), Path(server.log).read_text(errors="replace")
+        assert not server.lines("WARNING: ThreadSanitizer|ERROR: (Thread|Address)Sanitizer"), Path(
+            server.log
+        ).read_text(errors="replace")
         assert server.process.poll() is None, f"the server has ended:\n{server.tail()}"

@@ -3,6 +3,7 @@
 During each attack, a normal client sends requests. It must be served, the server's memory must stay small, and the server must
 count the limit that the attacker has reached.
 """
+
 import contextlib
 import random
 import socket
@@ -42,7 +43,10 @@ def receive(client):
 def counters(server):
     with server.connect() as client:
         client.sendall(b"GET /counters HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
-        return {name: int(count) for name, count in map(str.split, receive(client).decode().partition("\r\n\r\n")[2].splitlines())}
+        return {
+            name: int(count)
+            for name, count in map(str.split, receive(client).decode().partition("\r\n\r\n")[2].splitlines())
+        }
 
 
 @contextlib.contextmanager
@@ -63,13 +67,18 @@ def attack_on(server, limit=None, count=1):
         while not stop.wait(0.005):
             longest = max(longest, ask())
         return max(longest, ask())
+
     with server.connect() as normal, ThreadPoolExecutor(1) as pool:
         ask()
         longest = pool.submit(keep_asking)
         try:
             yield
             if limit:
-                wait_for(lambda: counters(server).get(limit, 0) - before[limit] >= count, f"{count} times {limit}", LONG_AFTER_THE_LIMITS)
+                wait_for(
+                    lambda: counters(server).get(limit, 0) - before[limit] >= count,
+                    f"{count} times {limit}",
+                    LONG_AFTER_THE_LIMITS,
+                )
         finally:
             stop.set()
     growth = server.memory() - memory
@@ -98,9 +107,12 @@ def goaway(data):
     """The error code and the debug data of the last GOAWAY in the received bytes, or None."""
     offset, found = 0, None
     while len(data) - offset >= 9:
-        length = int.from_bytes(data[offset:offset + 3], "big")
+        length = int.from_bytes(data[offset : offset + 3], "big")
         if data[offset + 3] == 7 and length >= 8:
-            found = int.from_bytes(data[offset + 13:offset + 17], "big"), data[offset + 17:offset + 9 + length].decode()
+            found = (
+                int.from_bytes(data[offset + 13 : offset + 17], "big"),
+                data[offset + 17 : offset + 9 + length].decode(),
+            )
         offset += 9 + length
     return found
 
@@ -117,7 +129,7 @@ def flood(server, make):
                     pending = b"".join(map(make, range(stream, stream + 1000, 2)))
                     stream += 1000
                 try:
-                    pending = pending[client.send(pending):]
+                    pending = pending[client.send(pending) :]
                 except BlockingIOError:
                     time.sleep(0.001)
                 with contextlib.suppress(BlockingIOError):
@@ -137,7 +149,10 @@ def flood(server, make):
 BOMB = b"\x82\x86\x84\x01\x01x\x40\x01a\x7f\xb9\x16" + b"b" * 3000 + b"\xbe" * 13000
 FLOODS = {
     "rapid-reset": ("reset_flood", lambda stream: get(stream, b"/echo", 4) + frame(3, 0, stream, b"\0\0\0\x08")),
-    "rapid-reset-of-earlier-streams": ("reset_flood", lambda stream: get(stream, b"/echo", 4) + frame(3, 0, max(1, stream - 20), b"\0\0\0\x08")),
+    "rapid-reset-of-earlier-streams": (
+        "reset_flood",
+        lambda stream: get(stream, b"/echo", 4) + frame(3, 0, max(1, stream - 20), b"\0\0\0\x08"),
+    ),
     "ping": ("too_many_pings", lambda stream: PING),
     "settings": ("settings_flood", lambda stream: SETTINGS),
     "empty-data": ("useless_frames", lambda stream: get(1, b"/echo", 4) if stream == 1 else frame(0, 0, 1)),
@@ -191,8 +206,11 @@ def test_random_bytes_do_no_harm(server):
 # ---- Slow clients
 
 
-@pytest.mark.parametrize("first", [b"", b"GET / HTTP/1.1\r\nHos", PREFACE[:10], START + frame(1, 0, 1, b"\x82")],
-                         ids=["nothing", "half-a-request", "half-a-preface", "half-a-header-block"])
+@pytest.mark.parametrize(
+    "first",
+    [b"", b"GET / HTTP/1.1\r\nHos", PREFACE[:10], START + frame(1, 0, 1, b"\x82")],
+    ids=["nothing", "half-a-request", "half-a-preface", "half-a-header-block"],
+)
 def test_a_client_that_does_not_finish_its_head_is_closed(server, first):
     with attack_on(server, "head_time"):
         crowd(server, 1, first)
@@ -223,7 +241,9 @@ def test_1000_streams_of_a_megabyte_that_are_not_read_need_limited_memory(server
 
 @pytest.fixture
 def hasty(netserver):
-    return netserver("--limit", "idle=1200", "--limit", "body=1500", "--limit", "ping-interval=2000", "--limit", "ping-timeout=1000")
+    return netserver(
+        "--limit", "idle=1200", "--limit", "body=1500", "--limit", "ping-interval=2000", "--limit", "ping-timeout=1000"
+    )
 
 
 def test_idle_connections_of_http_1_are_closed(hasty):
@@ -238,7 +258,9 @@ def test_idle_connections_of_http_2_end_without_an_error(hasty):
 
 def test_bodies_that_do_not_arrive_get_the_status_408(hasty):
     with attack_on(hasty, "body_time", 200):
-        assert {data[:12] for data in crowd(hasty, 200, b"POST /echo HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nabc")} == {b"HTTP/1.1 408"}
+        assert {
+            data[:12] for data in crowd(hasty, 200, b"POST /echo HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nabc")
+        } == {b"HTTP/1.1 408"}
 
 
 def test_clients_that_have_disappeared_are_pinged_and_closed(hasty):
@@ -302,7 +324,7 @@ def reply_to(client, data, shuts_down=False):
 
 def has_alert(data):
     """Whether one of these TLS records is an alert."""
-    return len(data) >= 7 and (data[0] == 21 or has_alert(data[5 + int.from_bytes(data[3:5], "big"):]))
+    return len(data) >= 7 and (data[0] == 21 or has_alert(data[5 + int.from_bytes(data[3:5], "big") :]))
 
 
 def test_random_bytes_instead_of_a_handshake_fail(secure):

@@ -2,6 +2,7 @@
 
 The messages are plain bytes, because this tests gRPC itself and not etcd's API.
 """
+
 import threading
 import time
 from pathlib import Path
@@ -52,7 +53,10 @@ def error_of(function, *arguments):
 def test_messages_up_to_the_limit_come_back_and_a_larger_one_is_rejected(client):
     for message in (b"hello", *(b"x" * size for size in (0, 16384, 65535, 65536, 1_000_000, LIMIT))):
         assert client.echo(message) == message
-    assert error_of(client.echo, b"x" * (LIMIT + 1)) == (Code.RESOURCE_EXHAUSTED, "grpc: received message larger than max (4194305 vs. 4194304)")
+    assert error_of(client.echo, b"x" * (LIMIT + 1)) == (
+        Code.RESOURCE_EXHAUSTED,
+        "grpc: received message larger than max (4194305 vs. 4194304)",
+    )
 
 
 def test_metadata_goes_in_both_directions(client):
@@ -71,7 +75,10 @@ def test_each_status_arrives_with_its_message(client):
 
 
 def test_an_unknown_method_is_named(client):
-    assert error_of(client.channel.unary_unary("/test.Test/Missing"), b"") == (Code.UNIMPLEMENTED, "unknown method Missing for service test.Test")
+    assert error_of(client.channel.unary_unary("/test.Test/Missing"), b"") == (
+        Code.UNIMPLEMENTED,
+        "unknown method Missing for service test.Test",
+    )
 
 
 def test_streams_of_all_three_kinds_carry_all_messages(client):
@@ -89,6 +96,7 @@ def test_client_and_server_can_take_turns(client):
         for message in messages:
             yield message
             turn.acquire()
+
     for message in client.talk(one_by_one(), timeout=PATIENCE):
         received.append(message)
         turn.release()
@@ -123,8 +131,16 @@ def test_a_slow_reader_delays_no_other_call_and_receives_everything(client):
 
 
 def test_a_client_that_pings_too_often_is_disconnected_and_logged(server):
-    client = Client(server, [("grpc.keepalive_time_ms", 100), ("grpc.keepalive_timeout_ms", 60_000), ("grpc.keepalive_permit_without_calls", 1),
-                             ("grpc.http2.max_pings_without_data", 0), ("grpc.http2.min_ping_interval_without_data_ms", 100),
-                             ("grpc.enable_retries", 0)])
+    client = Client(
+        server,
+        [
+            ("grpc.keepalive_time_ms", 100),
+            ("grpc.keepalive_timeout_ms", 60_000),
+            ("grpc.keepalive_permit_without_calls", 1),
+            ("grpc.http2.max_pings_without_data", 0),
+            ("grpc.http2.min_ping_interval_without_data_ms", 100),
+            ("grpc.enable_retries", 0),
+        ],
+    )
     assert error_of(list, client.sleep(iter([b"x"]), timeout=PATIENCE))[0] is Code.UNAVAILABLE
     server.wait_for_line("too_many_pings")

@@ -1,4 +1,5 @@
 """test_http_clients.py: curl and etcdctl work with our network modules as with any other server."""
+
 import os
 import re
 import subprocess
@@ -11,7 +12,9 @@ from harness.servers import ETCDCTL, work_directory
 
 def curl(*words, body=None):
     """Returns what it prints, including the messages of -v."""
-    return subprocess.run(["curl", "-s", *words], input=body, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE).stdout
+    return subprocess.run(
+        ["curl", "-s", *words], input=body, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE
+    ).stdout
 
 
 def test_curl_gets_a_page_with_each_version_of_http(netserver):
@@ -22,7 +25,9 @@ def test_curl_gets_a_page_with_each_version_of_http(netserver):
     assert curl("--http2-prior-knowledge", "-o", os.devnull, "-w", "%{http_version} %{http_code}", url) == b"2 200"
 
 
-@pytest.mark.parametrize("option", ["--http1.1", "--http2-prior-knowledge", "-HTransfer-Encoding: chunked"], ids=["http1", "http2", "chunks"])
+@pytest.mark.parametrize(
+    "option", ["--http1.1", "--http2-prior-knowledge", "-HTransfer-Encoding: chunked"], ids=["http1", "http2", "chunks"]
+)
 def test_three_megabytes_go_there_and_back(netserver, option):
     body = os.urandom(3_000_000)
     assert curl(option, "--data-binary", "@-", netserver().url + "/echo", body=body) == body
@@ -56,11 +61,19 @@ def test_tls_on_a_plain_port_is_explained_in_the_log(netserver):
 @pytest.mark.etcd_tools
 @pytest.mark.parametrize("certificate", [None, "server"], ids=["plain", "tls"])
 def test_etcdctl_puts_gets_and_deletes_keys(netserver, certificate):
-    command = [ETCDCTL, f"--endpoints={netserver(certificate=certificate).url}", f"--command-timeout={PATIENCE}s", f"--dial-timeout={PATIENCE}s"]
+    command = [
+        ETCDCTL,
+        f"--endpoints={netserver(certificate=certificate).url}",
+        f"--command-timeout={PATIENCE}s",
+        f"--dial-timeout={PATIENCE}s",
+    ]
     command += ["--cacert=ca.pem"] if certificate else []
 
     def etcdctl(*words, text=""):
-        return subprocess.run([*command, *words], input=text, env={}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True).stdout
+        return subprocess.run(
+            [*command, *words], input=text, env={}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+        ).stdout
+
     assert etcdctl("put", "foo", "bar") == "OK\n"
     assert etcdctl("get", "foo") == "foo\nbar\n"
     assert etcdctl("put", "large", text="x" * 1_000_000) == "OK\n"

@@ -1,8 +1,9 @@
 """test_network_cost.py: the memory of an idle connection, and the CPU time of a request.
 
-    ETCD_BENCH=1         full size, and the limits for times apply
-    ETCD_BENCH_DIR=DIR   keeps the output of h2load in DIR
+ETCD_BENCH=1         full size, and the limits for times apply
+ETCD_BENCH_DIR=DIR   keeps the output of h2load in DIR
 """
+
 import os
 import resource
 import statistics
@@ -42,6 +43,7 @@ def test_an_idle_connection_needs_little_memory(netserver, certificate, limit):
                 data += part
         time.sleep(1)
         return server.memory()
+
     before = memory_with_more(1)
     each = (memory_with_more(count) - before) / count
     print(f"{count} connections: {each:.1f} KiB each")
@@ -66,7 +68,15 @@ def cost(server, protocol, concurrency):
     if protocol == "grpc":
         body = Path(work_directory(), "request")
         body.write_bytes(b"\0\0\0\0\5hello")
-        command += ["-d", body, "-H", "content-type: application/grpc", "-H", "te: trailers", server.url + "/test.Test/Fixed"]
+        command += [
+            "-d",
+            body,
+            "-H",
+            "content-type: application/grpc",
+            "-H",
+            "te: trailers",
+            server.url + "/test.Test/Fixed",
+        ]
     else:
         command += [server.url + "/fixed"]
     if concurrency == 1:
@@ -92,9 +102,15 @@ def cost(server, protocol, concurrency):
 
 
 @pytest.mark.programs
-@pytest.mark.parametrize("protocol, certificate, concurrency, limit", [
-    pytest.param("http", None, 1, 10, id="http"), pytest.param("http", "server", 1, 99, id="tls"),
-    pytest.param("grpc", None, 1, 99, id="grpc"), pytest.param("grpc", None, 16, 99, id="grpc-concurrent")])
+@pytest.mark.parametrize(
+    "protocol, certificate, concurrency, limit",
+    [
+        pytest.param("http", None, 1, 10, id="http"),
+        pytest.param("http", "server", 1, 99, id="tls"),
+        pytest.param("grpc", None, 1, 99, id="grpc"),
+        pytest.param("grpc", None, 16, 99, id="grpc-concurrent"),
+    ],
+)
 def test_a_request_takes_little_cpu_time(netserver, protocol, certificate, concurrency, limit):
     assert cost(netserver(certificate=certificate), protocol, concurrency) <= limit or not JUDGES_TIMES
 

@@ -1,4 +1,5 @@
 """test_tls_handshakes.py: what curl and openssl can negotiate with our network modules, and which certificates are accepted."""
+
 import os
 import re
 import shutil
@@ -15,7 +16,15 @@ BAD_CERTIFICATE = "certificate unknown|handshake failure|bad certificate"
 
 
 def execute(*command, text=""):
-    return subprocess.run(command, input=text, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", timeout=PATIENCE)
+    return subprocess.run(
+        command,
+        input=text,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        errors="replace",
+        timeout=PATIENCE,
+    )
 
 
 def curl(server, *words, ca="ca.pem", host="127.0.0.1"):
@@ -37,7 +46,9 @@ def assert_rejected(server, name, alert, reason):
     """The client receives a TLS alert and no plaintext, and the log has the reason."""
     assert not is_served(server, name)
     # In TLS 1.3, the client finishes its handshake before the server checks the certificate, so OpenSSL receives the alert only when it reads.
-    text = openssl(server, "-cert", f"{name}.pem", "-key", f"{name}.key", "-ign_eof", text="GET /fixed HTTP/1.0\r\n\r\n")
+    text = openssl(
+        server, "-cert", f"{name}.pem", "-key", f"{name}.key", "-ign_eof", text="GET /fixed HTTP/1.0\r\n\r\n"
+    )
     assert re.search(f"alert ({alert})", text) and "fixed reply" not in text, text
     server.wait_for_line(f"handshake_failed.*{reason}")
 
@@ -47,7 +58,10 @@ def assert_rejected(server, name, alert, reason):
 
 @pytest.mark.parametrize("option, version", [("--http2", "2"), ("--http1.1", "1.1")])
 def test_curl_chooses_the_version_of_http_by_alpn(netserver, option, version):
-    assert curl(netserver(certificate="server"), option, "-o", os.devnull, "-w", "%{http_version} %{http_code}").stdout == f"{version} 200"
+    assert (
+        curl(netserver(certificate="server"), option, "-o", os.devnull, "-w", "%{http_version} %{http_code}").stdout
+        == f"{version} 200"
+    )
 
 
 @pytest.mark.parametrize("version, protocol", [("-tls1_3", "h2"), ("-tls1_2", "http/1.1")])
@@ -65,7 +79,9 @@ def test_a_version_below_the_minimum_is_rejected(netserver):
 
 
 def test_cipher_suites_are_chosen_by_the_names_that_go_uses(netserver):
-    server = netserver("--max-tls", "TLS1.2", "--cipher", "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", certificate="server")
+    server = netserver(
+        "--max-tls", "TLS1.2", "--cipher", "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", certificate="server"
+    )
     assert "ECDHE-ECDSA-AES256-GCM-SHA384" in openssl(server)
     assert "handshake failure" in openssl(server, "-cipher", "ECDHE-ECDSA-AES128-GCM-SHA256")
 
@@ -123,7 +139,9 @@ def test_a_common_name_must_be_one_of_the_allowed_ones(netserver):
 
 
 def test_a_host_must_be_one_of_the_allowed_ones(netserver):
-    server = netserver(*MUTUAL, "--allowed-host", "elsewhere.example", "--allowed-host", "alice.example", certificate="server")
+    server = netserver(
+        *MUTUAL, "--allowed-host", "elsewhere.example", "--allowed-host", "alice.example", certificate="server"
+    )
     assert is_served(server, "alice")
     assert_rejected(server, "server", BAD_CERTIFICATE, "not valid for any of the hosts")
 
@@ -141,6 +159,7 @@ def test_new_certificate_files_are_used_without_a_restart(netserver):
     def install(name):
         for ending in (".key", ".pem"):
             shutil.copy(name + ending, f"{work_directory()}/live{ending}")
+
     install("server")
     server = netserver(certificate=f"{work_directory()}/live")
     assert re.search("CN ?= ?server", openssl(server))
@@ -160,7 +179,9 @@ def test_a_self_signed_certificate_is_accepted_by_the_clients_that_trust_its_fil
 
 
 def test_an_advertised_host_that_the_certificate_lacks_causes_one_warning(netserver):
-    warning, = netserver("--advertise", "127.0.0.1", "--advertise", "db.example", certificate="server").lines("^warning:")
+    (warning,) = netserver("--advertise", "127.0.0.1", "--advertise", "db.example", certificate="server").lines(
+        "^warning:"
+    )
     assert "connect to db.example will refuse" in warning
 
 
@@ -168,11 +189,19 @@ def test_a_certificate_without_host_names_causes_a_warning(netserver):
     netserver("--advertise", "127.0.0.1", certificate="bare").wait_for_line("warning: .*no subject alternative name")
 
 
-@pytest.mark.parametrize("flags, reason", [
-    pytest.param("--cert nowhere.pem --key server.key", "cannot read nowhere.pem.*Does the file exist", id="missing-file"),
-    pytest.param("--cert server.pem --key alice.key", "does not belong to the certificate", id="other-key"),
-    pytest.param("--cert server.key --key server.pem", "is it the key", id="swapped"),
-    pytest.param("--cert server.pem --key server.key --crl ca.pem", "is not a certificate revocation list", id="no-list")])
+@pytest.mark.parametrize(
+    "flags, reason",
+    [
+        pytest.param(
+            "--cert nowhere.pem --key server.key", "cannot read nowhere.pem.*Does the file exist", id="missing-file"
+        ),
+        pytest.param("--cert server.pem --key alice.key", "does not belong to the certificate", id="other-key"),
+        pytest.param("--cert server.key --key server.pem", "is it the key", id="swapped"),
+        pytest.param(
+            "--cert server.pem --key server.key --crl ca.pem", "is not a certificate revocation list", id="no-list"
+        ),
+    ],
+)
 def test_a_wrong_file_is_reported_at_the_start(certificate_folder, monkeypatch, flags, reason):
     monkeypatch.chdir(certificate_folder)
     done = execute(program("netserver"), "--listen", "127.0.0.1:0", *flags.split())

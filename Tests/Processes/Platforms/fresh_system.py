@@ -4,6 +4,7 @@ The system starts with little more than apt and sudo, so a package that our setu
 only borrows DNS, the CA certificates and the Swift toolchain, which is mounted where install.sh would have unpacked it.
 Like a default Docker container, it has 64 MB of /dev/shm.
 """
+
 import io
 import os
 import shutil
@@ -37,22 +38,36 @@ class FreshSystem:
 
     def __init__(self, release, clone, privileged=False):
         require(os.geteuid() == 0 and shutil.which("mmdebstrap"), "root and mmdebstrap to bootstrap a system")
-        self.root, self.clone, self.privileged = Path(tempfile.mkdtemp(prefix=f"etcd-{release}-", dir="/var/tmp")), clone, privileged
+        self.root, self.clone, self.privileged = (
+            Path(tempfile.mkdtemp(prefix=f"etcd-{release}-", dir="/var/tmp")),
+            clone,
+            privileged,
+        )
         if not os.environ.get("ETCD_TEST_KEEP"):
             at_end(shutil.rmtree, self.root)
-        subprocess.run([f"{CHECKOUT}/Tutorials/scripts/bootstrap-debian.sh", release, self.root, "sudo,ca-certificates"], check=True)
+        subprocess.run(
+            [f"{CHECKOUT}/Tutorials/scripts/bootstrap-debian.sh", release, self.root, "sudo,ca-certificates"],
+            check=True,
+        )
         self.root.chmod(0o755)
         for file in "/etc/hosts", "/etc/resolv.conf":
             self.path(file).write_bytes(Path(file).read_bytes())
-        shutil.copytree("/usr/local/share/ca-certificates", self.path("/usr/local/share/ca-certificates"), dirs_exist_ok=True)
+        shutil.copytree(
+            "/usr/local/share/ca-certificates", self.path("/usr/local/share/ca-certificates"), dirs_exist_ok=True
+        )
         self.path("/etc/sudoers.d/student").write_text("student ALL=(ALL) NOPASSWD: ALL\n")
-        subprocess.run(["chroot", self.root, "sh", "-ec", "update-ca-certificates; useradd --create-home student"], check=True)
+        subprocess.run(
+            ["chroot", self.root, "sh", "-ec", "update-ca-certificates; useradd --create-home student"], check=True
+        )
         self.path(f"{clone}/.toolchain/usr").mkdir(parents=True)
 
     def git_clone(self, *options):
         """Fills the checkout with a shallow clone, by way of another directory because Git only clones into an empty one."""
         with tempfile.TemporaryDirectory() as directory:
-            subprocess.run(["git", "clone", "--quiet", "--depth=1", *options, Path(CHECKOUT).as_uri(), f"{directory}/clone"], check=True)
+            subprocess.run(
+                ["git", "clone", "--quiet", "--depth=1", *options, Path(CHECKOUT).as_uri(), f"{directory}/clone"],
+                check=True,
+            )
             shutil.copytree(f"{directory}/clone", self.path(self.clone), dirs_exist_ok=True)
         self.give_checkout_to_student()
 
@@ -76,12 +91,40 @@ class FreshSystem:
         else:
             # Linux doesn't allow user namespaces inside a chroot, which has the same effect as Docker's seccomp profile.
             user, home, enter = "student", "/home/student", ["chroot", "--userspec=student:student", "."]
-        variables |= {"USER": user, "HOME": home, "PATH": "/usr/local/bin:/usr/bin" + ":/usr/sbin" * self.privileged,
-                      "PIP_CERT": "/etc/ssl/certs/ca-certificates.crt"}
+        variables |= {
+            "USER": user,
+            "HOME": home,
+            "PATH": "/usr/local/bin:/usr/bin" + ":/usr/sbin" * self.privileged,
+            "PIP_CERT": "/etc/ssl/certs/ca-certificates.crt",
+        }
         done = subprocess.run(
-            ["unshare", "--mount", "--pid", "--kill-child", "bash", "-ec", ENTER, "-", self.root, swift_toolchain(), self.clone, *enter,
-             "env", "-i", f"--chdir={self.clone}", *(f"{name}={value}" for name, value in variables.items()), "bash", "-ec", command],
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+            [
+                "unshare",
+                "--mount",
+                "--pid",
+                "--kill-child",
+                "bash",
+                "-ec",
+                ENTER,
+                "-",
+                self.root,
+                swift_toolchain(),
+                self.clone,
+                *enter,
+                "env",
+                "-i",
+                f"--chdir={self.clone}",
+                *(f"{name}={value}" for name, value in variables.items()),
+                "bash",
+                "-ec",
+                command,
+            ],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            errors="replace",
+        )
         print(f"$ {command}\n{done.stdout}")
         assert done.returncode == 0, f"`{command}` failed in {self.root}, which ETCD_TEST_KEEP=1 preserves"
         return done.stdout

@@ -1,4 +1,5 @@
 """test_debian_12.py: the dev container's setup and both README commands work on a fresh Debian 12, the container's base."""
+
 import json
 import re
 from pathlib import Path
@@ -14,7 +15,11 @@ def test_the_dev_container_starts_and_passes_both_readme_commands():
     # Git for Windows converts line endings by default, and a dev container then runs that clone.
     system.git_clone("--config=core.autocrlf=true")
     system.run(settings["onCreateCommand"])
-    path = settings["remoteEnv"]["PATH"].replace("${containerWorkspaceFolder}", "$PWD").replace("${containerEnv:PATH}", "$PATH")
+    path = (
+        settings["remoteEnv"]["PATH"]
+        .replace("${containerWorkspaceFolder}", "$PWD")
+        .replace("${containerEnv:PATH}", "$PATH")
+    )
     system.run(f'PATH="{path}"; playground help; Tutorials/labs/labs')
 
     system.run("bash Tutorials/quickstart.sh")

@@ -2,6 +2,7 @@
 
 The first tests compile three tiny modules with the real Package.swift, in which only the table of targets is replaced.
 """
+
 import os
 import shutil
 import subprocess
@@ -66,8 +67,10 @@ def output_of_tiny_program(configuration):
 @pytest.fixture
 def lower_modules():
     write("Sources/Raft/Inner.swift", "package struct Inner { private var first = 1; package init() {} }")
-    write("Sources/EtcdClient/Outer.swift",
-          "import Raft\npackage struct Outer { private var inner = Inner(); package var last = 7; package init() {} }")
+    write(
+        "Sources/EtcdClient/Outer.swift",
+        "import Raft\npackage struct Outer { private var inner = Inner(); package var last = 7; package init() {} }",
+    )
 
 
 @pytest.mark.parametrize("configuration", ["debug", "release"])
@@ -107,10 +110,16 @@ def test_only_a_server_without_the_optimizer_says_so_when_it_starts():
 
 @pytest.mark.debug_build
 @pytest.mark.skipif(not IS_QUICK_BUILD, reason="it needs the quick build")
-@pytest.mark.parametrize("command", [
-    pytest.param(["bash", f"{CHECKOUT}/Tutorials/project/archive.sh"], id="archive"),
-    pytest.param([sys.executable, f"{CHECKOUT}/Tests/Processes/Benchmarks/large_cluster.py", "10"], id="script"),
-    pytest.param(["env", "ETCD_BENCH=1", "pytest", "--collect-only", f"{CHECKOUT}/Tests/Processes/Benchmarks"], id="pytest")])
+@pytest.mark.parametrize(
+    "command",
+    [
+        pytest.param(["bash", f"{CHECKOUT}/Tutorials/project/archive.sh"], id="archive"),
+        pytest.param([sys.executable, f"{CHECKOUT}/Tests/Processes/Benchmarks/large_cluster.py", "10"], id="script"),
+        pytest.param(
+            ["env", "ETCD_BENCH=1", "pytest", "--collect-only", f"{CHECKOUT}/Tests/Processes/Benchmarks"], id="pytest"
+        ),
+    ],
+)
 def test_what_ships_or_measures_refuses_the_quick_build(command):
     refused = run(*command)
     assert refused.returncode != 0 and "built without the optimizer" in refused.stderr, refused

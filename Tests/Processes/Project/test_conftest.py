@@ -1,4 +1,5 @@
 """test_conftest.py: gives a second pytest tests that misbehave. If conftest.py overlooked one of them, it would hide real failures."""
+
 import os
 import re
 import subprocess
@@ -19,7 +20,13 @@ def second_pytest(source):
     for path in ("Processes/conftest.py", "pyproject.toml", "Processes/harness"):
         (folder / Path(path).name).symlink_to(Path(CHECKOUT, "Tests", path))
     (folder / "test_example.py").write_text(textwrap.dedent(source))
-    return subprocess.run([sys.executable, "-m", "pytest", "-q", "test_example.py"], cwd=folder, capture_output=True, text=True, timeout=5 * PATIENCE)
+    return subprocess.run(
+        [sys.executable, "-m", "pytest", "-q", "test_example.py"],
+        cwd=folder,
+        capture_output=True,
+        text=True,
+        timeout=5 * PATIENCE,
+    )
 
 
 def test_a_leftover_process_is_an_error_and_is_killed():
@@ -90,7 +97,9 @@ def test_a_server_is_killed_after_its_test_and_its_directory_is_removed(monkeypa
     assert done.returncode == 0 and "2 passed" in done.stdout, done.stdout
 
 
-@pytest.mark.parametrize("version", ["3.7", pytest.param("3.7", marks=pytest.mark.etcd_tools), pytest.param("3.5", marks=pytest.mark.etcd)])
+@pytest.mark.parametrize(
+    "version", ["3.7", pytest.param("3.7", marks=pytest.mark.etcd_tools), pytest.param("3.5", marks=pytest.mark.etcd)]
+)
 def test_only_an_older_etcd_lowers_the_version_of_our_servers(cluster, version):
     assert cluster.leader().ask("Status").version.startswith(os.environ.get("ETCD_TEST_VERSION", version))
 

@@ -2,6 +2,7 @@
 
 Generators that need more setup are tested next to their subject. `pytest Tests/Processes -m generated --collect-only` lists them all.
 """
+
 import subprocess
 from pathlib import Path
 
@@ -33,7 +34,17 @@ def test_swift_code_matches_the_proto_files(module, tmp_path):
     source, descriptors, generated = Path(CHECKOUT, "Sources", module), tmp_path / "descriptors", tmp_path / "Generated"
     protos = sorted(file.name for file in source.glob("Protos/*.proto"))
     generated.mkdir()
-    output("protoc", "-I", "Sources/Wire/Protobuf/Protos", "-I", source / "Protos", "--include_source_info", "-o", descriptors, *protos)
+    output(
+        "protoc",
+        "-I",
+        "Sources/Wire/Protobuf/Protos",
+        "-I",
+        source / "Protos",
+        "--include_source_info",
+        "-o",
+        descriptors,
+        *protos,
+    )
     output(program("MessageGenerator"), source.name, descriptors, generated)
     check_generated_directory(source / "Generated", texts_in(generated))
 
@@ -45,24 +56,31 @@ def test_a_file_matches_the_visualizers_output(path):
 
 @pytest.mark.parametrize("script", ["api-reference", "book/excerpts.py"])
 def test_the_book_matches_the_source(script):
-    assert subprocess.call([f"{CHECKOUT}/Tutorials/scripts/{script}", *([] if IS_REFRESHING else ["--check"])]) == 0, ADVICE
+    assert subprocess.call([f"{CHECKOUT}/Tutorials/scripts/{script}", *([] if IS_REFRESHING else ["--check"])]) == 0, (
+        ADVICE
+    )
 
 
 def test_the_playground_page_ends_with_the_command_list():
     page = Path(CHECKOUT, "Tutorials/visualizer/playground.md")
     prose = page.read_text().rpartition("\n\n")[0]
     commands = output(program("playground"), "help").rpartition("\n\n")[2]
-    assert page.read_text().startswith(f"{prose}\n\n    "), "the page's last paragraph must be the indented command list"
+    assert page.read_text().startswith(f"{prose}\n\n    "), (
+        "the page's last paragraph must be the indented command list"
+    )
     check_generated(page, f"{prose}\n\n" + "".join(f"    {line}\n" for line in commands.splitlines()))
 
 
 @pytest.mark.parametrize("product", ["EtcdClient", "Raft"])
 def test_the_public_api_is_the_recorded_one(product):
-    check_generated(f"Tutorials/reference/package/{product}.api", output("Tutorials/reference/package/document", "--api", product))
+    check_generated(
+        f"Tutorials/reference/package/{product}.api", output("Tutorials/reference/package/document", "--api", product)
+    )
 
 
 # Outside a refresh, test_modules.py already runs these Swift tests.
 if IS_REFRESHING:
+
     @pytest.mark.parametrize("module", [module for module in MODULES if files_that_mention("expectGolden", module)])
     def test_swift_tests_rewrite_their_golden_files(module):
         run_swift_files(module, files_that_mention("expectGolden", module))

@@ -2,6 +2,7 @@
 
 The debug build skips the slowest tests or gives them fewer seeds. `Tests/run.sh all modules` runs them in full with the release build.
 """
+
 import re
 
 import pytest
@@ -14,7 +15,9 @@ pytestmark = [pytest.mark.benchmark, pytest.mark.slow]
 MARKS = {"ArchitectureTests": pytest.mark.debug_build}
 
 
-@pytest.mark.parametrize("module", [pytest.param(name, marks=MARKS.get(name, pytest.mark.essential)) for name in MODULES])
+@pytest.mark.parametrize(
+    "module", [pytest.param(name, marks=MARKS.get(name, pytest.mark.essential)) for name in MODULES]
+)
 def test_the_swift_tests_pass(module, record_property):
     # The B+tree manages its own memory. With this variable, `free` overwrites a block, so that a later read of it is noticed.
     variables = {"MALLOC_PERTURB_": "165"} if module == "BoltFileTests" else {}

@@ -1,4 +1,5 @@
 """test_modules_in_depth.py: the Swift tests that test_modules.py leaves out, because they need other programs or many seeds."""
+
 import os
 
 import pytest

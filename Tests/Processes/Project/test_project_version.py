@@ -1,4 +1,5 @@
 """test_project_version.py: every binary says which release of this project it belongs to. Release/test_archive.py checks the commit."""
+
 import re
 from pathlib import Path
 
@@ -11,16 +12,19 @@ ETCDCTL_LINES = ["etcdctl version", "API version"]
 ETCDUTL_LINES = ["etcdutl version", "API version"]
 
 
-@pytest.mark.parametrize("command, labels", [
-    ("etcd --version", ["etcd Version", "Git SHA", "Go Version", "Go OS/Arch"]),
-    ("etcdctl version", ETCDCTL_LINES),
-    ("etcdctl --version", ETCDCTL_LINES),
-    ("etcdutl version", ETCDUTL_LINES),
-    ("etcdutl --version", ETCDUTL_LINES),
-    ("playground --version", []),
-    ("visualizer --version", []),
-    ("examiner --version", []),
-])
+@pytest.mark.parametrize(
+    "command, labels",
+    [
+        ("etcd --version", ["etcd Version", "Git SHA", "Go Version", "Go OS/Arch"]),
+        ("etcdctl version", ETCDCTL_LINES),
+        ("etcdctl --version", ETCDCTL_LINES),
+        ("etcdutl version", ETCDUTL_LINES),
+        ("etcdutl --version", ETCDUTL_LINES),
+        ("playground --version", []),
+        ("visualizer --version", []),
+        ("examiner --version", []),
+    ],
+)
 def test_the_changelogs_version_follows_the_lines_that_scripts_parse(run, command, labels):
     done = run(*command.split())
     before, ours, _ = done.stdout.partition(f"etcd-swift {VERSION} (built from source)\n")

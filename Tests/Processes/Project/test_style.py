@@ -1,4 +1,5 @@
 """test_style.py: the rules for the text of the code. Tests/Modules/Architecture has those that are our own."""
+
 import os
 import subprocess
 from pathlib import Path
@@ -12,7 +13,11 @@ FOLDERS = ["Sources", "Tests", "Tutorials", "Visualizer"]
 
 @pytest.mark.debug_build
 def test_the_swift_is_as_swift_format_would_leave_it():
-    subprocess.run(["swift", "format", "lint", "--strict", "--parallel", "--recursive", "Package.swift", *FOLDERS], cwd=CHECKOUT, check=True)
+    subprocess.run(
+        ["swift", "format", "lint", "--strict", "--parallel", "--recursive", "Package.swift", *FOLDERS],
+        cwd=CHECKOUT,
+        check=True,
+    )
 
 
 @pytest.mark.debug_build

@@ -1,4 +1,5 @@
 """conftest.py: runs each systemd recipe in every variant, with this server and with etcd. CI only runs the hardest variant with this server."""
+
 import os
 import shutil
 
@@ -9,9 +10,16 @@ from harness.prerequisites import require
 from harness.servers import PROGRAMS
 
 CASES = [
-    pytest.param((server, variant), id=f"{server}-{variant}",
-                 marks=[pytest.mark.prerelease] * ((server, variant) != ("ours", "custom")) + [pytest.mark.releases] * (server == "newest"))
-    for server in ("ours", "newest", "3.6", "3.7") if server in PROGRAMS for variant in VARIANTS]
+    pytest.param(
+        (server, variant),
+        id=f"{server}-{variant}",
+        marks=[pytest.mark.prerelease] * ((server, variant) != ("ours", "custom"))
+        + [pytest.mark.releases] * (server == "newest"),
+    )
+    for server in ("ours", "newest", "3.6", "3.7")
+    if server in PROGRAMS
+    for variant in VARIANTS
+]
 
 
 @pytest.fixture(params=CASES)

@@ -7,6 +7,7 @@ match if the page shows one. A test causes the incident, follows the page and th
 
 Tests always use the page's names. A `Variant` decides which machine plays each of those roles, and what else differs from the example.
 """
+
 import dataclasses
 import re
 import runpy
@@ -28,17 +29,19 @@ CLIENT = """source ~/etcd-env
 [ $SCHEME = http ] || export ETCDCTL_CACERT=~/etcd-ca/ca.crt ETCDCTL_CERT=~/etcd-ca/my-app/member.crt ETCDCTL_KEY=~/etcd-ca/my-app/member.key
 ETCDCTL_COMMAND_TIMEOUT=3s ETCDCTL_DIAL_TIMEOUT=3s others "$@"
 """
-WRITER = "while sleep 0.5; do key=/written/$EPOCHREALTIME; bash ~/client put $key x && echo $key >> ~/acknowledged; done"
+WRITER = (
+    "while sleep 0.5; do key=/written/$EPOCHREALTIME; bash ~/client put $key x && echo $key >> ~/acknowledged; done"
+)
 
 
 @dataclasses.dataclass
 class Variant:
-    shift: int = 0         # With 1, machine n2 plays the page's n1, and so on.
-    custom: bool = False   # other member names, paths, user and umask, a separate wal-dir, and a data directory that is a mount point
+    shift: int = 0  # With 1, machine n2 plays the page's n1, and so on.
+    custom: bool = False  # other member names, paths, user and umask, a separate wal-dir, and a data directory that is a mount point
     auth: bool = False
     tls: bool = True
-    crash: bool = False    # Members are killed instead of stopped.
-    twice: bool = False    # Every block is pasted twice.
+    crash: bool = False  # Members are killed instead of stopped.
+    twice: bool = False  # Every block is pasted twice.
 
 
 VARIANTS = {
@@ -47,17 +50,31 @@ VARIANTS = {
     "no_tls": Variant(shift=2, tls=False, crash=True, twice=True),
 }
 CUSTOM_NAMES = {"n1": "etcd-1", "n2": "etcd-10", "n3": "kv.b"}
-CUSTOM_PATHS = {"/etc/etcd/etcd.conf.yml": "/etc/kv/server.yaml", "/etc/etcd/pki": "/etc/ssl/kv", "OWNER=etcd": "OWNER=kv"}
+CUSTOM_PATHS = {
+    "/etc/etcd/etcd.conf.yml": "/etc/kv/server.yaml",
+    "/etc/etcd/pki": "/etc/ssl/kv",
+    "OWNER=etcd": "OWNER=kv",
+}
 
 
 class Machines:
     def __init__(self, kind, variant, binaries=BUILT):
         self.variant, self.terminals, self.edits = dataclasses.replace(variant), {}, {}
         self.directory = Path(work_directory(), "machines")
-        self.nodes = ["env", f"ETCD_PROGRAMS={binaries}", f"TUTORIAL_RUN={self.directory}",
-                      sys.executable, str(SCRIPTS / "nodes/nodes"), f"--dir={self.directory}"]
+        self.nodes = [
+            "env",
+            f"ETCD_PROGRAMS={binaries}",
+            f"TUTORIAL_RUN={self.directory}",
+            sys.executable,
+            str(SCRIPTS / "nodes/nodes"),
+            f"--dir={self.directory}",
+        ]
         # The guard removes the machines even if pytest is killed.
-        at_end(subprocess.Popen(["bash", "-c", RUNNER["GUARD"], self.directory], stdin=subprocess.PIPE, start_new_session=True).communicate)
+        at_end(
+            subprocess.Popen(
+                ["bash", "-c", RUNNER["GUARD"], self.directory], stdin=subprocess.PIPE, start_new_session=True
+            ).communicate
+        )
         at_end(subprocess.run, [*self.nodes, "stop"])
         subprocess.run([*self.nodes, "start", "--only", kind], check=True)
 
@@ -77,8 +94,13 @@ class Machines:
             shell = RUNNER["Shell"](work_directory())
             at_end(shell.end)
             # With `exec`, no command can reach the host if the machine's shell exits.
-            shell.paste([f"PATH=$ETCD_PROGRAMS:$PATH exec {shlex.join(self.nodes)} enter {self.machine(role)}"], changes_shell=True)
-            shell.paste([f"cd; unset ${{!ETCD@}}; export SYSTEMD_PAGER=; trap 'echo \"{FAILED} ${{BASH_COMMAND:0:20}}\"' ERR"])
+            shell.paste(
+                [f"PATH=$ETCD_PROGRAMS:$PATH exec {shlex.join(self.nodes)} enter {self.machine(role)}"],
+                changes_shell=True,
+            )
+            shell.paste(
+                [f"cd; unset ${{!ETCD@}}; export SYSTEMD_PAGER=; trap 'echo \"{FAILED} ${{BASH_COMMAND:0:20}}\"' ERR"]
+            )
             assert shell.paste(["hostname"]) == [self.machine(role)], "the terminal isn't on its machine"
             self.terminals[role] = shell
         return self.terminals[role]
@@ -113,7 +135,9 @@ class Machines:
                     assert succeeded or "STOP:" in output, f"{page} failed on {role} when pasted again:\n{output}"
 
     def compare(self, block, actual, edits):
-        expected = [self.edited(line if self.variant.tls else line.replace("https:", "http:"), edits) for line in block.expected]
+        expected = [
+            self.edited(line if self.variant.tls else line.replace("https:", "http:"), edits) for line in block.expected
+        ]
         if "unordered" in block.output.words:
             actual = RUNNER["in_order_of"](expected, actual)
         assert RUNNER["matches"](expected, actual), f"The page shows {expected}, not {actual}"
@@ -127,7 +151,12 @@ class Machines:
 
 def blocks_of(page, sections):
     text = (RECIPES / f"{page}.md").read_text()
-    found = [block for name in sections for block in RUNNER["blocks"](text.split(f"\n## {name}")[1].partition("\n## ")[0]) if block.runs]
+    found = [
+        block
+        for name in sections
+        for block in RUNNER["blocks"](text.split(f"\n## {name}")[1].partition("\n## ")[0])
+        if block.runs
+    ]
     assert found, f"{page} has no commands in {sections}"
     return found
 
@@ -143,12 +172,17 @@ class SystemdCluster(Machines):
         variant, twice = self.variant, self.variant.twice
         variant.twice = False  # The test of new-cluster.md covers that.
         self.edits = CUSTOM_PATHS if variant.custom else {}
-        self.follow("README", "Set up your shell", blocks=slice(2), edits={} if variant.tls else {"SCHEME=https": "SCHEME=http"})
+        self.follow(
+            "README", "Set up your shell", blocks=slice(2), edits={} if variant.tls else {"SCHEME=https": "SCHEME=http"}
+        )
         if variant.custom:
             # Only the configuration file knows these values, so the recipes have to find them there.
             for role in MEMBERS.split(","):
-                self.run(role, f"""mkdir /srv/kv /etc/kv; mount --bind /srv/kv /srv/kv; umask 077
-                    printf '%s\\n' "name: '{role}' # ours" 'data-dir: "/srv/kv/"' 'wal-dir: /mnt/fast/wal' > $CONFIG; source ~/etcd-env""")
+                self.run(
+                    role,
+                    f"""mkdir /srv/kv /etc/kv; mount --bind /srv/kv /srv/kv; umask 077
+                    printf '%s\\n' "name: '{role}' # ours" 'data-dir: "/srv/kv/"' 'wal-dir: /mnt/fast/wal' > $CONFIG; source ~/etcd-env""",
+                )
         self.follow("README", "Set up your shell", blocks=2)
         if variant.tls:
             self.follow("certificates")
@@ -157,7 +191,9 @@ class SystemdCluster(Machines):
         self.run("n1", "etcdctl put /shop/price 10")
         if variant.auth:
             self.enable_auth()
-        self.run("admin", f"echo {shlex.quote(CLIENT)} > client; echo {shlex.quote(WRITER)} > writer; touch acknowledged")
+        self.run(
+            "admin", f"echo {shlex.quote(CLIENT)} > client; echo {shlex.quote(WRITER)} > writer; touch acknowledged"
+        )
         self.check_data()
         return self
 
@@ -169,7 +205,10 @@ class SystemdCluster(Machines):
         self.follow("new-cluster", blocks=slice(2, None))
 
     def enable_auth(self):
-        self.run("n1", "etcdctl user add 'root:se$cr:et'; etcdctl role add root; etcdctl user grant-role root root; etcdctl auth enable")
+        self.run(
+            "n1",
+            "etcdctl user add 'root:se$cr:et'; etcdctl role add root; etcdctl user grant-role root root; etcdctl auth enable",
+        )
         self.run(EVERY_MACHINE, "echo 'se$cr:et' > ~/etcd-password; source ~/etcd-env")
 
     def add_binaries(self, directory, name):
@@ -189,8 +228,11 @@ class SystemdCluster(Machines):
 
     def check_data(self, price=10):
         """The client can write, and every member has all acknowledged writes and would start after a reboot."""
-        acknowledged = self.run("admin", """systemctl -q is-active writer || systemd-run -q --collect --unit writer bash ~/writer
-            count=$(wc -l < ~/acknowledged); until [ $(wc -l < ~/acknowledged) -gt $count ]; do sleep 0.2; done; cat ~/acknowledged""")
+        acknowledged = self.run(
+            "admin",
+            """systemctl -q is-active writer || systemd-run -q --collect --unit writer bash ~/writer
+            count=$(wc -l < ~/acknowledged); until [ $(wc -l < ~/acknowledged) -gt $count ]; do sleep 0.2; done; cat ~/acknowledged""",
+        )
         for role in MEMBERS.split(","):
             self.run(role, "systemctl is-enabled etcd; until etcdctl get / --prefix > /tmp/keys; do sleep 0.5; done")
             stored = self.run(role, "cat /tmp/keys").split()
@@ -201,5 +243,9 @@ class SystemdCluster(Machines):
         return int(re.search(r'"Revision" : (\d+)', self.run("n1", "etcdctl get any-key -w fields"))[1])
 
     def journal(self, role):
-        return subprocess.run([*self.nodes, "enter", self.machine(role), "sh", "-c", "journalctl -u 'etcd*' -n 20 | cut -c-500"],
-                              capture_output=True, text=True, errors="replace").stdout
+        return subprocess.run(
+            [*self.nodes, "enter", self.machine(role), "sh", "-c", "journalctl -u 'etcd*' -n 20 | cut -c-500"],
+            capture_output=True,
+            text=True,
+            errors="replace",
+        ).stdout

@@ -1,4 +1,5 @@
 """test_kubeadm_recipes.py: the recipes for Kubernetes, with the real kubeadm and API server, and a stand-in for the kubelet."""
+
 import pytest
 from machines import Machines, Variant
 

@@ -1,4 +1,5 @@
 """test_maintenance_recipes.py: full databases, upgrades and our unit file, under real systemd."""
+
 import os
 
 import pytest
@@ -12,16 +13,24 @@ pytestmark = [pytest.mark.namespaces, pytest.mark.slow]
 def test_full_database(machines):
     cluster = machines.install(quota_backend_bytes=2_000_000)
     for _ in range(2):
-        cluster.run("n1", "while printf %300000s | etcdctl put big; do :; done; until etcdctl alarm list | grep NOSPACE; do sleep 1; done")
+        cluster.run(
+            "n1",
+            "while printf %300000s | etcdctl put big; do :; done; until etcdctl alarm list | grep NOSPACE; do sleep 1; done",
+        )
         cluster.follow("full-database", blocks=0)
         # As the page says, a member that was still compacting needs another defragmentation.
         cluster.follow("full-database", blocks=1)
-        cluster.run("n2,n3", "until [ $(stat -c %s $DATA/member/snap/db) -lt 1500000 ]; do sleep 1; etcdctl defrag; done")
+        cluster.run(
+            "n2,n3", "until [ $(stat -c %s $DATA/member/snap/db) -lt 1500000 ]; do sleep 1; etcdctl defrag; done"
+        )
         cluster.follow("full-database", blocks=slice(2, None))
         cluster.check_data()
 
     # The first snapshot, which has the compacted history, is still there.
-    cluster.run("n1", "for file in before-compaction-*; do etcdutl snapshot status $file 2> /dev/null; done | cut -d, -f2 | sort -u > revisions")
+    cluster.run(
+        "n1",
+        "for file in before-compaction-*; do etcdutl snapshot status $file 2> /dev/null; done | cut -d, -f2 | sort -u > revisions",
+    )
     assert len(cluster.run("n1", "cat revisions").split()) >= 2
 
     cluster.stop("n3")
@@ -29,20 +38,29 @@ def test_full_database(machines):
     cluster.run("n3", "systemctl start etcd")
     cluster.run(MEMBERS, "sed -i /^auto-compaction/d $CONFIG")
     cluster.follow("full-database", "Keep it from filling up")
-    assert float(cluster.run("n1", "curl -s 127.0.0.1:2381/metrics | grep ^etcd_server_quota_backend_bytes").split()[1]) == 8 << 30
+    assert (
+        float(cluster.run("n1", "curl -s 127.0.0.1:2381/metrics | grep ^etcd_server_quota_backend_bytes").split()[1])
+        == 8 << 30
+    )
     cluster.check_data()
 
 
 @pytest.mark.etcd
 def test_upgrade(machines):
     def running():
-        return {cluster.run(role, "readlink /proc/$(systemctl show -P MainPID etcd)/exe") for role in MEMBERS.split(",")}
+        return {
+            cluster.run(role, "readlink /proc/$(systemctl show -P MainPID etcd)/exe") for role in MEMBERS.split(",")
+        }
 
     def upgrade_to(name):
         return {"etcd-swift-v0.1.0-linux-amd64": name}
 
     # Start with the version before the one under test.
-    previous = {os.path.dirname(PROGRAMS[new]): os.path.dirname(PROGRAMS[old]) for old, new in [("newest", "3.6"), ("3.6", "3.7")] if new in PROGRAMS}
+    previous = {
+        os.path.dirname(PROGRAMS[new]): os.path.dirname(PROGRAMS[old])
+        for old, new in [("newest", "3.6"), ("3.6", "3.7")]
+        if new in PROGRAMS
+    }
     machines.add_binaries(previous.get(machines.binaries, REFERENCE), "old")
     machines.run(MEMBERS, "cp --remove-destination /opt/old/bin/etcd /usr/local/bin/")
     cluster = machines.install()
@@ -61,7 +79,9 @@ def test_upgrade(machines):
 
     if cluster.binaries == BUILT:
         cluster.run(MEMBERS, "configure cluster-version 3.6; systemctl restart etcd; wait_healthy")
-        cluster.run("n1", "until curl -s 127.0.0.1:2381/metrics | grep 'etcd_cluster_version.*3.6.* 1'; do sleep 1; done")
+        cluster.run(
+            "n1", "until curl -s 127.0.0.1:2381/metrics | grep 'etcd_cluster_version.*3.6.* 1'; do sleep 1; done"
+        )
         cluster.refuses("upgrade", 0, "Roll back", saying="cluster version is 3.6")
     cluster.check_data()
 
@@ -69,12 +89,23 @@ def test_upgrade(machines):
 @pytest.mark.prerelease
 def test_a_member_moves_from_a_dynamic_user_to_our_unit_and_can_load_its_key_as_a_credential():
     cluster = SystemdCluster(VARIANTS["as_written"], BUILT).install()
-    cluster.run("n1", """sed -i s/^User=etcd/DynamicUser=yes/ /etc/systemd/system/etcd.service
-        systemctl daemon-reload; systemctl restart etcd; test -L /var/lib/etcd; ! check_setup""")
-    cluster.run("n1", "systemctl stop etcd; chown -R nobody: /var/lib/private/etcd")  # the owner of the files that a dynamic user creates
-    cluster.run("n1", """chown -R etcd: /var/lib/private/etcd; sed -i s/^DynamicUser=yes/User=etcd/ /etc/systemd/system/etcd.service
-        systemctl daemon-reload; systemctl start etcd; check_setup""")
+    cluster.run(
+        "n1",
+        """sed -i s/^User=etcd/DynamicUser=yes/ /etc/systemd/system/etcd.service
+        systemctl daemon-reload; systemctl restart etcd; test -L /var/lib/etcd; ! check_setup""",
+    )
+    cluster.run(
+        "n1", "systemctl stop etcd; chown -R nobody: /var/lib/private/etcd"
+    )  # the owner of the files that a dynamic user creates
+    cluster.run(
+        "n1",
+        """chown -R etcd: /var/lib/private/etcd; sed -i s/^DynamicUser=yes/User=etcd/ /etc/systemd/system/etcd.service
+        systemctl daemon-reload; systemctl start etcd; check_setup""",
+    )
 
-    cluster.run("n2", """chown root $PKI/member.key; sed -i "s#$PKI/member.key#/run/credentials/etcd.service/server.key#" $CONFIG
-        echo -e "[Service]\\nLoadCredential=server.key:$PKI/member.key" | systemctl edit --stdin etcd; systemctl restart etcd""")
+    cluster.run(
+        "n2",
+        """chown root $PKI/member.key; sed -i "s#$PKI/member.key#/run/credentials/etcd.service/server.key#" $CONFIG
+        echo -e "[Service]\\nLoadCredential=server.key:$PKI/member.key" | systemctl edit --stdin etcd; systemctl restart etcd""",
+    )
     cluster.check_data()

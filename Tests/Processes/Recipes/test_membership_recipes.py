@@ -1,4 +1,5 @@
 """test_membership_recipes.py: starting a cluster, and replacing or moving its members, under real systemd."""
+
 import pytest
 from machines import EVERY_MACHINE, MEMBERS
 
@@ -54,7 +55,10 @@ def test_replace_and_add_member(cluster):
     assert cluster.run("n1", "etcdctl member list | wc -l") == "2"
 
     # A learner that was added by hand must not start with its old data, and can be removed before it has a name.
-    cluster.run("n3", "until others member list | grep unstarted; do others member add $NAME --learner --peer-urls $PEER_URL || sleep 1; done")
+    cluster.run(
+        "n3",
+        "until others member list | grep unstarted; do others member add $NAME --learner --peer-urls $PEER_URL || sleep 1; done",
+    )
     cluster.refuses("add-member", 0)
     cluster.follow("add-member", "Roll back")
     cluster.follow("add-member")
@@ -92,7 +96,9 @@ def test_all_addresses(cluster):
         edits = {"=10.0.0.1": f"={old}", "//10.0.0.2": f"//{new}"}
         cluster.follow("all-addresses", blocks=slice(2 if cluster.variant.tls else 1), edits=edits)
         cluster.follow("all-addresses", blocks=2)
-        cluster.run("admin", f"ip neighbor flush all; ! timeout 1 bash -c ': < /dev/tcp/{old}1/22'")  # Nobody claims an old address.
+        cluster.run(
+            "admin", f"ip neighbor flush all; ! timeout 1 bash -c ': < /dev/tcp/{old}1/22'"
+        )  # Nobody claims an old address.
         cluster.run("n1", "wait_healthy")
         cluster.refuses("all-addresses", 4)
         cluster.follow("all-addresses", blocks=slice(3, None), edits=edits)

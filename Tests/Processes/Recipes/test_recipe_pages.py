@@ -1,4 +1,5 @@
 """test_recipe_pages.py: every recipe has the same structure, is listed, and is followed by a test."""
+
 import re
 from pathlib import Path
 
@@ -8,7 +9,9 @@ from machines import RECIPES
 NOT_RECIPES = {"README", "production", "troubleshooting", "tuning"}
 
 
-@pytest.mark.parametrize("page", sorted(page for page in RECIPES.glob("*.md") if page.stem not in NOT_RECIPES), ids=lambda page: page.stem)
+@pytest.mark.parametrize(
+    "page", sorted(page for page in RECIPES.glob("*.md") if page.stem not in NOT_RECIPES), ids=lambda page: page.stem
+)
 def test_a_recipe_is_complete_listed_and_tested(page):
     text = page.read_text()
     for heading in re.findall(r"\n## .*\n", (RECIPES / "backup.md").read_text()):

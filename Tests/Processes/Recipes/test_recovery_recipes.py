@@ -1,4 +1,5 @@
 """test_recovery_recipes.py: backups, restores and quorum loss, under real systemd."""
+
 import pytest
 from machines import MEMBERS, RECIPES
 
@@ -85,7 +86,11 @@ def test_lost_majority(cluster):
     if cluster.binaries != BUILT:
         cluster.refuses("quorum-loss", 1, saying="ALLOW_LOSS")
         cluster.add_binaries(BUILT, "ours")
-        edits = {"$(command -v etcd)": "/opt/ours/bin/etcd"} if cluster.variant.crash else {"ALLOW_LOSS=no": "ALLOW_LOSS=yes"}
+        edits = (
+            {"$(command -v etcd)": "/opt/ours/bin/etcd"}
+            if cluster.variant.crash
+            else {"ALLOW_LOSS=no": "ALLOW_LOSS=yes"}
+        )
 
     # Neither step touches a cluster that has quorum, even if the check can't run.
     cluster.refuses("quorum-loss", 0)
@@ -99,10 +104,17 @@ def test_lost_majority(cluster):
         if price == 11:  # The survivor keeps running.
             cluster.run("n1", "etcdctl put /shop/price 11")
             cluster.stop("n2,n3")
-            cluster.run("n1", "until curl -s 127.0.0.1:2381/metrics | grep -x 'etcd_server_has_leader 0'; do sleep 0.5; done")
+            cluster.run(
+                "n1", "until curl -s 127.0.0.1:2381/metrics | grep -x 'etcd_server_has_leader 0'; do sleep 0.5; done"
+            )
         else:  # It goes down too, and its operator interrupts step 2 before the handover.
             cluster.stop(MEMBERS, after="etcdctl put /shop/price 12")
-            cluster.refuses("quorum-loss", 1, edits=edits | {"systemctl enable --now etcd": "sleep 1; fail Ctrl-C"}, saying="STOP: Ctrl-C")
+            cluster.refuses(
+                "quorum-loss",
+                1,
+                edits=edits | {"systemctl enable --now etcd": "sleep 1; fail Ctrl-C"},
+                saying="STOP: Ctrl-C",
+            )
         cluster.follow("quorum-loss", "Steps", edits=edits)
         cluster.follow("add-member", "Steps", on="n2")
         cluster.follow("add-member", "Steps", on="n3")

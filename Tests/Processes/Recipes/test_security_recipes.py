@@ -1,4 +1,5 @@
 """test_security_recipes.py: TLS, certificates and passwords, under real systemd."""
+
 import pytest
 from machines import EVERY_MACHINE, MEMBERS
 

@@ -1,4 +1,5 @@
 """test_unsupported_setups.py: the recipes refuse a configuration that they don't understand, and leave it as it was."""
+
 import shlex
 from pathlib import Path
 
@@ -10,8 +11,17 @@ from harness.servers import REFERENCE
 pytestmark = [pytest.mark.namespaces, pytest.mark.slow, pytest.mark.etcd]
 
 #: The blocks that don't depend on how etcd is configured, counted from 0 and ignoring "Check". All others must refuse, even in a new recipe.
-WORK_ANYWHERE = {"all-addresses": [0], "backup": [0, 1, 2, 3], "certificates": [0, 1, 3], "full-database": [0, 1, 2], "memory": [0, 1],
-                 "new-cluster": [3], "restore": [0, 1], "slow-disk": [1], "upgrade": [0]}
+WORK_ANYWHERE = {
+    "all-addresses": [0],
+    "backup": [0, 1, 2, 3],
+    "certificates": [0, 1, 3],
+    "full-database": [0, 1, 2],
+    "memory": [0, 1],
+    "new-cluster": [3],
+    "restore": [0, 1],
+    "slow-disk": [1],
+    "upgrade": [0],
+}
 ENVIRONMENT = """cat >> /etc/default/etcd <<END
 ETCD_INITIAL_CLUSTER=$CLUSTER
 ETCD_INITIAL_ADVERTISE_PEER_URLS=$PEER_URL
@@ -46,14 +56,20 @@ def debian():
     cluster, package = SystemdCluster(Variant(tls=False), REFERENCE), Path(REFERENCE).parents[1]
     cluster.follow("README", "Set up your shell", blocks=slice(2), edits={"SCHEME=https": "SCHEME=http"})
     cluster.follow("certificates", blocks=slice(2))
-    unit, defaults = (shlex.quote((package / path).read_text()) for path in ("usr/lib/systemd/system/etcd.service", "etc/default/etcd"))
+    unit, defaults = (
+        shlex.quote((package / path).read_text())
+        for path in ("usr/lib/systemd/system/etcd.service", "etc/default/etcd")
+    )
     # The machines share a read-only /usr, so we lay the package's files over it.
-    cluster.run(MEMBERS, f"""mkdir /opt/units; echo {unit} > /opt/units/etcd.service; echo {defaults} > /etc/default/etcd
+    cluster.run(
+        MEMBERS,
+        f"""mkdir /opt/units; echo {unit} > /opt/units/etcd.service; echo {defaults} > /etc/default/etcd
         mount -t overlay -o lowerdir=/opt/units:/usr/lib/systemd/system overlay /usr/lib/systemd/system
         mount -t overlay -o lowerdir=/opt/etcd/bin:/usr/bin overlay /usr/bin
         rm /usr/local/bin/etcd*; install -d -o etcd -m 700 /var/lib/etcd
         {ENVIRONMENT}
-        systemctl enable --now --no-block etcd""")
+        systemctl enable --now --no-block etcd""",
+    )
     cluster.run("n1", "until etcdctl put /shop/price 10; do sleep 0.5; done")
     return cluster
 
@@ -66,9 +82,13 @@ def check_that_every_recipe_refuses(cluster, member):
         text = "\n## ".join(section for section in page.read_text().split("\n## ") if not section.startswith("Check"))
         for index, block in enumerate(block for block in RUNNER["blocks"](text) if block.runs and block.machines):
             if index not in WORK_ANYWHERE.get(page.stem, []):
-                succeeded, output = cluster.paste("admin" if "admin" in block.machines else member, "\n".join(block.lines))
+                succeeded, output = cluster.paste(
+                    "admin" if "admin" in block.machines else member, "\n".join(block.lines)
+                )
                 assert cluster.run(member, STATE) == before, f"block {index} of {page.name} changed {member}"
-                assert not succeeded and "Switch to a configuration file" in output, f"block {index} of {page.name}: {output}"
+                assert not succeeded and "Switch to a configuration file" in output, (
+                    f"block {index} of {page.name}: {output}"
+                )
 
 
 def write_configuration(cluster, roles):

@@ -4,6 +4,7 @@ We make a release with the scripts that GitHub's workflow calls, and then use it
 `docker` commands from our docs. Four things have stand-ins: a bootstrapped Debian for the base image, a directory for the registry,
 a script for GitHub's `gh` command, and empty files for the other architecture.
 """
+
 import glob
 import json
 import os
@@ -49,7 +50,9 @@ class GitHub:
     """What the workflow of a release works with: buildah, a registry, and the files that `gh` has published."""
 
     def __init__(self, folder):
-        self.tag = "v" + re.search(r"(?m)^## (\d+\.\d+\.\d+)$", Path(CHECKOUT, "Tutorials/project/changes.md").read_text())[1]
+        self.tag = (
+            "v" + re.search(r"(?m)^## (\d+\.\d+\.\d+)$", Path(CHECKOUT, "Tutorials/project/changes.md").read_text())[1]
+        )
         assert (buildah := shutil.which("buildah")), "buildah is not installed"
         # Without layers of the kernel's, buildah works on every file system.
         self.buildah = [buildah, f"--root={folder}/images", f"--runroot={folder}/run", "--storage-driver=vfs"]
@@ -67,12 +70,17 @@ class GitHub:
             *) exit 1 ;;
         esac"""
         environment = with_scripts(buildah=f'exec {shlex.join(self.buildah)} "$@"', gh=gh)
-        return output("bash", f"{CHECKOUT}/Tutorials/project/release.sh", *arguments, cwd=self.files.parent, env=environment)
+        return output(
+            "bash", f"{CHECKOUT}/Tutorials/project/release.sh", *arguments, cwd=self.files.parent, env=environment
+        )
 
     def architectures(self, tag):
         """The architectures that the registry has under a tag."""
-        tags = {image["annotations"]["org.opencontainers.image.ref.name"]: image["digest"].replace(":", "/")
-                for image in json.loads((self.registry / "index.json").read_text())["manifests"] if "annotations" in image}
+        tags = {
+            image["annotations"]["org.opencontainers.image.ref.name"]: image["digest"].replace(":", "/")
+            for image in json.loads((self.registry / "index.json").read_text())["manifests"]
+            if "annotations" in image
+        }
         images = json.loads((self.registry / "blobs" / tags[tag]).read_text())["manifests"]
         return sorted(image["platform"]["architecture"] for image in images)
 
@@ -142,10 +150,17 @@ retry() {{ local end=$((SECONDS + 30)); until "$@"; do ((SECONDS < end)) || {{ p
 def shell(github):
     """Runs a script in the checkout and returns its output, on a private container host that has the release's image as `etcd`."""
     require(os.geteuid() == 0 and shutil.which("podman"), "root and Podman")
-    environment = {"PATH": f"{BUILT}:/usr/sbin:/usr/bin", "HOME": "/run", "TMPDIR": "/run", "CONTAINERS_CONF": "/run/containers.conf",
-                   "BUILDAH_ISOLATION": "chroot"}
+    environment = {
+        "PATH": f"{BUILT}:/usr/sbin:/usr/bin",
+        "HOME": "/run",
+        "TMPDIR": "/run",
+        "CONTAINERS_CONF": "/run/containers.conf",
+        "BUILDAH_ISOLATION": "chroot",
+    }
     command = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child", "bash", "-ec", CONTAINER_HOST]
-    with subprocess.Popen(command, cwd=github.registry, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as host:
+    with subprocess.Popen(
+        command, cwd=github.registry, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as host:
         assert host.stdout.readline() == b"ready\n"
         target = output("pgrep", "-P", str(host.pid))
 
@@ -198,7 +213,9 @@ def test_the_documented_container_stops_cleanly_and_its_volume_keeps_the_data(sh
 
 
 @pytest.mark.parametrize("user", ["1000", "54321:12345"])
-@pytest.mark.parametrize("volume", ["", "etcd-data", "/var/lib/etcd-data"], ids=["no-volume", "named-volume", "bind-mount"])
+@pytest.mark.parametrize(
+    "volume", ["", "etcd-data", "/var/lib/etcd-data"], ids=["no-volume", "named-volume", "bind-mount"]
+)
 def test_a_non_root_container_stores_data_that_other_users_cannot_read(shell, user, volume):
     _, run, put = documented_commands()
     run = re.sub(r"-v \S+", f"--user {user}" + (f" -v {volume}:/var/lib/etcd" if volume else ""), run)
@@ -220,14 +237,20 @@ def test_the_compose_containers_find_each_other_by_name_after_their_addresses_ch
     for number in 1, 2, 3:
         address = f"docker exec etcd-n{number}-1 hostname -i"
         before = shell(address)
-        shell(f"{compose} rm --stop --force n{number}; retry etcdctl --endpoints=127.0.0.1:2379{number % 3 + 1} put key{number} value; {up}")
+        shell(
+            f"{compose} rm --stop --force n{number}; retry etcdctl --endpoints=127.0.0.1:2379{number % 3 + 1} put key{number} value; {up}"
+        )
         assert shell(address) != before
         assert shell(f"retry etcdctl --endpoints=127.0.0.1:2379{number} get key{number} --print-value-only") == "value"
         shell(f"retry podman healthcheck run etcd-n{number}-1")
 
     shell(f"{compose} kill; {compose} down; {up}")
     for number in 1, 2, 3:
-        assert shell(f"retry etcdctl --endpoints=127.0.0.1:2379{number} get --prefix key --keys-only").split() == ["key1", "key2", "key3"]
+        assert shell(f"retry etcdctl --endpoints=127.0.0.1:2379{number} get --prefix key --keys-only").split() == [
+            "key1",
+            "key2",
+            "key3",
+        ]
 
 
 def test_a_release_is_complete_with_one_architecture_and_can_gain_another(github):
@@ -257,7 +280,9 @@ def test_all_six_binaries_report_the_version_and_the_commit(github, unpacked):
 
 def test_every_bundled_file_is_listed_with_its_license(unpacked):
     files = [file for file in unpacked.glob("lib/**/*") if file.is_file() and not file.is_symlink()]
-    bundled = {file.name for file in files if file.suffix not in (".elf", ".conf") and not file.name.startswith("config")}
+    bundled = {
+        file.name for file in files if file.suffix not in (".elf", ".conf") and not file.name.startswith("config")
+    }
     notice = (unpacked / "THIRD-PARTY.txt").read_text()
     assert {"libc.so.6", "LiberationSans-Regular.ttf"} <= bundled <= set(re.findall(r"(?m)^    File: +(.*)", notice))
     assert "Runtime Library Exception" in notice, "Swift's license is missing"
@@ -275,7 +300,9 @@ def test_the_autograder_needs_only_the_downloaded_class_archive(class_archive, t
     shutil.copy(course / "solutions/raft.py", tmp_path / "submission")
     add_autograder(tmp_path)
     shutil.copy(class_archive, tmp_path / "source")
-    status, printed = run_in_container(tmp_path, "bash run_autograder", "--tmpfs", swift_toolchain(), "--tmpfs", CHECKOUT)
+    status, printed = run_in_container(
+        tmp_path, "bash run_autograder", "--tmpfs", swift_toolchain(), "--tmpfs", CHECKOUT
+    )
     assert status == 0, printed
     assert json.loads((tmp_path / "results/results.json").read_text())["score"] == 20
 
@@ -284,7 +311,9 @@ def test_the_autograder_needs_only_the_downloaded_class_archive(class_archive, t
 def test_the_class_archive_can_create_assignments_and_grade_challenges(class_archive, tmp_path):
     labs = unpack(class_archive, tmp_path) / "Tutorials/labs/labs"
     options = {"cwd": tmp_path, "env": os.environ | {"ETCD_PROGRAMS": ""}}
-    output("sh", "-ec", "umask 077; openssl rand -hex 32 >seed.txt; echo anna >roster.txt; mkdir -p inbox/anna", **options)
+    output(
+        "sh", "-ec", "umask 077; openssl rand -hex 32 >seed.txt; echo anna >roster.txt; mkdir -p inbox/anna", **options
+    )
     output(labs, "assign", "quorum-loss", "roster.txt", "archives", "--seed-file", "seed.txt", **options)
     assert (tmp_path / "archives/quorum-loss/anna.tar.gz").exists()
 
@@ -300,14 +329,19 @@ def prepare_container(origin):
         shutil.copytree(os.path.join(CHECKOUT, folder), os.path.join(clone, folder))
     Path(clone, "Tutorials/scripts/install.sh").write_text("exit 77\n")
     environment = {**with_scripts(git=f"echo {origin}"), "no_proxy": "127.0.0.1", "ETCD_PROGRAMS": ""}
-    return subprocess.run(["bash", ".devcontainer/prepare.sh"], cwd=clone, env=environment, capture_output=True, text=True)
+    return subprocess.run(
+        ["bash", ".devcontainer/prepare.sh"], cwd=clone, env=environment, capture_output=True, text=True
+    )
 
 
 def test_a_development_container_and_its_lessons_use_the_programs_of_the_release(github):
     prepared, clone = prepare_container(f"{serve_folder(github.host)}/owner/repository.git"), work_directory()
     assert prepared.returncode == 0, prepared
     script = "unset ETCD_PROGRAMS; source Tutorials/scripts/begin.sh; command -v etcd"
-    assert output("bash", "-c", script, cwd=clone, env={**os.environ, "TMPDIR": clone}) == f"{clone}/.build/archived/bin/etcd"
+    assert (
+        output("bash", "-c", script, cwd=clone, env={**os.environ, "TMPDIR": clone})
+        == f"{clone}/.build/archived/bin/etcd"
+    )
 
 
 def test_without_a_release_a_development_container_begins_a_build():
@@ -317,7 +351,10 @@ def test_without_a_release_a_development_container_begins_a_build():
 
 def test_bash_completes_a_command_of_etcdutl(unpacked):
     script = 'PATH=$1/bin:$PATH; source "$2"; COMP_WORDS=(etcdutl snap); COMP_CWORD=1; _etcdutl; echo $COMPREPLY'
-    assert output("bash", "-c", script, "-", unpacked, f"{unpacked}/share/bash-completion/completions/etcdutl") == "snapshot"
+    assert (
+        output("bash", "-c", script, "-", unpacked, f"{unpacked}/share/bash-completion/completions/etcdutl")
+        == "snapshot"
+    )
 
 
 #: A student's way through a lab. The solution comes from the checkout, which FOLDER names.
@@ -328,16 +365,46 @@ LAB_FOLDER = f"{CHECKOUT}/Tutorials/labs/mvcc-and-watch"
 
 def test_a_lab_works_with_the_programs_of_the_archive_which_has_no_solutions(unpacked):
     assert list(Path(unpacked).rglob("solution*")) == []
-    environment = {**os.environ, "ETCD_PROGRAMS": "", "PATH": f"{unpacked}/Tutorials/labs:{os.environ['PATH']}", "FOLDER": LAB_FOLDER}
+    environment = {
+        **os.environ,
+        "ETCD_PROGRAMS": "",
+        "PATH": f"{unpacked}/Tutorials/labs:{os.environ['PATH']}",
+        "FOLDER": LAB_FOLDER,
+    }
     assert "mvcc-and-watch: solved" in output("bash", "-ec", LAB_SESSION, cwd=work_directory(), env=environment)
 
 
 def test_tutorials_and_a_lab_run_in_the_image_for_the_classroom(github, class_archive, tmp_path):
     buildah = github.buildah
     dockerfile = unpack(class_archive, tmp_path) / "Tutorials/labs/Dockerfile"
-    output(*buildah, "build", "--isolation=chroot", "--pull-never", "-f", dockerfile, "-t", "etcd-class", class_archive.parent)
-    inside = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", *buildah, "run", "--isolation=chroot",
-              f"--volume={LAB_FOLDER}:/mnt:ro", "--env=FOLDER=/mnt", output(*buildah, "from", "--pull-never", "etcd-class"), "--", "bash", "-ec"]
+    output(
+        *buildah,
+        "build",
+        "--isolation=chroot",
+        "--pull-never",
+        "-f",
+        dockerfile,
+        "-t",
+        "etcd-class",
+        class_archive.parent,
+    )
+    inside = [
+        "unshare",
+        "--net",
+        "sh",
+        "-c",
+        'ip link set lo up && exec "$@"',
+        "sh",
+        *buildah,
+        "run",
+        "--isolation=chroot",
+        f"--volume={LAB_FOLDER}:/mnt:ro",
+        "--env=FOLDER=/mnt",
+        output(*buildah, "from", "--pull-never", "etcd-class"),
+        "--",
+        "bash",
+        "-ec",
+    ]
     assert output(*inside, "whoami; find /opt -name 'solution*'") == "student"
     assert "/package/nano/" in output(*inside, "cat /THIRD-PARTY.txt")
     assert "etcdctl version" in output(*inside, "source Tutorials/scripts/begin.sh; etcdctl version")
@@ -348,14 +415,23 @@ def test_tutorials_and_a_lab_run_in_the_image_for_the_classroom(github, class_ar
 
 def test_without_openssl_a_lab_says_that_it_needs_it(unpacked, monkeypatch):
     monkeypatch.delenv("ETCD_PROGRAMS", raising=False)
-    result = subprocess.run([sys.executable, f"{unpacked}/Tutorials/labs/labs", "start", "certificates"], capture_output=True, text=True,
-                            cwd=work_directory(), env={**os.environ, "PATH": ""})
+    result = subprocess.run(
+        [sys.executable, f"{unpacked}/Tutorials/labs/labs", "start", "certificates"],
+        capture_output=True,
+        text=True,
+        cwd=work_directory(),
+        env={**os.environ, "PATH": ""},
+    )
     assert result.stderr.startswith("labs: can't find the openssl binary. Install it")
 
 
 def test_no_link_in_the_pages_of_the_archive_leads_nowhere(unpacked):
-    links = [(page, target) for page in map(Path, glob.glob(f"{unpacked}/Tutorials/**/*.md", recursive=True))
-             for target in re.findall(r"\]\(([^)#\s]+)", page.read_text()) if "://" not in target]
+    links = [
+        (page, target)
+        for page in map(Path, glob.glob(f"{unpacked}/Tutorials/**/*.md", recursive=True))
+        for target in re.findall(r"\]\(([^)#\s]+)", page.read_text())
+        if "://" not in target
+    ]
     assert links
     assert [(page, target) for page, target in links if not (page.parent / target).exists()] == []
 

@@ -1,4 +1,5 @@
 """test_publishing.py: quick checks of the workflows, the links and the license lists. test_archive.py makes a whole release."""
+
 import html
 import itertools
 import re
@@ -23,6 +24,7 @@ def run(*command, status=0):
 
 # ---- Workflows
 
+
 @pytest.mark.parametrize("name", [name for name, job in JOBS.items() if "container" in job])
 def test_a_container_has_git_before_the_checkout(name):
     before = itertools.takewhile(lambda step: not checks_out_this_project(step), steps_of(JOBS[name]))
@@ -45,7 +47,12 @@ def test_an_untested_platform_can_neither_fail_a_workflow_nor_delay_a_release():
 
 def test_a_manual_release_is_a_dry_run():
     assert "workflow_dispatch" in WORKFLOWS["release"][True]  # YAML 1.1 reads the key `on` as a Boolean.
-    with_token = [step for job in WORKFLOWS["release"]["jobs"].values() for step in steps_of(job) if "GH_TOKEN" in step.get("env", {})]
+    with_token = [
+        step
+        for job in WORKFLOWS["release"]["jobs"].values()
+        for step in steps_of(job)
+        if "GH_TOKEN" in step.get("env", {})
+    ]
     assert {step.get("if") for step in with_token} == {"github.event_name == 'push'"}
 
 
@@ -57,6 +64,7 @@ def test_only_the_tag_of_the_current_version_can_be_released():
 
 
 # ---- Links
+
 
 @pytest.fixture
 def set_repository(tmp_path):
@@ -75,8 +83,12 @@ def set_repository(tmp_path):
 def test_one_command_fills_in_every_link_and_can_change_them_again(set_repository):
     first = set_repository("Ann-Lee/Etcd.Swift")
     assert "--><!-- /links" not in first
-    for link in ("(https://ann-lee.github.io/Etcd.Swift/)", "(https://ann-lee.github.io/Etcd.Swift/Visualizer/Pictures/cluster.html)",
-                 "(https://github.com/Ann-Lee/Etcd.Swift/releases/latest)", "pull ghcr.io/ann-lee/etcd.swift`"):
+    for link in (
+        "(https://ann-lee.github.io/Etcd.Swift/)",
+        "(https://ann-lee.github.io/Etcd.Swift/Visualizer/Pictures/cluster.html)",
+        "(https://github.com/Ann-Lee/Etcd.Swift/releases/latest)",
+        "pull ghcr.io/ann-lee/etcd.swift`",
+    ):
         assert link in first
 
     second = set_repository("ben/ben.github.io")
@@ -86,7 +98,17 @@ def test_one_command_fills_in_every_link_and_can_change_them_again(set_repositor
 
 def test_a_malformed_repository_name_changes_nothing(set_repository):
     before = set_repository("ann/etcd")
-    for name in "", "ann", "ann/", "ann/..", "ann/a b", "ann/a-", "https://github.com/ann/etcd", "OWNER/REPOSITORY", "--help":
+    for name in (
+        "",
+        "ann",
+        "ann/",
+        "ann/..",
+        "ann/a b",
+        "ann/a-",
+        "https://github.com/ann/etcd",
+        "OWNER/REPOSITORY",
+        "--help",
+    ):
         assert set_repository(name, status=1) == before
 
 
@@ -96,6 +118,7 @@ def test_githubs_pages_exist_and_have_no_broken_links(page):
 
 
 # ---- Licenses
+
 
 @pytest.mark.programs
 def test_a_library_gets_its_version_its_source_and_the_full_text_of_its_license():
@@ -111,4 +134,8 @@ def test_a_file_of_unknown_origin_is_refused(tmp_path):
 
 def test_the_published_browser_page_has_the_licenses_of_what_it_links():
     page = html.unescape(Path(CHECKOUT, "Visualizer/Pictures/cluster.html").read_text())
-    assert set(re.findall(r"(?m)^    File: +(.*)", page)) == {"libc.a", "libclang_rt.builtins-wasm32.a", "libswiftUnicodeDataTables.a"}
+    assert set(re.findall(r"(?m)^    File: +(.*)", page)) == {
+        "libc.a",
+        "libclang_rt.builtins-wasm32.a",
+        "libswiftUnicodeDataTables.a",
+    }

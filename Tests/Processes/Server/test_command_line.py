@@ -1,4 +1,5 @@
 """test_command_line.py: the programs find their arguments, whatever a preloaded library does to the environment."""
+
 import os
 import subprocess
 
@@ -21,6 +22,12 @@ def test_a_library_that_sets_a_variable_hides_no_argument(name):
     subprocess.run(["clang", "-shared", "-fPIC", "-o", library, "-xc", "-"], input=SETTER, text=True, check=True)
     # With this level, a server that has lost its flags ends instead of starting a cluster.
     environment = {**os.environ, "LD_PRELOAD": library, "ETCD_LOG_LEVEL": "none"}
-    done = subprocess.run([program(name), "--no-such-flag"], env=environment, cwd=work_directory(), capture_output=True, text=True,
-                          timeout=PATIENCE)
+    done = subprocess.run(
+        [program(name), "--no-such-flag"],
+        env=environment,
+        cwd=work_directory(),
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE,
+    )
     assert "no-such-flag" in done.stderr

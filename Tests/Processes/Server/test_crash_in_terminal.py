@@ -1,4 +1,5 @@
 """test_crash_in_terminal.py: a server that crashes in a terminal exits without waiting for a key."""
+
 import contextlib
 import os
 import select
@@ -16,8 +17,13 @@ def test_a_crash_does_not_start_a_countdown():
     server = Server("ours", flags=["--log-level=error"])
     screen, terminal = os.openpty()
     # Looking up the backtrace's symbols would only cost time.
-    server.process = subprocess.Popen(KILLED_WITH_SCRIPT + server.command(), stdin=terminal, stdout=terminal, stderr=terminal,
-                                      env={"PATH": os.environ["PATH"], "SWIFT_BACKTRACE": "symbolicate=off"})
+    server.process = subprocess.Popen(
+        KILLED_WITH_SCRIPT + server.command(),
+        stdin=terminal,
+        stdout=terminal,
+        stderr=terminal,
+        env={"PATH": os.environ["PATH"], "SWIFT_BACKTRACE": "symbolicate=off"},
+    )
     os.close(terminal)
     server.wait_until_ready()
     server.process.send_signal(signal.SIGILL)

@@ -10,6 +10,7 @@ The table in Sources/Server/ServerSettings/Flags.swift classifies each flag, and
 
 A flag that works needs a test: a row in EFFECTS or ELSEWHERE, or a test in a file test_flags_of_*.py whose docstring names the flag.
 """
+
 import ast
 import json
 import os
@@ -38,39 +39,104 @@ tls-min-version warning-apply-duration warning-unary-request-duration watch-prog
 
 #: Flags whose effect a test of another subject shows: the file, and words in it.
 ELSEWHERE = {
-    **dict.fromkeys(["name", "data-dir", "listen-client-urls", "listen-peer-urls", "initial-cluster", "initial-cluster-state",
-                     "initial-advertise-peer-urls", "advertise-client-urls"], ("Tests/Processes/harness/members.py", "--initial-cluster-state=")),
-    **dict.fromkeys(["max-snapshots", "max-wals", "trace-dir", "trace-file-bytes", "trace-total-bytes"],
-                    ("Tests/Modules/Server/EtcdServerTests/ProcessTests.swift", "--max-wals")),
-    **dict.fromkeys(["enable-log-rotation", "log-rotation-config-json"], ("Tests/Modules/Server/EtcdServerTests/LogTests.swift", "maxbackups")),
-    **dict.fromkeys(["experimental-background-defrag-threshold-megabytes", "experimental-quota-counts-pages-in-use"],
-                    ("Tests/Modules/Member/MemberTests/DefragmentingTests.swift", "quotaCountsPagesInUse")),
-    **dict.fromkeys(["cluster-version", "max-learners"], ("Tests/Processes/Cluster/test_versions.py", "--max-learners=2")),
-    **dict.fromkeys(["downgrade-check-time", "experimental-downgrade-check-time"],
-                    ("Tests/Modules/Member/MemberTests/VersionTests.swift", "downgradeCheckMilliseconds")),
+    **dict.fromkeys(
+        [
+            "name",
+            "data-dir",
+            "listen-client-urls",
+            "listen-peer-urls",
+            "initial-cluster",
+            "initial-cluster-state",
+            "initial-advertise-peer-urls",
+            "advertise-client-urls",
+        ],
+        ("Tests/Processes/harness/members.py", "--initial-cluster-state="),
+    ),
+    **dict.fromkeys(
+        ["max-snapshots", "max-wals", "trace-dir", "trace-file-bytes", "trace-total-bytes"],
+        ("Tests/Modules/Server/EtcdServerTests/ProcessTests.swift", "--max-wals"),
+    ),
+    **dict.fromkeys(
+        ["enable-log-rotation", "log-rotation-config-json"],
+        ("Tests/Modules/Server/EtcdServerTests/LogTests.swift", "maxbackups"),
+    ),
+    **dict.fromkeys(
+        ["experimental-background-defrag-threshold-megabytes", "experimental-quota-counts-pages-in-use"],
+        ("Tests/Modules/Member/MemberTests/DefragmentingTests.swift", "quotaCountsPagesInUse"),
+    ),
+    **dict.fromkeys(
+        ["cluster-version", "max-learners"], ("Tests/Processes/Cluster/test_versions.py", "--max-learners=2")
+    ),
+    **dict.fromkeys(
+        ["downgrade-check-time", "experimental-downgrade-check-time"],
+        ("Tests/Modules/Member/MemberTests/VersionTests.swift", "downgradeCheckMilliseconds"),
+    ),
     "max-client-memory-bytes": ("Tests/Processes/Limits/test_client_memory.py", "--max-client-memory-bytes="),
-    **dict.fromkeys(["wal-file-bytes", "trace-thin-idle"],
-                    ("Tests/Processes/Tools/test_playground.py", "def test_an_idle_cluster_takes_little_space")),
+    **dict.fromkeys(
+        ["wal-file-bytes", "trace-thin-idle"],
+        ("Tests/Processes/Tools/test_playground.py", "def test_an_idle_cluster_takes_little_space"),
+    ),
     "auto-compaction-mode": ("Tests/Modules/Member/MemberTests/AutoCompactionTests.swift", ".revisions("),
     "snapshot-catchup-entries": ("Tests/Modules/Member/MemberTests/LimitTests.swift", "keptEntries"),
-    **dict.fromkeys(["enable-fault-injection", "unsafe-remote-fault-injection"],
-                    ("Tests/Processes/Cluster/test_fault_injection.py", "--enable-fault-injection")),
-    **dict.fromkeys(["enable-trace-page", "unsafe-remote-trace-page"], ("Tests/Processes/Server/test_opentelemetry_spans.py", "--enable-trace-page")),
-    **dict.fromkeys(["enable-distributed-tracing", "distributed-tracing-address", "distributed-tracing-service-name",
-                     "distributed-tracing-instance-id", "distributed-tracing-sampling-rate"],
-                    ("Tests/Processes/Server/test_opentelemetry_spans.py", "distributed-tracing-sampling-rate")),
-    **dict.fromkeys(["enable-v2", "v2-deprecation"], ("Tests/Processes/Compatibility/test_v2_api.py", "--v2-deprecation=")),
+    **dict.fromkeys(
+        ["enable-fault-injection", "unsafe-remote-fault-injection"],
+        ("Tests/Processes/Cluster/test_fault_injection.py", "--enable-fault-injection"),
+    ),
+    **dict.fromkeys(
+        ["enable-trace-page", "unsafe-remote-trace-page"],
+        ("Tests/Processes/Server/test_opentelemetry_spans.py", "--enable-trace-page"),
+    ),
+    **dict.fromkeys(
+        [
+            "enable-distributed-tracing",
+            "distributed-tracing-address",
+            "distributed-tracing-service-name",
+            "distributed-tracing-instance-id",
+            "distributed-tracing-sampling-rate",
+        ],
+        ("Tests/Processes/Server/test_opentelemetry_spans.py", "distributed-tracing-sampling-rate"),
+    ),
+    **dict.fromkeys(
+        ["enable-v2", "v2-deprecation"], ("Tests/Processes/Compatibility/test_v2_api.py", "--v2-deprecation=")
+    ),
     "discovery": ("Tests/Processes/Compatibility/test_v2_removals.py", "--discovery="),
     "force-new-cluster": ("Tests/Processes/Cluster/test_reconfiguration.py", "--force-new-cluster"),
     "corrupt-check-time": ("Tests/Processes/Cluster/test_damaged_database.py", "corrupt-check-time"),
-    "compact-hash-check-time": ("Tests/Modules/Member/MemberTests/CorruptionCheckerTests.swift", "compactionCheckMilliseconds"),
-    "feature-gates": ("Tests/Modules/Server/EtcdServerTests/FlagTests.swift", "--feature-gates=InitialCorruptCheck=true"),
-    **dict.fromkeys(["discovery-srv", "discovery-srv-name"], ("Tests/Processes/Cluster/test_discovery.py", "--discovery-srv")),
-    **dict.fromkeys(["cert-file", "key-file", "client-cert-auth", "trusted-ca-file", "client-crl-file", "client-cert-allowed-hostname",
-                     "cipher-suites", "self-signed-cert-validity"], ("Tests/Processes/API/client_tls.txt", "--client-cert-allowed-hostname")),
+    "compact-hash-check-time": (
+        "Tests/Modules/Member/MemberTests/CorruptionCheckerTests.swift",
+        "compactionCheckMilliseconds",
+    ),
+    "feature-gates": (
+        "Tests/Modules/Server/EtcdServerTests/FlagTests.swift",
+        "--feature-gates=InitialCorruptCheck=true",
+    ),
+    **dict.fromkeys(
+        ["discovery-srv", "discovery-srv-name"], ("Tests/Processes/Cluster/test_discovery.py", "--discovery-srv")
+    ),
+    **dict.fromkeys(
+        [
+            "cert-file",
+            "key-file",
+            "client-cert-auth",
+            "trusted-ca-file",
+            "client-crl-file",
+            "client-cert-allowed-hostname",
+            "cipher-suites",
+            "self-signed-cert-validity",
+        ],
+        ("Tests/Processes/API/client_tls.txt", "--client-cert-allowed-hostname"),
+    ),
     "auth-token": ("Tests/Processes/API/test_users_and_tokens.py", "--auth-token"),
-    **dict.fromkeys(["peer-cert-file", "peer-key-file", "peer-trusted-ca-file", "peer-auto-tls", "peer-skip-client-san-verification"],
-                    ("Tests/Processes/Cluster/test_peer_tls.py", "--peer-auto-tls")),
+    **dict.fromkeys(
+        [
+            "peer-cert-file",
+            "peer-key-file",
+            "peer-trusted-ca-file",
+            "peer-auto-tls",
+            "peer-skip-client-san-verification",
+        ],
+        ("Tests/Processes/Cluster/test_peer_tls.py", "--peer-auto-tls"),
+    ),
 }
 
 
@@ -90,14 +156,35 @@ int fsync(int file) { note(); return ((int (*)(int))dlsym(RTLD_NEXT, "fsync"))(f
 def pair():
     """A server with most flags that change limits and outputs, and one without them."""
     folder = work_directory()
-    subprocess.run(["clang", "-shared", "-fPIC", "-o", f"{folder}/counter.so", "-xc", "-"], input=COUNTER, text=True, check=True)
-    many = Server("ours", name="many", flags=[
-        "--max-txn-ops=1", "--max-request-bytes=20000", "--max-concurrent-streams=7", "--grpc-keepalive-min-time=0s",
-        "--grpc-keepalive-interval=1s", "--grpc-keepalive-timeout=1s", "--watch-progress-notify-interval=200ms",
-        "--warning-unary-request-duration=0s", "--warning-apply-duration=0s", "--metrics=extensive", "--log-format=console",
-        "--cors=http://a.example:80", "--host-whitelist=127.0.0.1", "--heartbeat-interval=20",
-        "--snapshot-count=10", "--memory-mlock", "--unsafe-no-fsync",
-        "--quota-backend-bytes=500000000", "--bcrypt-cost=4", "--auto-compaction-retention=1s"])
+    subprocess.run(
+        ["clang", "-shared", "-fPIC", "-o", f"{folder}/counter.so", "-xc", "-"], input=COUNTER, text=True, check=True
+    )
+    many = Server(
+        "ours",
+        name="many",
+        flags=[
+            "--max-txn-ops=1",
+            "--max-request-bytes=20000",
+            "--max-concurrent-streams=7",
+            "--grpc-keepalive-min-time=0s",
+            "--grpc-keepalive-interval=1s",
+            "--grpc-keepalive-timeout=1s",
+            "--watch-progress-notify-interval=200ms",
+            "--warning-unary-request-duration=0s",
+            "--warning-apply-duration=0s",
+            "--metrics=extensive",
+            "--log-format=console",
+            "--cors=http://a.example:80",
+            "--host-whitelist=127.0.0.1",
+            "--heartbeat-interval=20",
+            "--snapshot-count=10",
+            "--memory-mlock",
+            "--unsafe-no-fsync",
+            "--quota-backend-bytes=500000000",
+            "--bcrypt-cost=4",
+            "--auto-compaction-retention=1s",
+        ],
+    )
     # On a busy machine, normal requests can reach the default limits for warnings.
     plain = Server("ours", name="plain", flags=["--warning-unary-request-duration=1h", "--warning-apply-duration=1h"])
     for server in (many, plain):
@@ -110,19 +197,33 @@ def pair():
 
 def frames(port, pings=0, patience=0.0):
     """Begins a watch over HTTP/2, sends PING frames, and returns the frames that arrive within `patience` seconds."""
-    head = b"".join(b"\0" + bytes([len(name)]) + name + bytes([len(value)]) + value for name, value in (
-        (b":method", b"POST"), (b":scheme", b"http"), (b":path", b"/etcdserverpb.Watch/Watch"), (b":authority", b"127.0.0.1"),
-        (b"content-type", b"application/grpc"), (b"te", b"trailers")))
+    head = b"".join(
+        b"\0" + bytes([len(name)]) + name + bytes([len(value)]) + value
+        for name, value in (
+            (b":method", b"POST"),
+            (b":scheme", b"http"),
+            (b":path", b"/etcdserverpb.Watch/Watch"),
+            (b":authority", b"127.0.0.1"),
+            (b"content-type", b"application/grpc"),
+            (b"te", b"trailers"),
+        )
+    )
     with socket.create_connection(("127.0.0.1", port)) as connection:
-        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0) + frame(1, 4, 1, head)
-                           + b"".join(frame(6, 0, 0, bytes(8)) for _ in range(pings)))
+        connection.sendall(
+            b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+            + frame(4, 0, 0)
+            + frame(1, 4, 1, head)
+            + b"".join(frame(6, 0, 0, bytes(8)) for _ in range(pings))
+        )
         return read_frames(connection, patience)
 
 
 def notifies(server):
     """Whether an idle watcher gets a second response within some seconds."""
     body = json.dumps({"create_request": {"key": "YQ==", "progress_notify": True}})
-    done = subprocess.run(["curl", "-sN", "-m", "3", "-d", body, f"http://127.0.0.1:{server.port}/v3/watch"], capture_output=True)
+    done = subprocess.run(
+        ["curl", "-sN", "-m", "3", "-d", body, f"http://127.0.0.1:{server.port}/v3/watch"], capture_output=True
+    )
     return len(done.stdout.splitlines()) > 1
 
 
@@ -144,6 +245,7 @@ def stored_hash(server):
     def find():
         with open(f"{server.directory}/member/snap/db", "rb") as file:
             return re.search(rb"\$2a\$\d\d\$", file.read())
+
     return wait_for(find, "the user in the database")[0]
 
 
@@ -159,10 +261,16 @@ def is_compacted(server):
 
 #: What only the server with the flag does.
 EFFECTS = {
-    "max-txn-ops": lambda one: request(one.port, "/v3/kv/txn", {"success": [{"request_range": {"key": "YQ=="}}] * 2})[0] != 200,
+    "max-txn-ops": lambda one: (
+        request(one.port, "/v3/kv/txn", {"success": [{"request_range": {"key": "YQ=="}}] * 2})[0] != 200
+    ),
     "max-request-bytes": lambda one: "too large" in put(one, "x" * 30_000)[1],
-    "max-concurrent-streams": lambda one: any(kind == 4 and b"\0\3\0\0\0\7" in body for kind, _, body in frames(one.port, patience=1)),
-    "grpc-keepalive-min-time": lambda one: not any(each and each[0] == 7 for each in frames(one.port, pings=6, patience=0.9)),
+    "max-concurrent-streams": lambda one: any(
+        kind == 4 and b"\0\3\0\0\0\7" in body for kind, _, body in frames(one.port, patience=1)
+    ),
+    "grpc-keepalive-min-time": lambda one: (
+        not any(each and each[0] == 7 for each in frames(one.port, pings=6, patience=0.9))
+    ),
     "grpc-keepalive-interval": lambda one: any(each and each[:2] == (6, 0) for each in frames(one.port, patience=2.5)),
     "grpc-keepalive-timeout": lambda one: None in frames(one.port, patience=8),
     "watch-progress-notify-interval": notifies,
@@ -170,7 +278,9 @@ EFFECTS = {
     "warning-apply-duration": lambda one: "apply request took too long" in one.tail(10_000),
     "metrics": lambda one: "grpc_server_handling_seconds_bucket" in request(one.port, "/metrics")[1],
     "log-format": lambda one: re.search(r"^\S+Z\tinfo\t\S+\tready to serve client requests$", one.tail(10_000), re.M),
-    "cors": lambda one: request(one.port, "/health", Origin="http://b.example:80")[2]["access-control-allow-origin"] is None,
+    "cors": lambda one: (
+        request(one.port, "/health", Origin="http://b.example:80")[2]["access-control-allow-origin"] is None
+    ),
     "host-whitelist": lambda one: request(one.port, "/health", Host="b.example")[0] == 421,
     "heartbeat-interval": lambda one: turns(one) > 15,
     "snapshot-count": lambda one: any(name.endswith(".snap") for name in os.listdir(f"{one.directory}/member/snap")),
@@ -191,6 +301,7 @@ def test_only_the_server_with_the_flag_shows_its_effect(pair, flag):
 
 
 # ---- The table --------------------------------------------------------------------------------------------
+
 
 def groups(program):
     """The flags in the output of --help, by the title of their group."""
@@ -216,13 +327,21 @@ WITHOUT_EFFECT = ["Accepted", "Obsolete", "Removed", "Missing"]
 @pytest.fixture(scope="module")
 def table():
     """The group and the default value of each flag of any version."""
-    return dict.fromkeys([*groups(PROGRAMS["real"]), *groups(PROGRAMS["old"]), *NEWER], ("Missing", "false")) | groups(PROGRAMS["ours"])
+    return dict.fromkeys([*groups(PROGRAMS["real"]), *groups(PROGRAMS["old"]), *NEWER], ("Missing", "false")) | groups(
+        PROGRAMS["ours"]
+    )
 
 
 def is_treated_as_promised(flag, title, default):
     value = another(default)
     # An invalid value of another flag ends the server before it opens any file.
-    done = subprocess.run([PROGRAMS["ours"], f"--{flag}={value}", "--logger=x"], capture_output=True, text=True, cwd=work_directory(), timeout=60)
+    done = subprocess.run(
+        [PROGRAMS["ours"], f"--{flag}={value}", "--logger=x"],
+        capture_output=True,
+        text=True,
+        cwd=work_directory(),
+        timeout=60,
+    )
     warns = f"--{flag}={value} has no effect" in done.stderr
     return {
         "Accepted": warns,
@@ -233,8 +352,12 @@ def is_treated_as_promised(flag, title, default):
 
 
 def flags_in_docstrings():
-    tests = [node for path in Path(__file__).parent.glob("test_flags_of_*.py") for node in ast.parse(path.read_text()).body
-             if isinstance(node, ast.FunctionDef) and node.name.startswith("test_")]
+    tests = [
+        node
+        for path in Path(__file__).parent.glob("test_flags_of_*.py")
+        for node in ast.parse(path.read_text()).body
+        if isinstance(node, ast.FunctionDef) and node.name.startswith("test_")
+    ]
     return {flag for test in tests for flag in re.findall(r"--([a-z0-9-]+)", ast.get_docstring(test) or "")}
 
 

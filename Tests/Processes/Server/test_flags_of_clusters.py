@@ -3,6 +3,7 @@
 Each docstring names the flags that its test shows. test_flags.py reads them, to find flags without a test. Most of these tests
 wait for a timeout, so their servers run at the same time.
 """
+
 import base64
 import contextlib
 import os
@@ -32,9 +33,10 @@ def at_once(function, *arguments):
 
 # ---- Elections --------------------------------------------------------------------------------------------
 
+
 def term_without_majority(*flags):
     """The term that a member reaches in eight seconds, while the other member of its cluster is missing."""
-    port, = free_ports(1)
+    (port,) = free_ports(1)
     cluster = f"--initial-cluster=default=http://127.0.0.1:2380,b=http://127.0.0.1:{port}"
     server = Server("ours", name="lonely", flags=["--heartbeat-interval=50", cluster, *flags]).spawn()
     time.sleep(8)
@@ -46,7 +48,10 @@ def test_without_pre_vote_each_election_timeout_raises_the_term():
     """--election-timeout --pre-vote"""
     often, seldom, asking = at_once(
         term_without_majority,
-        ["--pre-vote=false", "--election-timeout=500"], ["--pre-vote=false", "--election-timeout=20000"], ["--election-timeout=500"])
+        ["--pre-vote=false", "--election-timeout=500"],
+        ["--pre-vote=false", "--election-timeout=20000"],
+        ["--election-timeout=500"],
+    )
     assert often > 3 >= max(seldom, asking)
 
 
@@ -87,8 +92,17 @@ def observe_cluster(*flags):
 @pytest.fixture(scope="module")
 def clusters():
     """What happens in a cluster with other flags, and in a usual one."""
-    return at_once(observe_cluster, ["--initial-election-tick-advance=false", "--strict-reconfig-check=false",
-                                     "--experimental-early-election=false", "--raft-read-timeout=9s", "--raft-write-timeout=6s"], [])
+    return at_once(
+        observe_cluster,
+        [
+            "--initial-election-tick-advance=false",
+            "--strict-reconfig-check=false",
+            "--experimental-early-election=false",
+            "--raft-read-timeout=9s",
+            "--raft-write-timeout=6s",
+        ],
+        [],
+    )
 
 
 def test_the_first_election_can_wait_for_a_whole_timeout(clusters):
@@ -118,6 +132,7 @@ def test_connections_to_a_paused_member_time_out(clusters):
 
 # ---- TLS --------------------------------------------------------------------------------------------------
 
+
 @pytest.fixture(scope="module")
 def folder():
     return certificates()
@@ -130,12 +145,19 @@ def identity(folder, name):
 def listening(folder, *flags):
     """Starts a member with TLS on both ports, and plays the other member. Returns it, and the name in the certificate with which it calls."""
     server = Server("ours")
-    other, = free_ports(1)
+    (other,) = free_ports(1)
     server.flags = [
-        f"--listen-client-urls=https://127.0.0.1:{server.client_port}", "--auto-tls",
-        f"--listen-peer-urls=https://127.0.0.1:{server.peer_port}", "--initial-advertise-peer-urls=https://127.0.0.1:2380",
-        f"--initial-cluster=default=https://127.0.0.1:2380,b=https://127.0.0.1:{other}", f"--peer-trusted-ca-file={folder}/ca.pem",
-        f"--peer-cert-file={folder}/server.pem", f"--peer-key-file={folder}/server.key", "--peer-skip-client-san-verification", *flags]
+        f"--listen-client-urls=https://127.0.0.1:{server.client_port}",
+        "--auto-tls",
+        f"--listen-peer-urls=https://127.0.0.1:{server.peer_port}",
+        "--initial-advertise-peer-urls=https://127.0.0.1:2380",
+        f"--initial-cluster=default=https://127.0.0.1:2380,b=https://127.0.0.1:{other}",
+        f"--peer-trusted-ca-file={folder}/ca.pem",
+        f"--peer-cert-file={folder}/server.pem",
+        f"--peer-key-file={folder}/server.key",
+        "--peer-skip-client-san-verification",
+        *flags,
+    ]
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(*identity(folder, "server"))
     context.load_verify_locations(f"{folder}/ca.pem")
@@ -154,7 +176,9 @@ def listening(folder, *flags):
 
 def test_a_member_can_call_others_with_a_second_certificate(folder):
     """--peer-client-cert-file --peer-client-key-file"""
-    _, name = listening(folder, f"--peer-client-cert-file={folder}/elsewhere.pem", f"--peer-client-key-file={folder}/elsewhere.key")
+    _, name = listening(
+        folder, f"--peer-client-cert-file={folder}/elsewhere.pem", f"--peer-client-key-file={folder}/elsewhere.key"
+    )
     assert name == "db"
 
 
@@ -171,24 +195,34 @@ def test_a_peer_needs_a_certificate(folder):
     assert is_accepted(server.peer_port, *identity(folder, "elsewhere"))
 
 
-@pytest.mark.parametrize("flag, refused", [
-    ("--peer-cert-allowed-cn=alice", "elsewhere"), ("--peer-cert-allowed-hostname=alice.example", "elsewhere"),
-    ("--peer-crl-file={folder}/revoked.der", "revoked")])
+@pytest.mark.parametrize(
+    "flag, refused",
+    [
+        ("--peer-cert-allowed-cn=alice", "elsewhere"),
+        ("--peer-cert-allowed-hostname=alice.example", "elsewhere"),
+        ("--peer-crl-file={folder}/revoked.der", "revoked"),
+    ],
+)
 def test_a_peer_with_another_name_or_a_revoked_certificate_is_refused(folder, flag, refused):
     """--peer-cert-allowed-cn --peer-cert-allowed-hostname --peer-crl-file"""
     server, _ = listening(folder, flag.format(folder=folder))
     assert not is_accepted(server.peer_port, *identity(folder, refused))
 
 
-@pytest.mark.parametrize("flag, accepted", [("--tls-min-version=TLS1.3", [False, True]), ("--tls-max-version=TLS1.2", [True, False])])
+@pytest.mark.parametrize(
+    "flag, accepted", [("--tls-min-version=TLS1.3", [False, True]), ("--tls-max-version=TLS1.2", [True, False])]
+)
 def test_other_versions_of_tls_are_refused(folder, flag, accepted):
     """--tls-min-version --tls-max-version"""
     server, _ = listening(folder, flag)
     versions = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
-    assert [is_accepted(server.peer_port, *identity(folder, "alice"), version=version) for version in versions] == accepted
+    assert [
+        is_accepted(server.peer_port, *identity(folder, "alice"), version=version) for version in versions
+    ] == accepted
 
 
 # ---- Discovery --------------------------------------------------------------------------------------------
+
 
 @pytest.mark.parametrize("trust", ["--discovery-cacert={folder}/ca.pem", "--discovery-insecure-skip-tls-verify"])
 def test_a_member_finds_its_cluster_through_a_service_that_requires_tls_a_certificate_and_a_password(folder, trust):
@@ -196,28 +230,55 @@ def test_a_member_finds_its_cluster_through_a_service_that_requires_tls_a_certif
     --discovery-key --discovery-cacert --discovery-insecure-skip-tls-verify"""
     service = Server("ours", name="service")
     service.flags = [
-        f"--listen-client-urls=https://127.0.0.1:{service.client_port}", f"--cert-file={folder}/server.pem", f"--key-file={folder}/server.key",
-        f"--trusted-ca-file={folder}/ca.pem", "--client-cert-auth"]
+        f"--listen-client-urls=https://127.0.0.1:{service.client_port}",
+        f"--cert-file={folder}/server.pem",
+        f"--key-file={folder}/server.key",
+        f"--trusted-ca-file={folder}/ca.pem",
+        "--client-cert-auth",
+    ]
     service.spawn()
     context = ssl._create_unverified_context()
     context.load_cert_chain(*identity(folder, "alice"))
     wait_for(lambda: is_accepted(service.port, *identity(folder, "alice")), "the discovery service")
     size = {"key": base64.b64encode(b"/_etcd/registry/t/_config/size").decode(), "value": "MQ=="}
-    for path, body in (("kv/put", size), ("auth/user/add", {"name": "root", "password": "p"}),
-                       ("auth/user/grant", {"user": "root", "role": "root"}), ("auth/enable", {})):
+    for path, body in (
+        ("kv/put", size),
+        ("auth/user/add", {"name": "root", "password": "p"}),
+        ("auth/user/grant", {"user": "root", "role": "root"}),
+        ("auth/enable", {}),
+    ):
         request(service.port, "/v3/" + path, body, context=context)
-    Server("ours", name="found", flags=[
-        "--initial-cluster=", "--discovery-token=t", f"--discovery-endpoints={service.address}", "--discovery-insecure-transport=false",
-        "--discovery-user=root", "--discovery-password=p", f"--discovery-cert={folder}/alice.pem", f"--discovery-key={folder}/alice.key",
-        trust.format(folder=folder)]).start()
+    Server(
+        "ours",
+        name="found",
+        flags=[
+            "--initial-cluster=",
+            "--discovery-token=t",
+            f"--discovery-endpoints={service.address}",
+            "--discovery-insecure-transport=false",
+            "--discovery-user=root",
+            "--discovery-password=p",
+            f"--discovery-cert={folder}/alice.pem",
+            f"--discovery-key={folder}/alice.key",
+            trust.format(folder=folder),
+        ],
+    ).start()
 
 
 def observe_discovery(scheme, seconds, *flags):
     """Plays a discovery service that never replies. Returns the frames of a member, and how long it has kept the connection."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         listener.settimeout(30)
-        server = Server("ours", name="patient", flags=[
-            "--initial-cluster=", "--discovery-token=t", f"--discovery-endpoints={scheme}://127.0.0.1:{listener.getsockname()[1]}", *flags])
+        server = Server(
+            "ours",
+            name="patient",
+            flags=[
+                "--initial-cluster=",
+                "--discovery-token=t",
+                f"--discovery-endpoints={scheme}://127.0.0.1:{listener.getsockname()[1]}",
+                *flags,
+            ],
+        )
         server.spawn()
         connection, _ = listener.accept()
         begin = time.monotonic()
@@ -236,7 +297,13 @@ def silent_service():
         "usual": ("https", 6),
         "dialing": ("https", 6, "--discovery-dial-timeout=20s"),
         "asking": ("http", 6, "--discovery-request-timeout=1s"),
-        "pinging": ("http", 25, "--discovery-request-timeout=1h", "--discovery-keepalive-time=13s", "--discovery-keepalive-timeout=1s"),
+        "pinging": (
+            "http",
+            25,
+            "--discovery-request-timeout=1h",
+            "--discovery-keepalive-time=13s",
+            "--discovery-keepalive-timeout=1s",
+        ),
     }
     return dict(zip(cases, at_once(observe_discovery, *cases.values())))
 
@@ -261,6 +328,7 @@ def test_a_member_pings_a_silent_service_and_then_leaves_it(silent_service):
 
 
 # ---- Catching up ------------------------------------------------------------------------------------------
+
 
 @pytest.mark.parametrize("limit", [100_000, 10_000_000])
 def test_a_follower_that_missed_more_than_the_leader_may_keep_gets_a_snapshot(limit):

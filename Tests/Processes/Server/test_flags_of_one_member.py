@@ -2,6 +2,7 @@
 
 Each docstring names the flags that its test shows. test_flags.py reads them, to find flags without a test.
 """
+
 import json
 import os
 import re
@@ -34,13 +35,20 @@ def test_settings_are_read_from_a_file(run):
 
 def test_the_token_changes_the_id_of_the_cluster(server):
     """--initial-cluster-token"""
-    usual, other = (json.loads(request(one.port, "/v3/maintenance/status", {})[1]) for one in (server, start("--initial-cluster-token=other")))
+    usual, other = (
+        json.loads(request(one.port, "/v3/maintenance/status", {})[1])
+        for one in (server, start("--initial-cluster-token=other"))
+    )
     assert usual["header"]["cluster_id"] != other["header"]["cluster_id"]
 
 
 def forgets_token(server):
     """Whether a token is invalid after two seconds without requests."""
-    for path, body in (("user/add", {"name": "root", "password": "p"}), ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
+    for path, body in (
+        ("user/add", {"name": "root", "password": "p"}),
+        ("user/grant", {"user": "root", "role": "root"}),
+        ("enable", {}),
+    ):
         request(server.port, "/v3/auth/" + path, body)
     token = json.loads(request(server.port, "/v3/auth/authenticate", {"name": "root", "password": "p"})[1])["token"]
     time.sleep(2.5)
@@ -55,16 +63,17 @@ def test_an_unused_token_expires(server):
 
 # ---- Ports ------------------------------------------------------------------------------------------------
 
+
 def test_metrics_can_have_a_port_of_their_own():
     """--listen-metrics-urls"""
-    port, = free_ports(1)
+    (port,) = free_ports(1)
     start(f"--listen-metrics-urls=http://127.0.0.1:{port}")
     assert [request(port, page)[0] for page in ("/readyz", "/version")] == [200, 404]
 
 
 def test_pages_can_have_a_port_of_their_own_without_the_gateway():
     """--listen-client-http-urls --enable-grpc-gateway"""
-    pages, = free_ports(1)
+    (pages,) = free_ports(1)
     server = start("--enable-grpc-gateway=false", f"--listen-client-http-urls=http://127.0.0.1:{pages}")
     assert [request(port, "/health")[0] for port in (pages, server.port)] == [200, 404]
     assert request(pages, "/v3/kv/range", {"key": "aw=="})[0] == 404
@@ -86,6 +95,7 @@ def test_a_port_can_be_shared_and_used_again_at_once():
 
 # ---- Logs -------------------------------------------------------------------------------------------------
 
+
 def test_an_unknown_logger_is_refused(run):
     """--logger"""
     assert "unknown logger option" in run("etcd", "--logger=capnslog").stdout
@@ -105,22 +115,30 @@ def test_the_level_error_hides_other_lines():
 
 def test_former_names_of_flags_have_the_same_effect():
     server = start("--experimental-warning-unary-request-duration=0s", "--experimental-warning-apply-duration=0s")
-    wait_for(lambda: all(words in server.tail(10_000) for words in ("request stats", "apply request took too long")), "both warnings")
+    wait_for(
+        lambda: all(words in server.tail(10_000) for words in ("request stats", "apply request took too long")),
+        "both warnings",
+    )
 
 
 def logged_requests(kind):
     """Makes some calls, and returns what a server at the level `debug` logs about them."""
     compare = {"key": "aw==", "target": "VALUE", "result": "NOT_EQUAL", "value": "c2VjcmV0"}
-    calls = [("kv/put", {"key": "ayL/", "value": "c2VjcmV0"}),
-             ("kv/range", {"key": "YQ==", "range_end": "eg==", "limit": 3, "sort_order": "DESCEND"}),
-             ("kv/txn", {"compare": [compare], "failure": [{"request_put": {"key": "aw==", "value": "c2VjcmV0"}}]}),
-             ("kv/deleterange", {"key": "aw==", "prev_kv": True}), ("auth/user/add", {"name": "anna", "password": "secret"})]
+    calls = [
+        ("kv/put", {"key": "ayL/", "value": "c2VjcmV0"}),
+        ("kv/range", {"key": "YQ==", "range_end": "eg==", "limit": 3, "sort_order": "DESCEND"}),
+        ("kv/txn", {"compare": [compare], "failure": [{"request_put": {"key": "aw==", "value": "c2VjcmV0"}}]}),
+        ("kv/deleterange", {"key": "aw==", "prev_kv": True}),
+        ("auth/user/add", {"name": "anna", "password": "secret"}),
+    ]
     server = Server(kind, name="debug-" + kind, flags=["--log-level=debug"]).start()
     for path, body in calls:
         request(server.port, "/v3/" + path, body)
     server.stop()
-    lines = [json.loads(line) for line in server.tail(10_000).splitlines() if '"request stats"' in line and '"debug"' in line]
-    return [comparable(line) for line in lines[-len(calls):]]
+    lines = [
+        json.loads(line) for line in server.tail(10_000).splitlines() if '"request stats"' in line and '"debug"' in line
+    ]
+    return [comparable(line) for line in lines[-len(calls) :]]
 
 
 def comparable(line):
@@ -138,6 +156,7 @@ def test_the_level_debug_logs_each_request_as_etcd_does():
 
 
 # ---- Storage ----------------------------------------------------------------------------------------------
+
 
 def test_the_write_ahead_log_can_have_a_directory_of_its_own():
     """--wal-dir"""

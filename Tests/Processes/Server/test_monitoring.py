@@ -1,4 +1,5 @@
 """test_monitoring.py: Prometheus reads the metrics of a cluster, and evaluates our alerts and our dashboard."""
+
 import contextlib
 import json
 import os
@@ -50,16 +51,26 @@ def values(text):
 
 #: These are equal after the same requests.
 COUNTED = [
-    "etcd_disk_backend_snapshot_duration_seconds_count", "etcd_mvcc_hash_duration_seconds_count", "etcd_mvcc_hash_rev_duration_seconds_count",
-    "etcd_server_apply_duration_seconds_count", "etcd_server_healthcheck", "etcd_debugging_mvcc_pending_events_total",
-    "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count", "etcd_server_learner_promote_successes",
+    "etcd_disk_backend_snapshot_duration_seconds_count",
+    "etcd_mvcc_hash_duration_seconds_count",
+    "etcd_mvcc_hash_rev_duration_seconds_count",
+    "etcd_server_apply_duration_seconds_count",
+    "etcd_server_healthcheck",
+    "etcd_debugging_mvcc_pending_events_total",
+    "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count",
+    "etcd_server_learner_promote_successes",
 ]
 REQUESTS = [
-    *(("Put", pb.PutRequest(key=b"a", value=b"%d" % number)) for number in range(5)), ("LeaseGrant", pb.LeaseGrantRequest(TTL=100, ID=7)),
-    ("Txn", pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"b"))])), ("Put", pb.PutRequest(key=b"a", lease=99)),
-    ("Compact", pb.CompactionRequest(revision=99)), ("DeleteRange", pb.DeleteRangeRequest(key=b"a")),
-    ("Compact", pb.CompactionRequest(revision=4, physical=True)), ("Compact", pb.CompactionRequest(revision=3)),
-    ("HashKV", pb.HashKVRequest()), ("Hash", pb.HashRequest()),
+    *(("Put", pb.PutRequest(key=b"a", value=b"%d" % number)) for number in range(5)),
+    ("LeaseGrant", pb.LeaseGrantRequest(TTL=100, ID=7)),
+    ("Txn", pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"b"))])),
+    ("Put", pb.PutRequest(key=b"a", lease=99)),
+    ("Compact", pb.CompactionRequest(revision=99)),
+    ("DeleteRange", pb.DeleteRangeRequest(key=b"a")),
+    ("Compact", pb.CompactionRequest(revision=4, physical=True)),
+    ("Compact", pb.CompactionRequest(revision=3)),
+    ("HashKV", pb.HashKVRequest()),
+    ("Hash", pb.HashRequest()),
 ]
 
 
@@ -95,12 +106,17 @@ def test_the_same_requests_are_counted_as_in_etcd(pages):
     ours, theirs = map(values, pages)
     for start in COUNTED:
         # The check `non_learner` is new in 3.5.19.
-        one, other = ({name: value for name, value in side.items() if name.startswith(start) and "non_learner" not in name}
-                      for side in (ours, theirs))
+        one, other = (
+            {name: value for name, value in side.items() if name.startswith(start) and "non_learner" not in name}
+            for side in (ours, theirs)
+        )
         assert one and one == other, f"{start}: ours {one}, etcd {other}"
     assert abs(ours["etcd_debugging_mvcc_db_compaction_last"] - time.time()) < 60
-    for name in ("etcd_disk_wal_write_duration_seconds_sum", "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_sum",
-                 'etcd_server_apply_duration_seconds_sum{op="Put",success="true",version="v3"}'):
+    for name in (
+        "etcd_disk_wal_write_duration_seconds_sum",
+        "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_sum",
+        'etcd_server_apply_duration_seconds_sum{op="Put",success="true",version="v3"}',
+    ):
         assert 0 < ours[name] < 1000, f"{name} is {ours[name]}"
 
 
@@ -131,9 +147,14 @@ def pages_after_snapshot(kind):
     assert metric(leader, "etcd_network_peer_sent_bytes_total") > 4_000_000
     assert metric(learner, "etcd_network_peer_received_bytes_total") > 4_000_000
 
-    wait_for(lambda: all(metric(member, "etcd_network_active_peers") for member in cluster.members), "the streams to open")
+    wait_for(
+        lambda: all(metric(member, "etcd_network_active_peers") for member in cluster.members), "the streams to open"
+    )
     network.close_links([leader], [learner])
-    wait_for(lambda: all(metric(member, "etcd_network_disconnected_peers_total") for member in cluster.members), "both to lose contact")
+    wait_for(
+        lambda: all(metric(member, "etcd_network_disconnected_peers_total") for member in cluster.members),
+        "both to lose contact",
+    )
     leader_id, learner_id = (f"{cluster.identity(member):x}" for member in cluster.members)
     return [page(member.port).replace(leader_id, "leader").replace(learner_id, "learner") for member in cluster.members]
 
@@ -143,9 +164,13 @@ def test_snapshot_transfers_and_lost_peers_have_the_same_metrics_as_in_etcd():
     for texts in zip(pages_after_snapshot("ours"), pages_after_snapshot("newest")):
         ours, theirs = (set(re.findall(r"(?m)^# TYPE (.*)", text)) for text in texts)
         # Round-trip times only appear after the first probe, which we don't wait for.
-        assert not {name for name in theirs - ours if not name.startswith((*ABSENT_METRICS, "etcd_network_peer_round_trip"))}
+        assert not {
+            name for name in theirs - ours if not name.startswith((*ABSENT_METRICS, "etcd_network_peer_round_trip"))
+        }
 
-        ours, theirs = ({name for name in values(text) if re.match("etcd_network_(snapshot|disconnected)", name)} for text in texts)
+        ours, theirs = (
+            {name for name in values(text) if re.match("etcd_network_(snapshot|disconnected)", name)} for text in texts
+        )
         assert ours == theirs
         assert all(values(texts[0])[name] == 0 for name in ours if "inflights" in name)
 
@@ -159,8 +184,11 @@ def test_the_transfer_of_the_database_to_a_learner_and_its_promotion_are_counted
     cluster.promote(learner)
     sent, received = values(page(leader.port)), values(page(learner.port))
     assert sent["etcd_server_learner_promote_successes"] == 1
-    for side, name in ((sent, "etcd_disk_backend_snapshot_duration_seconds"), (received, "etcd_snap_db_save_total_duration_seconds"),
-                       (sent, "etcd_snap_fsync_duration_seconds")):
+    for side, name in (
+        (sent, "etcd_disk_backend_snapshot_duration_seconds"),
+        (received, "etcd_snap_db_save_total_duration_seconds"),
+        (sent, "etcd_snap_fsync_duration_seconds"),
+    ):
         count, total = side[f"{name}_count"], side[f"{name}_sum"]
         assert count >= 1 and 0 < total < 60, f"{name}: {count} times, {total} s"
 
@@ -174,22 +202,38 @@ def test_the_alerts_fire_in_the_situations_of_alerts_test_yml():
 
 @pytest.mark.programs
 def test_each_query_of_the_dashboard_has_data_and_no_alert_fires_for_a_healthy_cluster(cluster):
-    port, = free_ports(1)
+    (port,) = free_ports(1)
     settings = os.path.join(work_directory(), "prometheus.yml")
     targets = [f"127.0.0.1:{member.port}" for member in cluster.members]
     with open(settings, "w") as file:
-        json.dump({"global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": [f"{FOLDER}/alerts.yml"],
-                   "scrape_configs": [{"job_name": "etcd", "static_configs": [{"targets": targets}]}]}, file)
+        json.dump(
+            {
+                "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
+                "rule_files": [f"{FOLDER}/alerts.yml"],
+                "scrape_configs": [{"job_name": "etcd", "static_configs": [{"targets": targets}]}],
+            },
+            file,
+        )
     with open(os.path.join(work_directory(), "prometheus.log"), "w") as log:
         prometheus = subprocess.Popen(
-            KILLED_WITH_SCRIPT + ["prometheus", f"--config.file={settings}", f"--web.listen-address=127.0.0.1:{port}",
-                                  f"--storage.tsdb.path={work_directory()}/prometheus"], stdout=log, stderr=log)
+            KILLED_WITH_SCRIPT
+            + [
+                "prometheus",
+                f"--config.file={settings}",
+                f"--web.listen-address=127.0.0.1:{port}",
+                f"--storage.tsdb.path={work_directory()}/prometheus",
+            ],
+            stdout=log,
+            stderr=log,
+        )
     at_end(prometheus.wait)
     at_end(prometheus.kill)
 
     def ask(path, **words):
         try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{port}/api/v1/{path}?{urllib.parse.urlencode(words)}", timeout=60) as reply:
+            with urllib.request.urlopen(
+                f"http://127.0.0.1:{port}/api/v1/{path}?{urllib.parse.urlencode(words)}", timeout=60
+            ) as reply:
                 return json.load(reply)["data"]
         except OSError:
             return None
@@ -209,6 +253,9 @@ def test_each_query_of_the_dashboard_has_data_and_no_alert_fires_for_a_healthy_c
     def evaluated():
         groups = (ask("rules") or {}).get("groups", [])
         return all(rule["health"] != "unknown" for group in groups for rule in group["rules"]) and groups
+
     groups = wait_for(evaluated, "the first evaluation of every rule")
-    problems = [rule for group in groups for rule in group["rules"] if rule["health"] != "ok" or rule["state"] == "firing"]
+    problems = [
+        rule for group in groups for rule in group["rules"] if rule["health"] != "ok" or rule["state"] == "firing"
+    ]
     assert not problems

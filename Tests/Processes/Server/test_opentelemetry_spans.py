@@ -4,6 +4,7 @@ The collector is a gRPC server in this file. It decodes the spans with the offic
 follower has a slow disk, so we know how long its span must be at least. The same rules must reject spans in which one
 mistake is planted (PLANTS).
 """
+
 import dataclasses
 import json
 import re
@@ -67,8 +68,13 @@ class Collector:
         self.replies.set()
         self.server = grpc.server(ThreadPoolExecutor(4))
         method = grpc.unary_unary_rpc_method_handler(self.export, otlp.ExportTraceServiceRequest.FromString)
-        self.server.add_generic_rpc_handlers([
-            grpc.method_handlers_generic_handler("opentelemetry.proto.collector.trace.v1.TraceService", {"Export": method})])
+        self.server.add_generic_rpc_handlers(
+            [
+                grpc.method_handlers_generic_handler(
+                    "opentelemetry.proto.collector.trace.v1.TraceService", {"Export": method}
+                )
+            ]
+        )
         self.port = self.server.add_insecure_port("127.0.0.1:0")
         self.server.start()
         at_end(self.server.stop, 0)
@@ -80,10 +86,20 @@ class Collector:
             for scope in process.scope_spans:
                 for span in scope.spans:
                     failed = span.status.code == span.status.STATUS_CODE_ERROR
-                    self.spans.append(Span(
-                        span.trace_id.hex(), span.span_id.hex(), span.parent_span_id.hex(), span.name, span.kind,
-                        span.start_time_unix_nano / 1e9, span.end_time_unix_nano / 1e9, span.status.message if failed else "",
-                        values(span.attributes), values(process.resource.attributes)))
+                    self.spans.append(
+                        Span(
+                            span.trace_id.hex(),
+                            span.span_id.hex(),
+                            span.parent_span_id.hex(),
+                            span.name,
+                            span.kind,
+                            span.start_time_unix_nano / 1e9,
+                            span.end_time_unix_nano / 1e9,
+                            span.status.message if failed else "",
+                            values(span.attributes),
+                            values(process.resource.attributes),
+                        )
+                    )
         return b""  # an empty ExportTraceServiceResponse
 
     def take(self, name, count=1):
@@ -95,7 +111,11 @@ class Collector:
 
 
 def flags(collector, *more):
-    return ["--experimental-enable-distributed-tracing", f"--experimental-distributed-tracing-address=127.0.0.1:{collector.port}", *more]
+    return [
+        "--experimental-enable-distributed-tracing",
+        f"--experimental-distributed-tracing-address=127.0.0.1:{collector.port}",
+        *more,
+    ]
 
 
 def ask(server, name, request, *headers):
@@ -104,7 +124,9 @@ def ask(server, name, request, *headers):
         grpc.channel_ready_future(channel).result(timeout=10)
         start = time.time()
         try:
-            channel.unary_unary(METHODS[name].path)(request.SerializeToString(), timeout=10, metadata=[("traceparent", each) for each in headers])
+            channel.unary_unary(METHODS[name].path)(
+                request.SerializeToString(), timeout=10, metadata=[("traceparent", each) for each in headers]
+            )
         except grpc.RpcError:
             pass
         return start, time.time()
@@ -115,6 +137,7 @@ def sampled(trace=TRACE):
 
 
 # ---- Three members ----------------------------------------------------------------------------------------
+
 
 @pytest.fixture(scope="module")
 def traced():
@@ -127,32 +150,56 @@ def judge(spans, leader, followers, slow, start, end):
     """The rules for the spans of a put that `leader` has received between two times. The disk of `slow` is slow."""
     names = {span.id: span.name for span in spans} | {CLIENT: "the client"}
     tree = sorted((span.name, span.member, names.get(span.parent)) for span in spans)
-    wanted = sorted([(PUT, leader, "the client"), ("raft.commit", leader, PUT), ("apply", leader, PUT), ("wal.sync", leader, "raft.commit")]
-                    + [("raft.replicate", follower, "raft.commit") for follower in followers])
+    wanted = sorted(
+        [
+            (PUT, leader, "the client"),
+            ("raft.commit", leader, PUT),
+            ("apply", leader, PUT),
+            ("wal.sync", leader, "raft.commit"),
+        ]
+        + [("raft.replicate", follower, "raft.commit") for follower in followers]
+    )
     assert tree == wanted, f"the spans are {tree} instead of {wanted}"
     assert {span.trace for span in spans} == {TRACE}, "not all spans have the ID of the client's trace"
     assert len({span.id for span in spans}) == len(spans), "two spans have the same ID"
     one = {span.name: span for span in spans if span.member != slow}
-    put, commit, apply, late = one[PUT], one["raft.commit"], one["apply"], next(span for span in spans if span.member == slow)
+    put, commit, apply, late = (
+        one[PUT],
+        one["raft.commit"],
+        one["apply"],
+        next(span for span in spans if span.member == slow),
+    )
     for span in spans:
         assert put.start <= span.start <= span.end and not span.error, f"wrong times or an error: {span}"
-    assert start <= put.start and put.end <= end, f"the server reports {put.start} to {put.end}, the client {start} to {end}"
+    assert start <= put.start and put.end <= end, (
+        f"the server reports {put.start} to {put.end}, the client {start} to {end}"
+    )
     assert commit.end == apply.start and apply.end <= put.end, "a put is committed, then applied, then answered"
     assert one["raft.replicate"].end <= commit.end, "an entry is committed when the second member has it"
-    assert late.duration >= SLOW > put.duration, f"the slow disk took {late.duration:.3f} s, and the put {put.duration:.3f} s"
+    assert late.duration >= SLOW > put.duration, (
+        f"the slow disk took {late.duration:.3f} s, and the put {put.duration:.3f} s"
+    )
 
 
 def change(name, **fields):
     """A planted mistake: spans with this name have other fields."""
-    return lambda spans: [dataclasses.replace(span, **{key: value(span, spans) for key, value in fields.items()})
-                          if span.name == name else span for span in spans]
+    return lambda spans: [
+        dataclasses.replace(span, **{key: value(span, spans) for key, value in fields.items()})
+        if span.name == name
+        else span
+        for span in spans
+    ]
 
 
 PLANTS = {
-    "a wrong parent": change("wal.sync", parent=lambda span, spans: next(other.id for other in spans if other.name == PUT)),
+    "a wrong parent": change(
+        "wal.sync", parent=lambda span, spans: next(other.id for other in spans if other.name == PUT)
+    ),
     "a wrong member": change("apply", attributes=lambda span, spans: {"etcd.member": "m9"}),
     "another trace": change("apply", trace=lambda span, spans: "1" * 32),
-    "a missing follower": lambda spans: [span for span in spans if span is not next(each for each in spans if each.name == "raft.replicate")],
+    "a missing follower": lambda spans: [
+        span for span in spans if span is not next(each for each in spans if each.name == "raft.replicate")
+    ],
     "a follower that is too fast": change("raft.replicate", end=lambda span, spans: span.start + 0.001),
     "a put that begins too early": change(PUT, start=lambda span, spans: span.start - 1),
     "an end before the beginning": change("wal.sync", end=lambda span, spans: span.start - 0.001),
@@ -200,7 +247,9 @@ def test_a_follower_reports_the_time_until_its_request_returns_as_an_entry(trace
     one = {span.name: span for span in spans}
     assert set(one) == {PUT, "raft.commit", "raft.forward", "wal.sync", "apply"}, f"the spans are {set(one)}"
     assert {span.member for span in spans} == {follower.name}, "another member reports"
-    assert one["raft.forward"].parent == one["raft.commit"].id and one["raft.forward"].end <= one["wal.sync"].end, "wrong order"
+    assert one["raft.forward"].parent == one["raft.commit"].id and one["raft.forward"].end <= one["wal.sync"].end, (
+        "wrong order"
+    )
 
 
 def test_a_read_has_a_span_for_its_read_index(traced):
@@ -213,15 +262,26 @@ def test_a_read_has_a_span_for_its_read_index(traced):
 def test_an_invalid_request_is_not_an_error_of_the_server(traced):
     cluster, collector = traced
     ask(cluster.leader(), "Put", pb.PutRequest(), sampled())
-    failed, = collector.take(PUT)
+    (failed,) = collector.take(PUT)
     assert (failed.error, failed.attributes["rpc.grpc.status_code"]) == ("", 3)
 
 
 def test_only_a_valid_field_of_a_sampled_trace_has_an_effect(traced):
     cluster, collector = traced
     leader, last = cluster.leader(), "f" * 32
-    for field in ["", "00", f"00-{TRACE}-{CLIENT}-00", f"00-{'0' * 32}-{CLIENT}-01", f"00-{TRACE}-{'0' * 16}-01", f"ff-{TRACE}-{CLIENT}-01",
-                  f"00-{TRACE.upper()}-{CLIENT}-01", f"00-{TRACE}-{CLIENT}-01-1", f"00-{TRACE}-{CLIENT}-0", f"01-{TRACE}-{CLIENT}-011", "0" * 9000]:
+    for field in [
+        "",
+        "00",
+        f"00-{TRACE}-{CLIENT}-00",
+        f"00-{'0' * 32}-{CLIENT}-01",
+        f"00-{TRACE}-{'0' * 16}-01",
+        f"ff-{TRACE}-{CLIENT}-01",
+        f"00-{TRACE.upper()}-{CLIENT}-01",
+        f"00-{TRACE}-{CLIENT}-01-1",
+        f"00-{TRACE}-{CLIENT}-0",
+        f"01-{TRACE}-{CLIENT}-011",
+        "0" * 9000,
+    ]:
         ask(leader, "Put", pb.PutRequest(key=b"a"), field)
     ask(leader, "Put", pb.PutRequest(key=b"a"))
     ask(leader, "Put", pb.PutRequest(key=b"a"), f"01-{last}-{CLIENT}-03-later")
@@ -229,6 +289,7 @@ def test_only_a_valid_field_of_a_sampled_trace_has_an_effect(traced):
 
 
 # ---- One server -------------------------------------------------------------------------------------------
+
 
 @pytest.fixture
 def collector():
@@ -240,18 +301,42 @@ def test_the_span_of_a_request_is_the_same_as_in_etcd(collector):
     """etcd has more attributes."""
     found = []
     for kind in ("real", "ours"):
-        server = Server(kind, flags=flags(collector, "--experimental-distributed-tracing-service-name=db",
-                                          "--experimental-distributed-tracing-instance-id=db-1")).start()
+        server = Server(
+            kind,
+            flags=flags(
+                collector,
+                "--experimental-distributed-tracing-service-name=db",
+                "--experimental-distributed-tracing-instance-id=db-1",
+            ),
+        ).start()
         # An accepted put, one without a key, and one during an alarm. Only the last one is an error of the server.
-        for name, request in (("Put", pb.PutRequest(key=b"a")), ("Put", pb.PutRequest()),
-                              ("Alarm", pb.AlarmRequest(action=1, memberID=1, alarm=2)), ("Put", pb.PutRequest(key=b"a"))):
+        for name, request in (
+            ("Put", pb.PutRequest(key=b"a")),
+            ("Put", pb.PutRequest()),
+            ("Alarm", pb.AlarmRequest(action=1, memberID=1, alarm=2)),
+            ("Put", pb.PutRequest(key=b"a")),
+        ):
             ask(server, name, request, sampled())
         spans = collector.take(PUT, 3)
         server.stop()
-        found.append([(span.name, span.kind, span.trace, span.parent, span.error, span.process,
-                       {key: value for key, value in span.attributes.items() if key.startswith("rpc.")})
-                      for span in spans if span.name == PUT])
-    assert [span[4] for span in found[0]] == ["", "", "etcdserver: corrupt cluster"], f"the errors of etcd are {found[0]}"
+        found.append(
+            [
+                (
+                    span.name,
+                    span.kind,
+                    span.trace,
+                    span.parent,
+                    span.error,
+                    span.process,
+                    {key: value for key, value in span.attributes.items() if key.startswith("rpc.")},
+                )
+                for span in spans
+                if span.name == PUT
+            ]
+        )
+    assert [span[4] for span in found[0]] == ["", "", "etcdserver: corrupt cluster"], (
+        f"the errors of etcd are {found[0]}"
+    )
     assert found[0] == found[1]
 
 
@@ -264,7 +349,9 @@ def test_the_server_samples_for_clients_that_do_not_decide(collector):
     server.stop()
     spans = [span for span in collector.take(PUT) if span.name == PUT]
     assert 50 < len(spans) < 150, f"{len(spans)} of 200 requests were traced"
-    assert len({span.trace for span in spans}) == len(spans) and not any(span.parent for span in spans), "each request is a trace of its own"
+    assert len({span.trace for span in spans}) == len(spans) and not any(span.parent for span in spans), (
+        "each request is a trace of its own"
+    )
 
 
 def test_a_silent_collector_delays_no_request_and_fills_no_memory(collector):
@@ -294,14 +381,18 @@ def test_a_silent_collector_delays_no_request_and_fills_no_memory(collector):
     collector.replies.set()
     assert longest < 5 * usual + 2, f"100 puts took {longest:.1f} s, and {usual:.1f} s before"
     assert growth < 10, f"the server needs {growth:.1f} MB more after 1,500 traced requests"
-    lost = wait_for(lambda: re.search(r'exporting spans again.*"lost":(\d+)', server.tail(1000)), "the number of lost spans")[1]
+    lost = wait_for(
+        lambda: re.search(r'exporting spans again.*"lost":(\d+)', server.tail(1000)), "the number of lost spans"
+    )[1]
     assert int(lost) > 1000, f"only {lost} spans were lost"
     server.stop()
 
 
 def test_a_missing_collector_is_logged_and_does_not_delay_the_shutdown():
-    port, = free_ports(1)
-    server = Server("ours", flags=["--enable-distributed-tracing", f"--distributed-tracing-address=127.0.0.1:{port}"]).start()
+    (port,) = free_ports(1)
+    server = Server(
+        "ours", flags=["--enable-distributed-tracing", f"--distributed-tracing-address=127.0.0.1:{port}"]
+    ).start()
     ask(server, "Put", pb.PutRequest(key=b"a"), sampled())
     wait_for(lambda: "cannot export the spans" in server.tail(), "a warning in the log")
     start = time.monotonic()
@@ -310,6 +401,7 @@ def test_a_missing_collector_is_logged_and_does_not_delay_the_shutdown():
 
 
 # ---- /debug/trace -----------------------------------------------------------------------------------------
+
 
 def test_each_reader_of_the_trace_page_receives_events_while_they_happen():
     server = Server("ours", flags=["--enable-trace-page"]).start()
@@ -321,7 +413,9 @@ def test_each_reader_of_the_trace_page_receives_events_while_they_happen():
             while "request-completed" not in names or "put" not in [event.get("method") for event in events]:
                 events.append(json.loads(reply.readline()))
                 names.append(events[-1]["event"])
-            assert names[0] == "gap" and events[0]["first"] == 1, "the events before the request are not reported as missing"
+            assert names[0] == "gap" and events[0]["first"] == 1, (
+                "the events before the request are not reported as missing"
+            )
             numbers = [event["seq"] for event in events]
             assert numbers == list(range(numbers[0], numbers[0] + len(numbers))), f"the events {numbers} have gaps"
 
@@ -337,7 +431,10 @@ def test_a_reader_that_reads_nothing_does_not_delay_the_shutdown():
 def test_a_web_site_cannot_read_the_trace_page():
     server = Server("ours", flags=["--enable-trace-page"]).start()
     with pytest.raises(urllib.error.HTTPError, match="Error 403"):
-        urllib.request.urlopen(urllib.request.Request(f"http://{server.address}/debug/trace", headers={"Origin": "http://a.example"}), timeout=10)
+        urllib.request.urlopen(
+            urllib.request.Request(f"http://{server.address}/debug/trace", headers={"Origin": "http://a.example"}),
+            timeout=10,
+        )
 
 
 def test_there_is_no_trace_page_without_the_flag(server):
@@ -345,7 +442,9 @@ def test_there_is_no_trace_page_without_the_flag(server):
         urllib.request.urlopen(f"http://{server.address}/debug/trace", timeout=10)
 
 
-@pytest.mark.parametrize("listening", ["--listen-client-urls=http://0.0.0.0:2379", "--listen-client-http-urls=http://0.0.0.0:2381"])
+@pytest.mark.parametrize(
+    "listening", ["--listen-client-urls=http://0.0.0.0:2379", "--listen-client-http-urls=http://0.0.0.0:2381"]
+)
 @pytest.mark.parametrize("flag", ["--enable-trace-page", "--enable-fault-injection"])
 def test_a_debug_page_is_refused_if_other_machines_can_connect(run, flag, listening):
     done = run("etcd", flag, listening, "--advertise-client-urls=http://127.0.0.1:2379")

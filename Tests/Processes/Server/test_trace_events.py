@@ -9,6 +9,7 @@
    of the keys must show exactly these revisions and versions, and the compaction must remove the same records as in etcd.
 3. COMPLETENESS. Event numbers have no gaps, and causes come before effects.
 """
+
 import json
 import re
 import subprocess
@@ -29,7 +30,9 @@ WRITES = 100
 
 
 def etcdctl(server, *words, stdin=None):
-    return subprocess.run([ETCDCTL, f"--endpoints={server.address}", *words], input=stdin, capture_output=True, text=True, env={})
+    return subprocess.run(
+        [ETCDCTL, f"--endpoints={server.address}", *words], input=stdin, capture_output=True, text=True, env={}
+    )
 
 
 def ask(server, key, revision):
@@ -97,31 +100,57 @@ def recorded():
 
 
 def test_no_event_is_missing_and_causes_come_first(recorded):
-    assert [event["seq"] for event in recorded.events if event["event"] != "gap"] == list(range(1, len(recorded.events) + 1))
+    assert [event["seq"] for event in recorded.events if event["event"] != "gap"] == list(
+        range(1, len(recorded.events) + 1)
+    )
     assert not [event for event in recorded.events if any(cause >= event["seq"] for cause in event.get("causes", []))]
 
 
 def events_of_write(events, revision):
     """The events of a put, in the order in which it was processed."""
-    applied = next(e for e in reversed(events) if e["event"] == "entry-applied" and e["method"] == "put" and e["revision"] == revision)
-    proposed = next(e for e in reversed(events[:applied["seq"]])
-                    if e["event"] == "request-proposed" and e["index"] == applied["index"])
+    applied = next(
+        e
+        for e in reversed(events)
+        if e["event"] == "entry-applied" and e["method"] == "put" and e["revision"] == revision
+    )
+    proposed = next(
+        e
+        for e in reversed(events[: applied["seq"]])
+        if e["event"] == "request-proposed" and e["index"] == applied["index"]
+    )
     name = proposed["request"]
     received = events[name - 1]
-    replied = next(e for e in events[applied["seq"] - 1:] if e["event"] == "request-completed" and e["request"] == name)
-    flushed = next(e for e in events[replied["seq"] - 1:] if e["event"] == "responses-sent")
-    synced = next(e for e in events[proposed["seq"] - 1:] if e["event"] == "log-synced" and e["index"] >= applied["index"])
-    committed = next(e for e in events[synced["seq"] - 1:] if e["event"] == "commit-advanced" and e["commit"] >= applied["index"])
-    written = [e for e in events[committed["seq"] - 1:applied["seq"]]
-               if e["event"] == "revision-written" and e["main"] == applied["revision"]]
+    replied = next(
+        e for e in events[applied["seq"] - 1 :] if e["event"] == "request-completed" and e["request"] == name
+    )
+    flushed = next(e for e in events[replied["seq"] - 1 :] if e["event"] == "responses-sent")
+    synced = next(
+        e for e in events[proposed["seq"] - 1 :] if e["event"] == "log-synced" and e["index"] >= applied["index"]
+    )
+    committed = next(
+        e for e in events[synced["seq"] - 1 :] if e["event"] == "commit-advanced" and e["commit"] >= applied["index"]
+    )
+    written = [
+        e
+        for e in events[committed["seq"] - 1 : applied["seq"]]
+        if e["event"] == "revision-written" and e["main"] == applied["revision"]
+    ]
     return [received, proposed, synced, committed, *written, applied, replied, flushed]
 
 
 def test_the_events_of_each_write_are_in_order_and_within_the_time_that_its_client_measured(recorded):
     for revision, sent, replied in recorded.writes:
         path = events_of_write(recorded.events, revision)
-        assert [e["event"] for e in path] == ["request-received", "request-proposed", "log-synced", "commit-advanced", "revision-written",
-                                              "entry-applied", "request-completed", "responses-sent"], f"revision {revision}"
+        assert [e["event"] for e in path] == [
+            "request-received",
+            "request-proposed",
+            "log-synced",
+            "commit-advanced",
+            "revision-written",
+            "entry-applied",
+            "request-completed",
+            "responses-sent",
+        ], f"revision {revision}"
         times = [sent, *(e["mono"] for e in path), replied]
         assert times == sorted(times), f"revision {revision}"
 
@@ -148,7 +177,9 @@ def test_a_rejection_is_sent_before_the_next_request_is_received(recorded):
     rejected = [event for event in recorded.events if event["event"] == "request-rejected"]
     assert rejected
     for event in rejected:
-        later = [e["event"] for e in recorded.events[event["seq"]:] if e["event"] in ("responses-sent", "request-received")]
+        later = [
+            e["event"] for e in recorded.events[event["seq"] :] if e["event"] in ("responses-sent", "request-received")
+        ]
         assert later[:1] == ["responses-sent"], f"request {event['request']}"
 
 

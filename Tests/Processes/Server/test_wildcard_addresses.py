@@ -1,4 +1,5 @@
 """test_wildcard_addresses.py: a port on 0.0.0.0 or [::] accepts IPv4 and IPv6, or just IPv4 on a host without IPv6."""
+
 import contextlib
 import http.client
 import socket
@@ -29,7 +30,10 @@ int socket(int family, int type, int protocol) {
 
 
 def responds(host, port):
-    with contextlib.suppress(ConnectionError), contextlib.closing(http.client.HTTPConnection(host, port, timeout=PATIENCE)) as client:
+    with (
+        contextlib.suppress(ConnectionError),
+        contextlib.closing(http.client.HTTPConnection(host, port, timeout=PATIENCE)) as client,
+    ):
         client.request("GET", "/version")
         return client.getresponse().status
 
@@ -39,10 +43,16 @@ def test_every_kind_of_port_accepts_both_families():
     Path("/proc/sys/net/ipv6/bindv6only").write_text("1")
     server, folder = Server(KIND), certificates()
     metrics, pages, secure_peers, gateway, proxy = free_ports(5)
-    server.flags = [f"--listen-client-urls=http://0.0.0.0:{server.port}", f"--listen-client-http-urls=http://0.0.0.0:{pages}",
-                    f"--listen-peer-urls=http://0.0.0.0:{server.peer_port},https://0.0.0.0:{secure_peers}",
-                    f"--listen-metrics-urls=http://0.0.0.0:{metrics}", "--socket-reuse-port", f"--peer-trusted-ca-file={folder}/ca.pem",
-                    f"--peer-cert-file={folder}/server.pem", f"--peer-key-file={folder}/server.key"]
+    server.flags = [
+        f"--listen-client-urls=http://0.0.0.0:{server.port}",
+        f"--listen-client-http-urls=http://0.0.0.0:{pages}",
+        f"--listen-peer-urls=http://0.0.0.0:{server.peer_port},https://0.0.0.0:{secure_peers}",
+        f"--listen-metrics-urls=http://0.0.0.0:{metrics}",
+        "--socket-reuse-port",
+        f"--peer-trusted-ca-file={folder}/ca.pem",
+        f"--peer-cert-file={folder}/server.pem",
+        f"--peer-key-file={folder}/server.key",
+    ]
     server.start()
     for name, port, target in ("gateway", gateway, pages), ("grpc-proxy", proxy, server.port):
         command = [server.program, name, "start", f"--endpoints=127.0.0.1:{target}", f"--listen-addr=0.0.0.0:{port}"]
@@ -64,5 +74,8 @@ def test_both_wildcards_work_on_hosts_without_ipv6():
     for preloaded in "", library:
         server = Server("ours")
         server.under = ["env", f"LD_PRELOAD={preloaded}"]
-        server.flags = [f"--listen-client-urls=http://0.0.0.0:{server.port}", f"--listen-peer-urls=http://[::]:{server.peer_port}"]
+        server.flags = [
+            f"--listen-client-urls=http://0.0.0.0:{server.port}",
+            f"--listen-peer-urls=http://[::]:{server.peer_port}",
+        ]
         assert responds("127.0.0.1", server.start().peer_port)

@@ -2,6 +2,7 @@
 
 The directories are written by real processes, ours and etcd's, which are killed. Then sectors of their files become zero.
 """
+
 import hashlib
 import os
 import shlex
@@ -19,8 +20,14 @@ pytestmark = pytest.mark.debug_build
 
 def etcdutl(*words):
     """Returns the exit code, and everything that it has printed."""
-    done = subprocess.run([program("etcdutl"), *words], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE,
-                          cwd=work_directory())
+    done = subprocess.run(
+        [program("etcdutl"), *words],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=PATIENCE,
+        cwd=work_directory(),
+    )
     return done.returncode, done.stdout
 
 
@@ -47,7 +54,11 @@ def database_of(server):
 
 
 def files(server):
-    return {str(path): hashlib.sha1(path.read_bytes()).digest() for path in Path(server.directory).rglob("*") if path.is_file()}
+    return {
+        str(path): hashlib.sha1(path.read_bytes()).digest()
+        for path in Path(server.directory).rglob("*")
+        if path.is_file()
+    }
 
 
 def zero(path, start, count=512):
@@ -59,7 +70,7 @@ def zero(path, start, count=512):
 def records(path):
     """The offsets at which the records of a log file begin."""
     data, offset = path.read_bytes(), 0
-    while length := int.from_bytes(data[offset:offset + 7], "little"):
+    while length := int.from_bytes(data[offset : offset + 7], "little"):
         yield offset
         offset += 8 + (length + 7) // 8 * 8
 
@@ -142,7 +153,7 @@ def test_a_hole_is_refused_where_etcd_took_over_our_log():
     etcd.kill()
     database_of(server).write_bytes(old)
     intact, offsets = log_of(server).read_bytes(), list(records(log_of(server)))
-    for offset in offsets[ours - 1:ours + 2]:
+    for offset in offsets[ours - 1 : ours + 2]:
         log_of(server).write_bytes(intact)
         zero(log_of(server), offset)
         refuses(server, "(hole-in-synced-part)")
@@ -210,7 +221,7 @@ def test_recover_replaces_a_database_that_has_lost_a_page():
     assert "Start them as usual" in etcdutl("recover", server.directory)[1], "the intact directory is not accepted"
     data = database_of(server).read_bytes()
     for start in range(0, len(data), 4096):
-        if b"<050>" in data[start:start + 4096]:
+        if b"<050>" in data[start : start + 4096]:
             zero(database_of(server), start, 4096)
     code, text = etcdutl("recover", server.directory)
     assert code == 1 and "its database cannot be read" in text and "Start " not in text, f"recover: {text}"

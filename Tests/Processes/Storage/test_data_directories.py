@@ -10,6 +10,7 @@ starts with it:
 This shows that each program can read what the other wrote, and continues exactly as the other would have. In the end, a
 snapshot of the guest is restored with etcdutl, and both programs start with the result.
 """
+
 import json
 import os
 import tempfile
@@ -49,8 +50,12 @@ class Turns(Run):
                 before.kill()
             else:
                 before.stop()
-            self.servers[index] = Server(next_kind, directory=before.directory, name=before.name,
-                                         flags=FLAGS + (["--unsafe-no-fsync"] if next_kind == "real" else []))
+            self.servers[index] = Server(
+                next_kind,
+                directory=before.directory,
+                name=before.name,
+                flags=FLAGS + (["--unsafe-no-fsync"] if next_kind == "real" else []),
+            )
         self.sides = [Side(server.start()) for server in self.servers]
         hash_after = self.sides[1].ask("Hash", pb.HashRequest()).hash
         assert hash_before == hash_after or not ours_before, f"{kind} computes another hash over all buckets"
@@ -95,9 +100,15 @@ def check_snapshot(run):
     folder = tempfile.mkdtemp(dir=work_directory())
     saved, guest = os.path.join(folder, "snapshot.db"), run.servers[1]
     tool(ETCDCTL, f"--endpoints={guest.address}", "snapshot", "save", saved)
-    assert json.loads(tool(ETCDUTL, "snapshot", "status", saved, "-w", "json"))["revision"] == run.work.revision, guest.kind
+    assert json.loads(tool(ETCDUTL, "snapshot", "status", saved, "-w", "json"))["revision"] == run.work.revision, (
+        guest.kind
+    )
     before = run.sides[1].ask("HashKV", pb.HashKVRequest())
-    flags = [flag for flag in IDENTITY if flag.split("=")[0] in ("--name", "--initial-cluster", "--initial-advertise-peer-urls")]
+    flags = [
+        flag
+        for flag in IDENTITY
+        if flag.split("=")[0] in ("--name", "--initial-cluster", "--initial-advertise-peer-urls")
+    ]
     for kind in ("ours", "real"):
         restored = os.path.join(folder, kind)
         tool(ETCDUTL, "snapshot", "restore", saved, "--data-dir", restored, *flags)
@@ -107,7 +118,11 @@ def check_snapshot(run):
         side.close()
         side.server.stop()
         which = f"{kind} with a restored snapshot of {guest.kind}"
-        assert (after.hash, after.compact_revision, after.header.revision) == (before.hash, before.compact_revision, run.work.revision), which
+        assert (after.hash, after.compact_revision, after.header.revision) == (
+            before.hash,
+            before.compact_revision,
+            run.work.revision,
+        ), which
         assert put.header.revision == run.work.revision + 1, which
 
 

@@ -14,6 +14,7 @@ time. Many of the kills happen during a defragmentation. When the writers have s
 
 ETCD_TEST_SECONDS=600 continues for at least that long.
 """
+
 import os
 import random
 import shutil
@@ -60,7 +61,11 @@ class Writer(threading.Thread):
             try:
                 raw = calls[name](request.SerializeToString(), timeout=10, wait_for_ready=True)
             except grpc.RpcError as error:
-                if error.code() not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.UNKNOWN, grpc.StatusCode.DEADLINE_EXCEEDED):
+                if error.code() not in (
+                    grpc.StatusCode.UNAVAILABLE,
+                    grpc.StatusCode.UNKNOWN,
+                    grpc.StatusCode.DEADLINE_EXCEEDED,
+                ):
                     self.error = f"{name}: {error.code().name} {error.details()}"
                     break
                 continue
@@ -78,10 +83,17 @@ class Writer(threading.Thread):
         if kind < 0.8:
             return "DeleteRange", pb.DeleteRangeRequest(key=key), {key: None}
         other = b"w/%d/t" % self.number
-        return "Txn", pb.TxnRequest(
-            compare=[pb.Compare(key=b"nothing", target=1, create_revision=0)],
-            success=[pb.RequestOp(request_put=pb.PutRequest(key=key, value=value)),
-                     pb.RequestOp(request_put=pb.PutRequest(key=other, value=value))]), {key: value, other: value}
+        return (
+            "Txn",
+            pb.TxnRequest(
+                compare=[pb.Compare(key=b"nothing", target=1, create_revision=0)],
+                success=[
+                    pb.RequestOp(request_put=pb.PutRequest(key=key, value=value)),
+                    pb.RequestOp(request_put=pb.PutRequest(key=other, value=value)),
+                ],
+            ),
+            {key: value, other: value},
+        )
 
 
 class Compactor(threading.Thread):
@@ -132,8 +144,11 @@ class Trial:
         self.server.start()
         self.writers = [Writer(number, self.server, self.random.random()) for number in range(WRITERS)]
         # The third watcher has only the keys of writer 3. This is enough for the compactor to make progress.
-        self.watchers = [Watcher(self.server, b"w/", b"w0"), Watcher(self.server, b"w/", b"w0", prev=True, slip=slip),
-                         Watcher(self.server, b"w/3/", b"w/30")]
+        self.watchers = [
+            Watcher(self.server, b"w/", b"w0"),
+            Watcher(self.server, b"w/", b"w0", prev=True, slip=slip),
+            Watcher(self.server, b"w/3/", b"w/30"),
+        ]
         self.compactor = Compactor(self.server, self.watchers)
         for thread in self.writers + self.watchers + [self.compactor]:
             thread.start()
@@ -194,7 +209,9 @@ class Trial:
         # The last revision. When the watchers have received it, they have received all earlier ones.
         last = self.ask("Put", pb.PutRequest(key=b"w/3/last", value=b"last")).header.revision
         deadline = time.monotonic() + 10
-        while any(watcher.seen < last and not watcher.error for watcher in self.watchers) and time.monotonic() < deadline:
+        while (
+            any(watcher.seen < last and not watcher.error for watcher in self.watchers) and time.monotonic() < deadline
+        ):
             time.sleep(0.02)
         self.stop_watchers()
         self.check(last)
@@ -212,7 +229,9 @@ class Trial:
         check_acknowledged(at, [one for writer in self.writers for one in writer.acknowledged])
         for writer in self.writers:
             revisions = [revision for revision, _ in writer.acknowledged]
-            assert revisions == sorted(revisions), f"K2: writer {writer.number} received a lower revision after a higher one"
+            assert revisions == sorted(revisions), (
+                f"K2: writer {writer.number} received a lower revision after a higher one"
+            )
         check_single_writes(at)
 
         state = {}
@@ -225,13 +244,19 @@ class Trial:
                 state[key] = value
         # A previous value that was compacted in the meantime may be missing. If it is present, it must be correct.
         compare("the watcher with previous values", expected, self.watchers[1].events, previous=True)
-        compare("the watcher of one writer's keys", [one for one in expected if one[1].startswith(b"w/3/")], self.watchers[2].events)
+        compare(
+            "the watcher of one writer's keys",
+            [one for one in expected if one[1].startswith(b"w/3/")],
+            self.watchers[2].events,
+        )
         held = {kv.key: kv.value for kv in self.ask("Range", pb.RangeRequest(key=b"w/", range_end=b"w0")).kvs}
         assert held == state, "K5: the store does not match its events"
         assert not [writer.error for writer in self.writers if writer.error]
         self.check_hash()
-        print(f"{self.kills} kills, {self.killed_while_starting} of them during startup and {self.killed_while_defragmenting} during a "
-              f"defragmentation, {self.stops} clean stops; {sum(len(writer.acknowledged) for writer in self.writers)} acknowledged writes")
+        print(
+            f"{self.kills} kills, {self.killed_while_starting} of them during startup and {self.killed_while_defragmenting} during a "
+            f"defragmentation, {self.stops} clean stops; {sum(len(writer.acknowledged) for writer in self.writers)} acknowledged writes"
+        )
 
     def hash(self):
         reply = self.ask("HashKV", pb.HashKVRequest())

@@ -1,4 +1,5 @@
 """test_missing_snapshots.py: without a snapshot's member list, a member uses its database's, but only if that's reliable."""
+
 import shutil
 import struct
 import urllib.error
@@ -37,7 +38,7 @@ def delete_snapshots(member):
 
 def test_membership_changes_after_the_lost_snapshot_take_effect_exactly_once():
     cluster = purged_cluster(1).start()
-    first, = cluster.members
+    (first,) = cluster.members
 
     learner = ask(first, "MemberAdd", peerURLs=["http://127.0.0.1:1"], isLearner=True).member.ID
     ask(first, "MemberUpdate", ID=learner, peerURLs=["http://127.0.0.1:2"])
@@ -66,26 +67,30 @@ def test_force_new_cluster_works_without_snapshot_files():
 
 
 def test_the_offline_commands_accept_a_directory_without_snapshot_files():
-    member, = purged_cluster(1).members
+    (member,) = purged_cluster(1).members
     delete_snapshots(member)
-    for command in ("migrate --target-version=3.7", "check v2store", f"backup --with-v3=false --backup-dir={folder()}/copy"):
+    for command in (
+        "migrate --target-version=3.7",
+        "check v2store",
+        f"backup --with-v3=false --backup-dir={folder()}/copy",
+    ):
         must("ours", *command.split(), f"--data-dir={member.directory}")
 
 
 def test_the_member_list_of_a_3_5_database_is_not_trusted():
-    member, = purged_cluster(1, "--cluster-version=3.5").members
+    (member,) = purged_cluster(1, "--cluster-version=3.5").members
     delete_snapshots(member)
     assert "only reliable from storage version 3.6 on" in refusal(member)
 
 
 def test_a_missing_or_foreign_database_is_still_refused():
-    member, = purged_cluster(1).members
-    other, = purged_cluster(1).start().members
+    (member,) = purged_cluster(1).members
+    (other,) = purged_cluster(1).start().members
     for _ in range(100):
         ask(other, "Put", key=b"key")
     other.stop()
     delete_snapshots(member)
-    database, = files(member, "snap/db")
+    (database,) = files(member, "snap/db")
     shutil.copy(files(other, "snap/db")[0], database)
     assert "does not include member" in refusal(member)
     database.unlink()
@@ -94,23 +99,34 @@ def test_a_missing_or_foreign_database_is_still_refused():
 
 # ---- Snapshots from a leader
 
+
 def varint(number):
     return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
 
 
 def message(*fields):
     """Encodes (field number, integer or bytes) pairs as a protobuf message."""
-    return b"".join(varint(number << 3) + varint(value) if isinstance(value, int) else varint(number << 3 | 2) + varint(len(value)) + value
-                    for number, value in fields)
+    return b"".join(
+        varint(number << 3) + varint(value)
+        if isinstance(value, int)
+        else varint(number << 3 | 2) + varint(len(value)) + value
+        for number, value in fields
+    )
 
 
 def post_empty_snapshot(follower, target, status, voters, database):
     """Sends a snapshot without data in the name of the member whose `status` this is, and returns the HTTP status."""
     metadata = message((1, message(*((1, voter) for voter in voters))), (2, status.raftIndex), (3, status.raftTerm))
     head = message((1, 7), (2, target), (3, status.header.member_id), (4, status.raftTerm), (9, message((2, metadata))))
-    headers = {"X-Etcd-Cluster-ID": f"{status.header.cluster_id:x}", "X-Server-From": f"{status.header.member_id:x}",
-               "X-Server-Version": status.version, "X-Min-Cluster-Version": "3.0.0"}
-    request = urllib.request.Request(f"http://127.0.0.1:{follower.peer_port}/raft/snapshot", struct.pack(">Q", len(head)) + head + database, headers)
+    headers = {
+        "X-Etcd-Cluster-ID": f"{status.header.cluster_id:x}",
+        "X-Server-From": f"{status.header.member_id:x}",
+        "X-Server-Version": status.version,
+        "X-Min-Cluster-Version": "3.0.0",
+    }
+    request = urllib.request.Request(
+        f"http://127.0.0.1:{follower.peer_port}/raft/snapshot", struct.pack(">Q", len(head)) + head + database, headers
+    )
     try:
         with urllib.request.urlopen(request, timeout=PATIENCE) as reply:
             return reply.status
@@ -134,5 +150,8 @@ def test_a_leaders_snapshot_without_data_needs_a_matching_database_from_3_6_on(v
     assert post_empty_snapshot(follower, voters[2], status, voters[1:], database) == 500
     assert post_empty_snapshot(follower, voters[2], status, voters, database) == (500 if version == "3.5" else 204)
     if version == "3.7":
-        wait_for(lambda: ask(follower, "Range", key=b"missed", serializable=True).count, "the follower to install the snapshot")
+        wait_for(
+            lambda: ask(follower, "Range", key=b"missed", serializable=True).count,
+            "the follower to install the snapshot",
+        )
         assert sender.peer_url.encode() in files(follower, "snap/*.snap")[-1].read_bytes()

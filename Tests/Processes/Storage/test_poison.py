@@ -1,4 +1,5 @@
 """test_poison.py: poisoning expired bytes (Poison.swift) never puts the pattern in a real file."""
+
 import re
 from pathlib import Path
 

@@ -1,4 +1,5 @@
 """test_unusable_directories.py: a member that cannot use one of its directories says which one, and what to do."""
+
 import fcntl
 import os
 from pathlib import Path
@@ -26,7 +27,9 @@ def test_a_member_waits_for_a_database_that_another_process_is_still_creating():
     with path.open("w") as other:
         fcntl.flock(other, fcntl.LOCK_EX)
         server.spawn()
-        wait_for(lambda: "the database is locked" in server.tail() or path.stat().st_size, "the server to open the database")
+        wait_for(
+            lambda: "the database is locked" in server.tail() or path.stat().st_size, "the server to open the database"
+        )
         assert path.stat().st_size == 0
     server.wait_until_ready()
 
@@ -44,7 +47,11 @@ def test_a_member_whose_log_is_not_mounted_says_where_it_should_be():
     member.start()
 
 
-@pytest.mark.parametrize("name, advice", [("used", "use a new directory in it"), ("link", "use the path of its target")], ids=["used", "link"])
+@pytest.mark.parametrize(
+    "name, advice",
+    [("used", "use a new directory in it"), ("link", "use the path of its target")],
+    ids=["used", "link"],
+)
 def test_a_wrong_log_directory_is_not_taken_for_a_bad_disk(name, advice):
     place = folder()
     os.makedirs(f"{place}/used/lost+found")

@@ -6,6 +6,7 @@
 
 Cluster/test_restored_clusters.py mixes the tools and servers within one cluster.
 """
+
 import os
 import shutil
 import struct
@@ -16,7 +17,19 @@ import grpc
 import pytest
 
 from harness.servers import CHECKOUT, Server, work_directory
-from harness.storage.snapshots import TOOLS, Printed, ask, check_start, filled, folder, must, refusal, run, saved, state_of
+from harness.storage.snapshots import (
+    TOOLS,
+    Printed,
+    ask,
+    check_start,
+    filled,
+    folder,
+    must,
+    refusal,
+    run,
+    saved,
+    state_of,
+)
 
 pytestmark = pytest.mark.etcd
 each_tool = pytest.mark.parametrize("tool", TOOLS)
@@ -127,17 +140,22 @@ def test_a_file_that_has_lost_its_buckets_is_not_restored_as_an_empty_cluster():
         return flags == 2 and overflow == 0 and count > 3 and not any(kinds)
 
     source = next(page for page in range(2, len(pages) // PAGE) if page != root and has_keys(page))
-    pages[root * PAGE + 8:(root + 1) * PAGE] = pages[source * PAGE + 8:(source + 1) * PAGE]
+    pages[root * PAGE + 8 : (root + 1) * PAGE] = pages[source * PAGE + 8 : (source + 1) * PAGE]
     path.write_bytes(pages)
     target = os.path.join(folder(), "new")
-    for command in (["snapshot", "restore", path, "--data-dir", target], ["snapshot", "status", path], ["db", "check", path],
-                    ["snapshot", "restore", path, "--data-dir", target, "--skip-hash-check"]):
+    for command in (
+        ["snapshot", "restore", path, "--data-dir", target],
+        ["snapshot", "status", path],
+        ["db", "check", path],
+        ["snapshot", "restore", path, "--data-dir", target, "--skip-hash-check"],
+    ):
         code, _, errors = run("ours", *command)
         assert code == 1 and "snapshot save" in errors and not os.path.exists(target), command
     assert "outside its buckets" in refusal(server)
 
 
 # ---- With the log in another directory
+
 
 @pytest.mark.parametrize("log", ["member/wal", "member/wal/", "/member//wal", "member/log", "wal"])
 def test_the_log_can_be_restored_anywhere_in_the_data_directory(backup, log):
@@ -153,8 +171,20 @@ def test_a_restore_that_is_killed_at_any_rename_leaves_no_log_without_a_database
     for number in range(1, 10):
         place = folder()
         data, log = f"{place}/data", f"{place}/disk/wal"
-        code, _, errors = run("strace", "-f", "-e", f"inject=rename,renameat,renameat2:signal=KILL:when={number}",
-                              TOOLS["ours"], "snapshot", "restore", backup.path, "--data-dir", data, "--wal-dir", log)
+        code, _, errors = run(
+            "strace",
+            "-f",
+            "-e",
+            f"inject=rename,renameat,renameat2:signal=KILL:when={number}",
+            TOOLS["ours"],
+            "snapshot",
+            "restore",
+            backup.path,
+            "--data-dir",
+            data,
+            "--wal-dir",
+            log,
+        )
         assert os.path.exists(f"{data}/member/snap/db") or not os.path.exists(log), f"after a crash at rename {number}"
         if code == 0:
             break

@@ -2,6 +2,7 @@
 
 test_etcdctl_output.py compares the rest with the original.
 """
+
 import re
 import shutil
 from pathlib import Path
@@ -12,12 +13,41 @@ from harness.clients.shell import Shell
 from harness.servers import CHECKOUT, ETCDCTL, Server, certificates, free_ports, program
 
 #: Commands that write. Their help contains an example, from which the mistakes are made.
-WRITING = ["put", "del", "txn", "compaction", "lease grant", "lease revoke", "member add", "member remove", "member update", "member promote",
-           "move-leader", "user add", "user delete", "user passwd", "user grant-role", "user revoke-role", "role add", "role delete",
-           "role grant-permission", "role revoke-permission", "undelete"]
+WRITING = [
+    "put",
+    "del",
+    "txn",
+    "compaction",
+    "lease grant",
+    "lease revoke",
+    "member add",
+    "member remove",
+    "member update",
+    "member promote",
+    "move-leader",
+    "user add",
+    "user delete",
+    "user passwd",
+    "user grant-role",
+    "user revoke-role",
+    "role add",
+    "role delete",
+    "role grant-permission",
+    "role revoke-permission",
+    "undelete",
+]
 #: The files in which each command and each flag must occur.
-TESTS = ["Tools/etcdctl_output.txt", "Tools/test_etcdctl_advice.py", "Tools/test_tool_commands.py", "Tools/test_backup_and_restore.py",
-         "Tools/test_etcdutl.py", "Tools/test_salvage.py", "API/client_tls.txt", "API/test_newer_releases.py", "API/newer_releases/commands.txt"]
+TESTS = [
+    "Tools/etcdctl_output.txt",
+    "Tools/test_etcdctl_advice.py",
+    "Tools/test_tool_commands.py",
+    "Tools/test_backup_and_restore.py",
+    "Tools/test_etcdutl.py",
+    "Tools/test_salvage.py",
+    "API/client_tls.txt",
+    "API/test_newer_releases.py",
+    "API/newer_releases/commands.txt",
+]
 
 
 class OurShell(Shell):
@@ -35,8 +65,14 @@ class OurShell(Shell):
 def with_tls(keys, *flags):
     """A shell for a new server, which also listens at $SECURE. The certificates are in its directory."""
     server, secure = Server("ours"), f"https://127.0.0.1:{free_ports(1)[0]}"
-    server.flags = [f"--listen-client-urls=http://{server.address},{secure},{secure.replace('127.0.0.1', '127.0.0.2')}", "--bcrypt-cost=4",
-                    f"--advertise-client-urls=http://{server.address}", f"--cert-file={keys}/server.pem", f"--key-file={keys}/server.key", *flags]
+    server.flags = [
+        f"--listen-client-urls=http://{server.address},{secure},{secure.replace('127.0.0.1', '127.0.0.2')}",
+        "--bcrypt-cost=4",
+        f"--advertise-client-urls=http://{server.address}",
+        f"--cert-file={keys}/server.pem",
+        f"--key-file={keys}/server.key",
+        *flags,
+    ]
     shell = OurShell(ETCDCTL_ENDPOINTS=server.start().address, SECURE=secure)
     shutil.copytree(keys, shell.directory, dirs_exist_ok=True)
     return shell
@@ -70,18 +106,29 @@ def test_what_guides_write_is_accepted(shell):
 @pytest.mark.etcd_tools
 def test_a_client_at_the_peer_port_is_told_so():
     shell = OurShell(PEER=f"127.0.0.1:{Server('ours').start().peer_port}")
-    for command in ("etcdctl --endpoints=$PEER get a", "etcdctl --endpoints=$PEER watch a", "etcdctl --endpoints=$PEER endpoint health",
-                    f"{ETCDCTL} --endpoints=$PEER put a 1", "curl -s $PEER/v3/kv/range -d {}"):
+    for command in (
+        "etcdctl --endpoints=$PEER get a",
+        "etcdctl --endpoints=$PEER watch a",
+        "etcdctl --endpoints=$PEER endpoint health",
+        f"{ETCDCTL} --endpoints=$PEER put a 1",
+        "curl -s $PEER/v3/kv/range -d {}",
+    ):
         shell.prints(command, "this is the peer port.*--listen-client-urls", status=None)
 
 
 def test_an_error_says_what_to_type_instead(shell):
     shell.prints("etcdctl get", "get command needs one argument.*Example: etcdctl get color", status=128)
-    shell.prints("etcdctl get --prefix", "Example: etcdctl get color\nAll keys: etcdctl get '' --prefix --keys-only\n$", status=128)
+    shell.prints(
+        "etcdctl get --prefix",
+        "Example: etcdctl get color\nAll keys: etcdctl get '' --prefix --keys-only\n$",
+        status=128,
+    )
     shell.prints("etcdctl snapshot save", "Example: etcdctl snapshot save backup.db", status=128)
-    shell.prints("printf x >1.snap; etcdutl snapshot restore 1.snap --data-dir=none; "
-                 "touch db; etcdctl snapshot restore 1.snap --data-dir=none; rm db",
-                 "It has no keys. Use the file `db`.*It has no keys. They are in ./db.\n$")
+    shell.prints(
+        "printf x >1.snap; etcdutl snapshot restore 1.snap --data-dir=none; "
+        "touch db; etcdctl snapshot restore 1.snap --data-dir=none; rm db",
+        "It has no keys. Use the file `db`.*It has no keys. They are in ./db.\n$",
+    )
     shell.prints("etcdctl gte a", "Did you mean this\\?\n\tget", status=1)
     shell.prints("etcdctl get --help", "range_end.*range_end")  # The usage line names it, and the details explain it.
     shell.prints("etcdctl lease garnt 5", "Did you mean this\\?\n\tgrant", status=1)
@@ -89,228 +136,372 @@ def test_an_error_says_what_to_type_instead(shell):
     shell.prints("etcdctl set a b", "v2 API.*etcdctl put KEY VALUE", status=1)
     shell.prints("etcdctl ls /", "etcdctl get PREFIX --prefix --keys-only", status=1)
     shell.prints("etcdctl put a 2 -w table; etcdctl get a", "table not supported.*a\n1")
-    shell.prints("printf 'lease(\"a\") == \"0\"\\n\\n\\n\\n' | etcdctl txn", "unknown operator ==; use =, !=, < or >", status=3)
+    shell.prints(
+        'printf \'lease("a") == "0"\\n\\n\\n\\n\' | etcdctl txn', "unknown operator ==; use =, !=, < or >", status=3
+    )
     shell.prints("printf '\\nput \"a b\\n\\n\\n' | etcdctl txn", "a quote is not closed", status=3)
     shell.prints("printf '\\nget a -w json\\n\\n\\n' | etcdctl txn", "invalid txn request: get a -w json", status=3)
-    shell.prints("etcdctl --endpoints=127.0.0.1:1 --command-timeout=300ms get a", "deadline exceeded\n.*127.0.0.1:1: connection refused", status=1)
-    shell.prints("etcdctl --endpoints=https://$ETCDCTL_ENDPOINTS --command-timeout=1s get a", "does not use TLS, use http://", status=1)
-    shell.prints("for c in 'delete a' 'get a --pre' health save; do etcdctl $c; done",
-                 "\tdel\n\n.*mean --prefix\\?.*\tendpoint health\n.*\tsnapshot save\n", status=1)
-    shell.prints("for c in 'user remove a' 'role remove r' 'rm /d --recursive' 'watch --recursive /d' 'get /k --quorum' "
-                 "'--no-sync ls' '--output extended get k'; do etcdctl $c; done",
-                 "etcdctl user delete.*etcdctl role delete.*etcdctl del PREFIX --prefix.*"
-                 "instead: --prefix.*--consistency=l.*--endpoints.*--write-out", status=1)
-    shell.prints("for c in 'set a b' 'ls /' cluster-health; do etcdctl $c; done",
-                 "etcdctl put KEY VALUE.*etcdctl get PREFIX.*etcdctl endpoint health", status=1)
+    shell.prints(
+        "etcdctl --endpoints=127.0.0.1:1 --command-timeout=300ms get a",
+        "deadline exceeded\n.*127.0.0.1:1: connection refused",
+        status=1,
+    )
+    shell.prints(
+        "etcdctl --endpoints=https://$ETCDCTL_ENDPOINTS --command-timeout=1s get a",
+        "does not use TLS, use http://",
+        status=1,
+    )
+    shell.prints(
+        "for c in 'delete a' 'get a --pre' health save; do etcdctl $c; done",
+        "\tdel\n\n.*mean --prefix\\?.*\tendpoint health\n.*\tsnapshot save\n",
+        status=1,
+    )
+    shell.prints(
+        "for c in 'user remove a' 'role remove r' 'rm /d --recursive' 'watch --recursive /d' 'get /k --quorum' "
+        "'--no-sync ls' '--output extended get k'; do etcdctl $c; done",
+        "etcdctl user delete.*etcdctl role delete.*etcdctl del PREFIX --prefix.*"
+        "instead: --prefix.*--consistency=l.*--endpoints.*--write-out",
+        status=1,
+    )
+    shell.prints(
+        "for c in 'set a b' 'ls /' cluster-health; do etcdctl $c; done",
+        "etcdctl put KEY VALUE.*etcdctl get PREFIX.*etcdctl endpoint health",
+        status=1,
+    )
     shell.prints("etcdutl snapshot save a.db", "To save a snapshot: etcdctl snapshot save FILE", status=1)
     # Without the check, this path fails, too. /dev/stdout would be replaced.
     shell.prints("etcdctl snapshot save /dev/fd/1", "/dev/fd/1 is not a regular file", status=128)
-    shell.prints("timeout 5 etcdctl --endpoints=127.0.0.1:1 snapshot save none.db; ls none*",
-                 "Error: .*connection refused((?!none.db.part).)*$", status=None)
+    shell.prints(
+        "timeout 5 etcdctl --endpoints=127.0.0.1:1 snapshot save none.db; ls none*",
+        "Error: .*connection refused((?!none.db.part).)*$",
+        status=None,
+    )
 
 
 def test_addresses_are_accepted_and_rejected_as_by_the_original(shell):
-    shell.prints("port=${ETCDCTL_ENDPOINTS#*:}; "
-                 "for e in :$port http://:$port HTTP://127.0.0.1:$port/ http://127.0.0.1:$port/v3 \"127.0.0.1:1, 127.0.0.1:$port\"; do "
-                 "etcdctl --endpoints=\"$e\" get a; done",
-                 "^(a\n1\n){5}$")
-    shell.prints("for u in localhost:1 http://10.0.0.4:238O http://a; do etcdctl member add s8 --peer-urls=$u --learner; "
-                 "etcdctl member update 1 --peer-urls=$u; done",
-                 "^(Error: URL scheme must be http, https, unix, or unixs: localhost:1\n){2}"
-                 "(Error: parse \"http://10.0.0.4:238O\": invalid port \":238O\" after host\n){2}"
-                 "(Error: URL address does not have the form \"host:port\": http://a\n){2}$", status=1)
+    shell.prints(
+        "port=${ETCDCTL_ENDPOINTS#*:}; "
+        'for e in :$port http://:$port HTTP://127.0.0.1:$port/ http://127.0.0.1:$port/v3 "127.0.0.1:1, 127.0.0.1:$port"; do '
+        'etcdctl --endpoints="$e" get a; done',
+        "^(a\n1\n){5}$",
+    )
+    shell.prints(
+        "for u in localhost:1 http://10.0.0.4:238O http://a; do etcdctl member add s8 --peer-urls=$u --learner; "
+        "etcdctl member update 1 --peer-urls=$u; done",
+        "^(Error: URL scheme must be http, https, unix, or unixs: localhost:1\n){2}"
+        '(Error: parse "http://10.0.0.4:238O": invalid port ":238O" after host\n){2}'
+        '(Error: URL address does not have the form "host:port": http://a\n){2}$',
+        status=1,
+    )
 
 
 def test_get_prints_a_table(shell):
-    shell.prints("etcdctl put t/1 $'two\nlines'; etcdctl put t/2 '{\"a\": 1}'; etcdctl get t/ --prefix -w table; "
-                 "etcdctl get t/ --prefix -w table --keys-only; etcdctl del t/ --prefix",
-                 r'\| +KEY +\| +VALUE +\| CREATE REVISION .*\| t/1 \| "two\\nlines" \| +\d+ \| +\d+ \| +1 \| +\|\n\| t/2 \| +\{"a": 1\} .*'
-                 r'\| +KEY +\| CREATE.*\n2\n$')
+    shell.prints(
+        "etcdctl put t/1 $'two\nlines'; etcdctl put t/2 '{\"a\": 1}'; etcdctl get t/ --prefix -w table; "
+        "etcdctl get t/ --prefix -w table --keys-only; etcdctl del t/ --prefix",
+        r'\| +KEY +\| +VALUE +\| CREATE REVISION .*\| t/1 \| "two\\nlines" \| +\d+ \| +\d+ \| +1 \| +\|\n\| t/2 \| +\{"a": 1\} .*'
+        r"\| +KEY +\| CREATE.*\n2\n$",
+    )
 
 
 @pytest.mark.parametrize("kind", ["ours", pytest.param("old", marks=pytest.mark.releases)])
 def test_history_shows_each_version_of_a_key(kind):
     """etcd 3.4 replies to a request for progress before it has sent all old events."""
     shell = OurShell(ETCDCTL_ENDPOINTS=Server(kind).start().address)
-    shell.prints("for v in 'x\ny' 'x\nz'; do etcdctl put h \"$v\"; done; etcdctl del h; etcdctl put h new; etcdctl history h",
-                 "created\n    x\n    y\nrevision \\d+  changed\n  - y\n  \\+ z\nrevision \\d+  deleted\nrevision \\d+  created\n    new")
+    shell.prints(
+        "for v in 'x\ny' 'x\nz'; do etcdctl put h \"$v\"; done; etcdctl del h; etcdctl put h new; etcdctl history h",
+        "created\n    x\n    y\nrevision \\d+  changed\n  - y\n  \\+ z\nrevision \\d+  deleted\nrevision \\d+  created\n    new",
+    )
     shell.prints("etcdctl del h; etcdctl history h", "deleted\n$")
-    shell.prints("r=$(etcdctl get a -w json | jq .header.revision); etcdctl compaction $((r - 1)); etcdctl history h",
-                 "\n    new\nrevision \\d+  deleted\n$")
-    shell.prints("etcdctl put color blue; etcdctl put color green; etcdctl put other x; etcdctl del color; etcdctl put color red; "
-                 "etcdctl history color",
-                 "created\n    blue\nrevision \\d+  changed\n    green\nrevision \\d+  deleted\nrevision \\d+  created\n    red\n$")
+    shell.prints(
+        "r=$(etcdctl get a -w json | jq .header.revision); etcdctl compaction $((r - 1)); etcdctl history h",
+        "\n    new\nrevision \\d+  deleted\n$",
+    )
+    shell.prints(
+        "etcdctl put color blue; etcdctl put color green; etcdctl put other x; etcdctl del color; etcdctl put color red; "
+        "etcdctl history color",
+        "created\n    blue\nrevision \\d+  changed\n    green\nrevision \\d+  deleted\nrevision \\d+  created\n    red\n$",
+    )
     shell.prints("etcdctl history nothing", "the key has no history", status=1)
     # The member reads a long history in pieces. There is no later version of the key that would end the wait.
-    shell.prints("head -c 100000 /dev/zero | tr '\\0' x >big; for i in $(seq 60); do etcdctl put long <big; done; etcdctl del long; "
-                 "timeout 9 etcdctl history long | grep -c ^revision",
-                 "1\n61\n$")
+    shell.prints(
+        "head -c 100000 /dev/zero | tr '\\0' x >big; for i in $(seq 60); do etcdctl put long <big; done; etcdctl del long; "
+        "timeout 9 etcdctl history long | grep -c ^revision",
+        "1\n61\n$",
+    )
 
 
 def test_undelete_restores_only_the_keys_that_are_missing(shell):
-    shell.prints("for k in c/1 c/2 c/3; do etcdctl put $k $k; done; etcdctl get c -w json | jq .header.revision >before; etcdctl del c/ --prefix; "
-                 "etcdctl put c/2 newer; etcdctl undelete c/ --rev=$(cat before) --dry-run; etcdctl get c/ --prefix",
-                 "c/1\nc/3\nKeys that would be restored: 2\nc/2\nnewer\n$")
-    shell.prints("etcdctl undelete c/ --rev=$(cat before); etcdctl get c/ --prefix", "Keys restored: 2\nc/1\nc/1\nc/2\nnewer\nc/3\nc/3\n$")
+    shell.prints(
+        "for k in c/1 c/2 c/3; do etcdctl put $k $k; done; etcdctl get c -w json | jq .header.revision >before; etcdctl del c/ --prefix; "
+        "etcdctl put c/2 newer; etcdctl undelete c/ --rev=$(cat before) --dry-run; etcdctl get c/ --prefix",
+        "c/1\nc/3\nKeys that would be restored: 2\nc/2\nnewer\n$",
+    )
+    shell.prints(
+        "etcdctl undelete c/ --rev=$(cat before); etcdctl get c/ --prefix",
+        "Keys restored: 2\nc/1\nc/1\nc/2\nnewer\nc/3\nc/3\n$",
+    )
     shell.prints("etcdctl undelete c/", "needs --rev.*etcdctl history", status=128)
 
 
 def test_tree_and_top_group_keys_by_their_prefixes(shell):
-    shell.prints("etcdctl put /t/a/b 1; etcdctl put /t/a/c 1; etcdctl put /t/d 1; etcdctl tree /t", "t/  \\(3 keys\\)\n +a/  \\(2 keys\\)\n +d\n")
-    shell.prints("(sleep 0.5; for i in 1 2 3; do etcdctl put /t/x/$i 1; done >&2) & etcdctl top --count=3 2>/dev/null", "/t/x \\| +[123] ")
+    shell.prints(
+        "etcdctl put /t/a/b 1; etcdctl put /t/a/c 1; etcdctl put /t/d 1; etcdctl tree /t",
+        "t/  \\(3 keys\\)\n +a/  \\(2 keys\\)\n +d\n",
+    )
+    shell.prints(
+        "(sleep 0.5; for i in 1 2 3; do etcdctl put /t/x/$i 1; done >&2) & etcdctl top --count=3 2>/dev/null",
+        "/t/x \\| +[123] ",
+    )
     shell.prints("etcdctl tree /t --depth=1", "^/  \\(\\d+ keys\\)\n$")
     shell.prints("etcdctl top --count=1 --depth=1", "WRITES/S")
 
 
 def test_a_lock_runs_one_program_at_a_time_and_passes_on_its_status(shell):
-    shell.prints("etcdctl lock l -- sh -c 'echo first; touch began; sleep 0.5; echo end' & await test -e began; "
-                 "etcdctl lock l -- sh -c 'echo second; exit 7'",
-                 "first\nend\nsecond", status=7)
-    shell.prints("etcdctl lock l -- /no/such/program; etcdctl get l --prefix --keys-only", "no such file or directory\\)?[^\n]*\n$")
+    shell.prints(
+        "etcdctl lock l -- sh -c 'echo first; touch began; sleep 0.5; echo end' & await test -e began; "
+        "etcdctl lock l -- sh -c 'echo second; exit 7'",
+        "first\nend\nsecond",
+        status=7,
+    )
+    shell.prints(
+        "etcdctl lock l -- /no/such/program; etcdctl get l --prefix --keys-only",
+        "no such file or directory\\)?[^\n]*\n$",
+    )
     # The program does not read the rest of the list.
-    shell.prints("printf '1\n2\n' | while read i; do etcdctl lock l -- sh -c \"cat; echo turn $i\"; done", "^turn 1\nturn 2\n$")
+    shell.prints(
+        "printf '1\n2\n' | while read i; do etcdctl lock l -- sh -c \"cat; echo turn $i\"; done", "^turn 1\nturn 2\n$"
+    )
 
 
 def test_an_interrupted_command_leaves_no_key(shell):
     shell.prints("timeout -s INT 1 etcdctl elect e me; etcdctl get e/ --prefix", "^e/[0-9a-f]+\nme\n$")
-    shell.prints("timeout -s INT 1 etcdctl lock t --ttl=5; timeout 1 etcdctl elect x --listen", "^t/[0-9a-f]+\n\n$", status=124)
+    shell.prints(
+        "timeout -s INT 1 etcdctl lock t --ttl=5; timeout 1 etcdctl elect x --listen", "^t/[0-9a-f]+\n\n$", status=124
+    )
     # Ctrl-C at any moment before the lock is acquired.
-    shell.prints("etcdctl lock l -- sh -c 'touch held; while test -e held; do sleep 0.1; done' & await test -e held; "
-                 "for wait in 01 02 03 04 05 06 07 08 10 12 15 20 30; do timeout -s INT -k 1 0.$wait etcdctl lock l 2>/dev/null; done; "
-                 "etcdctl get l/ --prefix --keys-only | grep -c l/; rm held; wait",
-                 "^1\n$")
+    shell.prints(
+        "etcdctl lock l -- sh -c 'touch held; while test -e held; do sleep 0.1; done' & await test -e held; "
+        "for wait in 01 02 03 04 05 06 07 08 10 12 15 20 30; do timeout -s INT -k 1 0.$wait etcdctl lock l 2>/dev/null; done; "
+        "etcdctl get l/ --prefix --keys-only | grep -c l/; rm held; wait",
+        "^1\n$",
+    )
 
 
 def test_a_lost_lock_is_reported(shell):
-    shell.prints("etcdctl lock l --ttl=3 -- sh -c 'etcdctl lease revoke ${ETCD_LOCK_KEY#l/}; sleep 3; echo end'",
-                 "revoked\nError: the lock was lost.*still running.\nend\n$", status=1)
+    shell.prints(
+        "etcdctl lock l --ttl=3 -- sh -c 'etcdctl lease revoke ${ETCD_LOCK_KEY#l/}; sleep 3; echo end'",
+        "revoked\nError: the lock was lost.*still running.\nend\n$",
+        status=1,
+    )
 
 
 def test_check_measures_a_cluster_and_removes_its_keys(shell):
     shell.prints("etcdctl check perf --duration=1s --prefix=p/; etcdctl get p/ --prefix", "Throughput.*(PASS|FAIL)\n$")
-    shell.prints("etcdctl --endpoints=$ETCDCTL_ENDPOINTS,127.0.0.1:1 check perf --duration=100ms --auto-defrag",
-                 "Throughput.*(PASS|FAIL)\nError: .*connection refused", status=1)
-    shell.prints("etcdctl check perf --duration=100ms --prefix=p/ --auto-compact --auto-defrag", "Compacted with revision.*Defragmented", status=None)
-    shell.prints("etcdctl --endpoints=$SECURE --cacert=ca.pem check datascale --load=s", "PASS: Approximate system memory used")
+    shell.prints(
+        "etcdctl --endpoints=$ETCDCTL_ENDPOINTS,127.0.0.1:1 check perf --duration=100ms --auto-defrag",
+        "Throughput.*(PASS|FAIL)\nError: .*connection refused",
+        status=1,
+    )
+    shell.prints(
+        "etcdctl check perf --duration=100ms --prefix=p/ --auto-compact --auto-defrag",
+        "Compacted with revision.*Defragmented",
+        status=None,
+    )
+    shell.prints(
+        "etcdctl --endpoints=$SECURE --cacert=ca.pem check datascale --load=s", "PASS: Approximate system memory used"
+    )
     shell.run("etcdctl put /t/a 1")
-    shell.prints("etcdctl check datascale --prefix=/t --auto-compact --auto-defrag", "prefix \"/t\" has keys", status=3)
+    shell.prints("etcdctl check datascale --prefix=/t --auto-compact --auto-defrag", 'prefix "/t" has keys', status=3)
 
 
 def test_tls_works_and_its_errors_name_the_flag_to_change(shell):
     shell.prints("etcdctl --endpoints=$SECURE --cacert=ca.pem get a", "^a\n1\n$")
     shell.prints("etcdctl --endpoints=$SECURE --insecure-skip-tls-verify get a", "^a\n1\n$")
     shell.prints("etcdctl --endpoints=${SECURE#https://} --insecure-transport=false --cacert=ca.pem get a", "^a\n1\n$")
-    shell.prints("etcdctl --endpoints=$SECURE --command-timeout=1s get a", "no CA in the trusted CA file.*Set --cacert to the CA", status=1)
-    shell.prints("etcdctl --endpoints=$SECURE --cacert=other-ca.pem --command-timeout=1s get a",
-                 "no CA in the trusted CA file.*Set --cacert to the CA", status=1)
+    shell.prints(
+        "etcdctl --endpoints=$SECURE --command-timeout=1s get a",
+        "no CA in the trusted CA file.*Set --cacert to the CA",
+        status=1,
+    )
+    shell.prints(
+        "etcdctl --endpoints=$SECURE --cacert=other-ca.pem --command-timeout=1s get a",
+        "no CA in the trusted CA file.*Set --cacert to the CA",
+        status=1,
+    )
     # Here --cacert is right, and the error says what is wrong.
-    shell.prints("etcdctl --endpoints=${SECURE/127.0.0.1/127.0.0.2} --cacert=ca.pem --command-timeout=1s get a",
-                 "add the name or address to its SAN[^\n]*\n$", status=1)
+    shell.prints(
+        "etcdctl --endpoints=${SECURE/127.0.0.1/127.0.0.2} --cacert=ca.pem --command-timeout=1s get a",
+        "add the name or address to its SAN[^\n]*\n$",
+        status=1,
+    )
     shell.prints("etcdctl --endpoints=$SECURE --cacert= get a", "empty string is passed to --cacert option", status=128)
 
 
 def test_a_client_whose_certificate_is_rejected_learns_why(keys):
     shell = with_tls(keys, f"--trusted-ca-file={keys}/ca.pem", "--client-cert-auth")
-    shell.prints("openssl x509 -req -in server.csr -CA ca.pem -CAkey ca.key -out purpose.pem -extfile <(echo extendedKeyUsage=serverAuth)", "")
-    shell.prints("etcdctl --endpoints=$SECURE --cacert=ca.pem --cert=purpose.pem --key=server.key --command-timeout=1s endpoint health",
-                 "only for servers.*Error: unhealthy cluster\nUse another --cert, or reissue this one with clientAuth.", status=1)
-    shell.prints("etcdctl --endpoints=$SECURE --cacert=ca.pem endpoint health", "Use --cert and --key for a client certificate.\n$", status=1)
+    shell.prints(
+        "openssl x509 -req -in server.csr -CA ca.pem -CAkey ca.key -out purpose.pem -extfile <(echo extendedKeyUsage=serverAuth)",
+        "",
+    )
+    shell.prints(
+        "etcdctl --endpoints=$SECURE --cacert=ca.pem --cert=purpose.pem --key=server.key --command-timeout=1s endpoint health",
+        "only for servers.*Error: unhealthy cluster\nUse another --cert, or reissue this one with clientAuth.",
+        status=1,
+    )
+    shell.prints(
+        "etcdctl --endpoints=$SECURE --cacert=ca.pem endpoint health",
+        "Use --cert and --key for a client certificate.\n$",
+        status=1,
+    )
 
 
 def test_users_log_in_with_passwords_from_flags_and_pipes(shell):
     shell.prints("printf 'one\ntwo\n' | etcdctl user add x", "given passwords are different|empty password", status=128)
-    shell.prints("etcdctl user add root:a && etcdctl auth enable && etcdctl --user=root --password=a role list; etcdctl --user=root:b get a; "
-                 "etcdctl --user=root:a auth disable",
-                 "Authentication Enabled\nroot\nError: etcdserver: authentication failed.*Disabled")
+    shell.prints(
+        "etcdctl user add root:a && etcdctl auth enable && etcdctl --user=root --password=a role list; etcdctl --user=root:b get a; "
+        "etcdctl --user=root:a auth disable",
+        "Authentication Enabled\nroot\nError: etcdserver: authentication failed.*Disabled",
+    )
     # The server's error, and the exit status of the original. etcd 3.5.16 does not reject these calls.
-    shell.prints("etcdctl auth enable; for c in 'move-leader 1' 'lease list' 'lease timetolive 1'; do etcdctl $c; echo $?; done; "
-                 "etcdctl --user=root:a auth disable",
-                 "Enabled\nError: etcdserver: user name is empty\n1\n(Error: etcdserver: user name is empty\n2\n){2}.*Disabled")
+    shell.prints(
+        "etcdctl auth enable; for c in 'move-leader 1' 'lease list' 'lease timetolive 1'; do etcdctl $c; echo $?; done; "
+        "etcdctl --user=root:a auth disable",
+        "Enabled\nError: etcdserver: user name is empty\n1\n(Error: etcdserver: user name is empty\n2\n){2}.*Disabled",
+    )
     # Passwords with and without a newline at the end.
-    shell.prints("printf one | etcdctl user add ann --interactive=false; printf 'two\ntwo' | etcdctl user add bob; "
-                 "printf 'three\nignored\n' | etcdctl user passwd bob --interactive=false; "
-                 "etcdctl auth enable; for user in ann:one ann: bob:two bob:three; do etcdctl --user=$user get a 2>&1 | head -1; done; "
-                 "etcdctl --user=root:a auth disable",
-                 "permission denied\n.*authentication failed.*authentication failed.*permission denied\n.*Disabled")
-    shell.prints("etcdctl user add eve --interactive=false; etcdctl user get eve", "empty password.*user name not found", status=1)
-    shell.prints("etcdctl user add new --new-user-password=p; etcdctl --user=new:p --keepalive-time=20s --keepalive-timeout=5s --debug get h",
-                 "User new created\n.*ETCDCTL_KEEPALIVE_TIME=20s")
+    shell.prints(
+        "printf one | etcdctl user add ann --interactive=false; printf 'two\ntwo' | etcdctl user add bob; "
+        "printf 'three\nignored\n' | etcdctl user passwd bob --interactive=false; "
+        "etcdctl auth enable; for user in ann:one ann: bob:two bob:three; do etcdctl --user=$user get a 2>&1 | head -1; done; "
+        "etcdctl --user=root:a auth disable",
+        "permission denied\n.*authentication failed.*authentication failed.*permission denied\n.*Disabled",
+    )
+    shell.prints(
+        "etcdctl user add eve --interactive=false; etcdctl user get eve",
+        "empty password.*user name not found",
+        status=1,
+    )
+    shell.prints(
+        "etcdctl user add new --new-user-password=p; etcdctl --user=new:p --keepalive-time=20s --keepalive-timeout=5s --debug get h",
+        "User new created\n.*ETCDCTL_KEEPALIVE_TIME=20s",
+    )
 
 
 def test_a_member_is_added_as_in_old_guides(shell):
-    shell.prints("etcdctl member add l1 http://127.0.0.1:1 --learner", "using http://127.0.0.1:1 as --peer-urls.*ETCD_NAME=\"l1\"")
-    shell.prints("id=$(etcdctl member list | grep unstarted | cut -d, -f1); etcdctl member remove $id $id; etcdctl member list",
-                 "ID is not provided.*unstarted")
+    shell.prints(
+        "etcdctl member add l1 http://127.0.0.1:1 --learner", 'using http://127.0.0.1:1 as --peer-urls.*ETCD_NAME="l1"'
+    )
+    shell.prints(
+        "id=$(etcdctl member list | grep unstarted | cut -d, -f1); etcdctl member remove $id $id; etcdctl member list",
+        "ID is not provided.*unstarted",
+    )
 
 
 def test_a_cluster_that_waits_for_a_new_member_says_so(shell):
-    shell.prints("id=$(etcdctl member add m2 --peer-urls=http://127.0.0.1:1 | grep -o '^Member *[0-9a-f]*' | cut -c 7-); "
-                 "etcdctl --command-timeout=1s member remove $id",
-                 "deadline exceeded\nThe cluster needs 2 of its 2 members, and [0-9a-f]+ was never started. "
-                 "Start it at http://127.0.0.1:1 .*--force-new-cluster", status=1)
+    shell.prints(
+        "id=$(etcdctl member add m2 --peer-urls=http://127.0.0.1:1 | grep -o '^Member *[0-9a-f]*' | cut -c 7-); "
+        "etcdctl --command-timeout=1s member remove $id",
+        "deadline exceeded\nThe cluster needs 2 of its 2 members, and [0-9a-f]+ was never started. "
+        "Start it at http://127.0.0.1:1 .*--force-new-cluster",
+        status=1,
+    )
 
 
 def test_get_and_del_have_the_flags_of_newer_versions(shell):
-    shell.prints("etcdctl put n/1 a; r=$(etcdctl put n/2 b -w json | jq .header.revision); etcdctl put n/1 c; "
-                 "etcdctl get n/ --prefix --keys-only --min-create-rev=$r; "
-                 "etcdctl get n/ --prefix --keys-only --max-create-rev=$((r - 1)); etcdctl get n/ --prefix --keys-only --min-mod-rev=$((r + 1)); "
-                 "etcdctl get n/ --prefix --keys-only --max-mod-rev=$r",
-                 "^(OK\n)+n/2\n\nn/1\n\nn/1\n\nn/2\n\n$")
+    shell.prints(
+        "etcdctl put n/1 a; r=$(etcdctl put n/2 b -w json | jq .header.revision); etcdctl put n/1 c; "
+        "etcdctl get n/ --prefix --keys-only --min-create-rev=$r; "
+        "etcdctl get n/ --prefix --keys-only --max-create-rev=$((r - 1)); etcdctl get n/ --prefix --keys-only --min-mod-rev=$((r + 1)); "
+        "etcdctl get n/ --prefix --keys-only --max-mod-rev=$r",
+        "^(OK\n)+n/2\n\nn/1\n\nn/1\n\nn/2\n\n$",
+    )
     shell.prints("etcdctl del n/1 n/3 --range", "^2\n$")
 
 
 def test_endpoints_are_taken_from_the_list_of_members(shell):
-    shell.prints("etcdctl endpoint health --cluster; etcdctl endpoint status --cluster; etcdctl endpoint hashkv --cluster; etcdctl defrag --cluster",
-                 "^(http://127.0.0.1:[0-9]+).* is healthy.*\n\\1, .*\n\\1, \\d+, 2\nFinished defragmenting etcd member\\[\\1\\]. took \\S+\n$")
+    shell.prints(
+        "etcdctl endpoint health --cluster; etcdctl endpoint status --cluster; etcdctl endpoint hashkv --cluster; etcdctl defrag --cluster",
+        "^(http://127.0.0.1:[0-9]+).* is healthy.*\n\\1, .*\n\\1, \\d+, 2\nFinished defragmenting etcd member\\[\\1\\]. took \\S+\n$",
+    )
 
 
 def test_a_downgrade_is_validated(shell):
-    shell.prints("etcdctl downgrade validate 3.6; etcdctl downgrade validate 3.5; etcdctl downgrade enable 9",
-                 "Downgrade validate success, cluster version 3.7.*\nError: .*invalid downgrade target.*\nError: ", status=1)
+    shell.prints(
+        "etcdctl downgrade validate 3.6; etcdctl downgrade validate 3.5; etcdctl downgrade enable 9",
+        "Downgrade validate success, cluster version 3.7.*\nError: .*invalid downgrade target.*\nError: ",
+        status=1,
+    )
 
 
 def test_watch_and_txn_explain_their_input_and_their_end(shell):
     shell.prints("etcdctl put h 1; etcdctl compaction 3", "compacted revision 3")
-    shell.prints("etcdctl watch h --rev=1 --progress-notify", "required revision has been compacted.*canceled by the server", status=5)
-    shell.prints("printf 'bogus\nwatch\nwatch h --rev=1\n' | etcdctl watch --interactive",
-                 "bogus \\(only support watch\\).*key is not provided.*EOF", status=3)
+    shell.prints(
+        "etcdctl watch h --rev=1 --progress-notify",
+        "required revision has been compacted.*canceled by the server",
+        status=5,
+    )
+    shell.prints(
+        "printf 'bogus\nwatch\nwatch h --rev=1\n' | etcdctl watch --interactive",
+        "bogus \\(only support watch\\).*key is not provided.*EOF",
+        status=3,
+    )
     shell.prints("printf '\n\n\n' | etcdctl txn --interactive", "compares:.*SUCCESS")
 
 
 def test_make_mirror_has_its_own_flags_for_the_destination(shell):
-    shell.prints("etcdctl put m/1 x; etcdctl put m/2 y; "
-                 "timeout 2 etcdctl make-mirror --prefix=m/ --dest-prefix=mirror/ --max-txn-ops=1 --dest-cacert=ca.pem "
-                 "--dest-cert=alice.pem --dest-key=alice.key --rev=0 --dest-insecure-transport=false ${SECURE#https://}; "
-                 "etcdctl get mirror/ --prefix",
-                 "mirror/1\nx\nmirror/2\ny\n$")
-    shell.prints("etcdctl make-mirror --dest-user=u --dest-password=p $ETCDCTL_ENDPOINTS --prefix=none/ & sleep 0.5; kill %1", "^$")
+    shell.prints(
+        "etcdctl put m/1 x; etcdctl put m/2 y; "
+        "timeout 2 etcdctl make-mirror --prefix=m/ --dest-prefix=mirror/ --max-txn-ops=1 --dest-cacert=ca.pem "
+        "--dest-cert=alice.pem --dest-key=alice.key --rev=0 --dest-insecure-transport=false ${SECURE#https://}; "
+        "etcdctl get mirror/ --prefix",
+        "mirror/1\nx\nmirror/2\ny\n$",
+    )
+    shell.prints(
+        "etcdctl make-mirror --dest-user=u --dest-password=p $ETCDCTL_ENDPOINTS --prefix=none/ & sleep 0.5; kill %1",
+        "^$",
+    )
 
 
 def test_a_pipe_that_another_program_made_non_blocking_loses_nothing(shell):
-    shell.prints("(printf one; sleep 0.5; printf two) | (python3 -c 'import os; os.set_blocking(0, False)'; etcdctl put pipe); etcdctl get pipe; "
-                 "etcdctl del pipe",
-                 "OK\npipe\nonetwo\n1\n$")
-    shell.prints("head -c 1000000 /dev/zero | tr '\\0' x | etcdctl put pipe; (python3 -c 'import os; os.set_blocking(1, False)'; "
-                 "etcdctl get pipe) | (sleep 0.5; wc -c); etcdctl del pipe",
-                 "OK\n1000006\n1\n$")
+    shell.prints(
+        "(printf one; sleep 0.5; printf two) | (python3 -c 'import os; os.set_blocking(0, False)'; etcdctl put pipe); etcdctl get pipe; "
+        "etcdctl del pipe",
+        "OK\npipe\nonetwo\n1\n$",
+    )
+    shell.prints(
+        "head -c 1000000 /dev/zero | tr '\\0' x | etcdctl put pipe; (python3 -c 'import os; os.set_blocking(1, False)'; "
+        "etcdctl get pipe) | (sleep 0.5; wc -c); etcdctl del pipe",
+        "OK\n1000006\n1\n$",
+    )
 
 
 def test_bash_completes_commands(shell):
     shell.prints("etcdctl __complete lease gr", "^grant\n$")
-    shell.prints("source <(etcdctl completion bash); COMP_WORDS=(etcdctl mem); COMP_CWORD=1; _etcdctl; echo $COMPREPLY", "^member\n$")
+    shell.prints(
+        "source <(etcdctl completion bash); COMP_WORDS=(etcdctl mem); COMP_CWORD=1; _etcdctl; echo $COMPREPLY",
+        "^member\n$",
+    )
 
 
 @pytest.mark.etcd_tools
 def test_missing_doubled_and_misspelt_words_are_rejected_and_change_nothing(shell):
     shell.prints("etcdctl put color red && etcdctl user add root:a", "created")
-    views = ["endpoint hashkv", "member list", "user list", "role list", "lease list", "get '' --prefix -w json --limit 1"]
+    views = [
+        "endpoint hashkv",
+        "member list",
+        "user list",
+        "role list",
+        "lease list",
+        "get '' --prefix -w json --limit 1",
+    ]
     state = " && ".join(f"{ETCDCTL} --command-timeout=60s --dial-timeout=60s {view}" for view in views)
     before, accepted = shell.run(state), []
     for command in WRITING:
         text, _, status = shell.run(f"etcdctl {command} --help")
         example = re.search(r"EXAMPLE:\n    (.*)", text)
         assert status == 0 and example, f"the help of `{command}` has no example"
-        words = example[1].split("etcdctl ", 1)[1][len(command):].strip()
+        words = example[1].split("etcdctl ", 1)[1][len(command) :].strip()
         lines = [f"etcdctl {command}", f"etcdctl {command} {words} --unknwon", f"etcdctl {command[:-1]}x {words}"]
         # For `del`, the second argument is the end of a range.
         if command != "del":
@@ -321,7 +512,9 @@ def test_missing_doubled_and_misspelt_words_are_rejected_and_change_nothing(shel
 
 
 def test_each_command_and_flag_of_the_help_has_a_test():
-    tests = "".join(re.sub(r'"\n +"', "", Path(CHECKOUT, "Tests/Processes", name).read_text()) for name in TESTS).splitlines()
+    tests = "".join(
+        re.sub(r'"\n +"', "", Path(CHECKOUT, "Tests/Processes", name).read_text()) for name in TESTS
+    ).splitlines()
     shell, untested = OurShell(), []
     listed = re.search(r"COMMANDS:\n(.*?)\n\n", shell.run("etcdctl --help").output, re.DOTALL)[1]
     commands = re.findall(r"^    (\S+(?: \S+)?)  ", listed, re.MULTILINE)

@@ -4,6 +4,7 @@ Each line of etcdctl_output.txt runs with two servers that were empty at the beg
 output, standard error and exit status must be equal, except for what changes between two runs with the same server:
 times, durations and ports (see differences.py).
 """
+
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -22,7 +23,9 @@ class Side:
 
     def __init__(self, kind, etcdctl, clean=lambda errors: errors):
         self.name, self.clean = f"{etcdctl} with the server `{kind}`", clean
-        self.server = Server(kind, flags=["--bcrypt-cost=4", *(["--unsafe-no-fsync"] if kind == "real" else [])]).start()
+        self.server = Server(
+            kind, flags=["--bcrypt-cost=4", *(["--unsafe-no-fsync"] if kind == "real" else [])]
+        ).start()
         self.shell = Shell([etcdctl, ETCDUTL], ETCDCTL_API="3", ETCDCTL_ENDPOINTS=self.server.address, **PATIENT)
 
     def run(self, command):
@@ -41,9 +44,17 @@ def compare(lines, part, *sides):
     fail_if_any(wrong)
 
 
-@pytest.mark.parametrize("version, part", [
-    pytest.param("3.5", "keys", marks=pytest.mark.debug_build), pytest.param("3.5", "users", marks=pytest.mark.prerelease),
-    *(pytest.param("3.4", part, marks=[pytest.mark.releases, pytest.mark.prerelease]) for part in ("keys", "users"))])
+@pytest.mark.parametrize(
+    "version, part",
+    [
+        pytest.param("3.5", "keys", marks=pytest.mark.debug_build),
+        pytest.param("3.5", "users", marks=pytest.mark.prerelease),
+        *(
+            pytest.param("3.4", part, marks=[pytest.mark.releases, pytest.mark.prerelease])
+            for part in ("keys", "users")
+        ),
+    ],
+)
 def test_the_original_etcdctl_prints_the_same_with_our_server_as_with_etcd(version, part):
     # JSON has all fields of a response, and etcdctl derives the other formats from the same fields.
     lines = script(SCRIPT, version, FORMATS if IS_LONG else ["", " -w json"])
@@ -54,6 +65,13 @@ def test_the_original_etcdctl_prints_the_same_with_our_server_as_with_etcd(versi
 @pytest.mark.prerelease
 def test_our_etcdctl_prints_the_same_as_the_original(part):
     # A line in which ours may differ can change data, so the original executes it on both servers.
-    lines = [line._replace(text=line.text.replace("etcdctl ", f"{ETCDCTL} ")) if differences.own_skips(line.text) else line
-             for line in script(SCRIPT, "3.5")]
-    compare(lines, part, Side("real", ETCDCTL, differences.only_errors), Side("real", program("etcdctl"), differences.only_errors))
+    lines = [
+        line._replace(text=line.text.replace("etcdctl ", f"{ETCDCTL} ")) if differences.own_skips(line.text) else line
+        for line in script(SCRIPT, "3.5")
+    ]
+    compare(
+        lines,
+        part,
+        Side("real", ETCDCTL, differences.only_errors),
+        Side("real", program("etcdctl"), differences.only_errors),
+    )

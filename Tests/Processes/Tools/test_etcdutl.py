@@ -2,6 +2,7 @@
 
 test_backup_and_restore.py tests `snapshot restore` and `snapshot status`.
 """
+
 import os
 import subprocess
 import urllib.request
@@ -15,14 +16,30 @@ from harness.api import pb
 from harness.members import PATIENCE, STEADY, Cluster
 from harness.servers import CHECKOUT, ETCDCTL, Server, program
 from harness.storage.boltfile import crc32c
-from harness.storage.snapshots import TOOLS, Printed, State, ask, check_start, filled, folder, must, run, save, saved, state_of
+from harness.storage.snapshots import (
+    TOOLS,
+    Printed,
+    State,
+    ask,
+    check_start,
+    filled,
+    folder,
+    must,
+    run,
+    save,
+    saved,
+    state_of,
+)
 
 GOLDEN = Path(CHECKOUT, "Tests/Modules/Storage/Golden")
 
 
 def contents(directory):
     """The names of everything below a directory, with the size and the checksum of each file."""
-    return {path: path.is_file() and (path.stat().st_size, zlib.crc32(path.read_bytes())) for path in Path(directory).rglob("*")}
+    return {
+        path: path.is_file() and (path.stat().st_size, zlib.crc32(path.read_bytes()))
+        for path in Path(directory).rglob("*")
+    }
 
 
 def test_recover_prints_the_command_with_which_the_last_member_continues():
@@ -35,9 +52,19 @@ def test_recover_prints_the_command_with_which_the_last_member_continues():
 
     cluster.members[0].stop()
     cluster.leader()
-    code, _, errors = run(program("etcdctl"), f"--endpoints={last.address}", "member", "add", "m4", "--peer-urls=http://127.0.0.1:1",
-                          "--command-timeout=50s", "--dial-timeout=50s")
-    assert code == 1 and errors.startswith("Error: etcdserver: unhealthy cluster\nIf a member has failed, remove it first.")
+    code, _, errors = run(
+        program("etcdctl"),
+        f"--endpoints={last.address}",
+        "member",
+        "add",
+        "m4",
+        "--peer-urls=http://127.0.0.1:1",
+        "--command-timeout=50s",
+        "--dial-timeout=50s",
+    )
+    assert code == 1 and errors.startswith(
+        "Error: etcdserver: unhealthy cluster\nIf a member has failed, remove it first."
+    )
 
     for member in cluster.members[1:]:
         member.stop()
@@ -77,22 +104,35 @@ def test_wrong_arguments_damaged_files_and_a_full_disk_change_nothing():
     for name, content in damaged.items():
         Path(place, name).write_bytes(content)
 
-    commands = [["snapshot", "restore", file, "--data-dir", new], ["defrag", "--data-dir", data],
-                ["migrate", "--data-dir", data, "--target-version", "3.6"], ["backup", "--data-dir", data, "--backup-dir", new]]
-    lines = [command[:missing] + command[missing + 1:] for command in commands for missing in range(1, len(command))]
+    commands = [
+        ["snapshot", "restore", file, "--data-dir", new],
+        ["defrag", "--data-dir", data],
+        ["migrate", "--data-dir", data, "--target-version", "3.6"],
+        ["backup", "--data-dir", data, "--backup-dir", new],
+    ]
+    lines = [command[:missing] + command[missing + 1 :] for command in commands for missing in range(1, len(command))]
     lines += [command + [extra] for command in commands for extra in (file, "--froce")]
     lines += [[word + "x" if word.startswith("--") else word for word in command] for command in commands]
     lines.append(["snapshot", "status", f"{place}/changed"])
     lines += [["snapshot", "restore", f"{place}/{name}", "--data-dir", new] for name in (*damaged, "missing")]
-    lines += [["snapshot", "restore", file, "--data-dir", *words] for words in (
-        [data], [new, "--name=x"], [new, "--initial-cluster=default=ftp://a"], [new, "--bump-revision=5"], [new, "--mark-compacted"],
-        [new, "--initial-advertise-peer-urls=http://127.0.0.1:1"], [new, "--wal-dir", data])]
+    lines += [
+        ["snapshot", "restore", file, "--data-dir", *words]
+        for words in (
+            [data],
+            [new, "--name=x"],
+            [new, "--initial-cluster=default=ftp://a"],
+            [new, "--bump-revision=5"],
+            [new, "--mark-compacted"],
+            [new, "--initial-advertise-peer-urls=http://127.0.0.1:1"],
+            [new, "--wal-dir", data],
+        )
+    ]
 
     before = contents(place)
     for line in lines:
         assert run("ours", *line)[0] != 0, line
         assert contents(place) == before, line
-    with_full_disk = "trap '' XFSZ; ulimit -f 8; exec \"$0\" backup --data-dir \"$1\" --backup-dir \"$2\""
+    with_full_disk = 'trap \'\' XFSZ; ulimit -f 8; exec "$0" backup --data-dir "$1" --backup-dir "$2"'
     assert run("sh", "-c", with_full_disk, TOOLS["ours"], data, new)[0] == 1
     assert contents(place) == before
 
@@ -120,7 +160,9 @@ def test_the_databases_of_all_versions_are_shown_and_not_changed():
         assert contents(GOLDEN / "Bolt") == before
 
 
-@pytest.mark.parametrize("kind", ["ours", pytest.param("real", marks=pytest.mark.etcd), pytest.param("old", marks=pytest.mark.releases)])
+@pytest.mark.parametrize(
+    "kind", ["ours", pytest.param("real", marks=pytest.mark.etcd), pytest.param("old", marks=pytest.mark.releases)]
+)
 def test_wal_dump_shows_every_request(kind):
     server = filled(kind)
     server.stop()
@@ -146,7 +188,9 @@ def test_the_tools_read_a_directory_of_3_6_that_a_server_of_3_5_refuses():
     for kind in ("ours", "real"):
         server = Server(kind, directory).spawn()
         assert server.process.wait(PATIENCE) == 1
-        assert "invalid downgrade; server version is lower than determined cluster version" in Path(server.log).read_text()
+        assert (
+            "invalid downgrade; server version is lower than determined cluster version" in Path(server.log).read_text()
+        )
     database = f"{directory}/member/snap/db"
     assert "572@2" in must("ours", "recover", directory)
     assert "entry 572@2  alarm" in must("ours", "wal", "dump", directory)
@@ -173,7 +217,9 @@ def test_check_v2store_finds_keys_of_the_old_api_in_the_log_and_in_snapshots():
 
     check(0, "No custom content found in v2store.\n")
     server.start()
-    urllib.request.urlopen(urllib.request.Request(f"http://{server.address}/v2/keys/color", b"value=blue", method="PUT"), timeout=60).close()
+    urllib.request.urlopen(
+        urllib.request.Request(f"http://{server.address}/v2/keys/color", b"value=blue", method="PUT"), timeout=60
+    ).close()
     check(1, "is PUT /1/color")
     server.start()
     for number in range(30):
@@ -197,7 +243,9 @@ def test_defrag_leaves_no_trace_of_a_compacted_value_and_changes_nothing_else(is
     state, database = state_of(server), Path(server.directory, "member/snap/db")
     if not is_running:
         server.stop()
-    assert database.read_bytes().count(b"hunter2") > 0, "the compaction alone has removed the value, so this test shows nothing"
+    assert database.read_bytes().count(b"hunter2") > 0, (
+        "the compaction alone has removed the value, so this test shows nothing"
+    )
     must("ours", "defrag", f"--endpoints={server.address}" if is_running else f"--data-dir={server.directory}")
     assert database.read_bytes().count(b"hunter2") == 0
     server.stop()

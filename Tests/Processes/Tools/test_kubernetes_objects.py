@@ -3,6 +3,7 @@
 kubectl is the judge: each object that `etcdctl get -w yaml` prints must be the same, byte for byte, and each object that
 `etcdutl snapshot object` prints must be accepted by `kubectl apply`.
 """
+
 import base64
 import functools
 import json
@@ -22,11 +23,72 @@ pytestmark = [pytest.mark.prerelease, pytest.mark.kubernetes]
 OBJECTS = pathlib.Path(__file__).with_name("kubernetes_objects.yaml")
 SECRET = b"k" * 32
 #: The pieces of texts that YAML must quote, escape or break.
-PIECES = ["a", "word", "a few more words", " ", " ", "  ", "\n", "\n", "\t", "\r", "\x1b", ":", "#", "-", "?", "'", '"', "\\", "é", "日本",
-          "😀", "\u2028", "\ufeff", "\u00a0", "0", "1", "59", ".", "_", "e", "+", "0x", "{", "*", "---", "x" * 40]
-TEXTS = ["", "no", "~", "null", "1e3", "1e999", "0o17", "089", "1_000", "12:30", "12:60", ".5", "._5", ".5_5", ".5_", "+._5", "-.inf", "0b1",
-         "2026-02-28", "2026-02-30", "2026-1-2 3:4:5", "2026-01-02T03:04:05+01:00", "2026-01-02T03:04:05", "=", "0xFFFFFFFFFFFFFFFFF"]
-NUMBERS = [0, -1, 1.5, 1e-7, 0.0001, 1234567.5, 1e20, 1e21, 2 ** 63 - 1, None, True, [], {}, [[1, [2]], [{}]]]
+PIECES = [
+    "a",
+    "word",
+    "a few more words",
+    " ",
+    " ",
+    "  ",
+    "\n",
+    "\n",
+    "\t",
+    "\r",
+    "\x1b",
+    ":",
+    "#",
+    "-",
+    "?",
+    "'",
+    '"',
+    "\\",
+    "é",
+    "日本",
+    "😀",
+    "\u2028",
+    "\ufeff",
+    "\u00a0",
+    "0",
+    "1",
+    "59",
+    ".",
+    "_",
+    "e",
+    "+",
+    "0x",
+    "{",
+    "*",
+    "---",
+    "x" * 40,
+]
+TEXTS = [
+    "",
+    "no",
+    "~",
+    "null",
+    "1e3",
+    "1e999",
+    "0o17",
+    "089",
+    "1_000",
+    "12:30",
+    "12:60",
+    ".5",
+    "._5",
+    ".5_5",
+    ".5_",
+    "+._5",
+    "-.inf",
+    "0b1",
+    "2026-02-28",
+    "2026-02-30",
+    "2026-1-2 3:4:5",
+    "2026-01-02T03:04:05+01:00",
+    "2026-01-02T03:04:05",
+    "=",
+    "0xFFFFFFFFFFFFFFFFF",
+]
+NUMBERS = [0, -1, 1.5, 1e-7, 0.0001, 1234567.5, 1e20, 1e21, 2**63 - 1, None, True, [], {}, [[1, [2]], [{}]]]
 
 
 def awkward_objects():
@@ -36,22 +98,39 @@ def awkward_objects():
         texts.append("".join(chance.choices(PIECES[:5] + chance.sample(PIECES, 2), k=40)))
     keys = {f"k{number} {text}": [text, {"a": text}] for number, text in enumerate(texts[::7])}
     keys |= {name: 1 for name in ["a2", "a10", "a01", "A", "a_b", "a.b", "ab", "10", "9", "y", "z" * 129]}
-    widget = {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "awkward"},
-              "spec": {"texts": texts, "keys": keys, "numbers": NUMBERS}}
-    settings = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "awkward"},
-                "data": {f"text{number}": text for number, text in enumerate(texts[::5])}}
+    widget = {
+        "apiVersion": "example.com/v1",
+        "kind": "Widget",
+        "metadata": {"name": "awkward"},
+        "spec": {"texts": texts, "keys": keys, "numbers": NUMBERS},
+    }
+    settings = {
+        "apiVersion": "v1",
+        "kind": "ConfigMap",
+        "metadata": {"name": "awkward"},
+        "data": {f"text{number}": text for number, text in enumerate(texts[::5])},
+    }
     small = widget | {"metadata": {"name": "small"}, "spec": {"size": 3}}
     return json.dumps({"apiVersion": "v1", "kind": "List", "items": [widget, small, settings]}, ensure_ascii=False)
 
 
 def write_keys(name, secret):
     """Encryption does not depend on the kind. Secrets stay readable here, so that they can be compared with kubectl's."""
+
     def rule(resource, provider):
         keys = [{"name": "key1", "secret": base64.b64encode(secret).decode()}]
         return {"resources": [resource], "providers": [{provider: {"keys": keys}}]}
+
     path = pathlib.Path(servers.work_directory(), name)
-    path.write_text(json.dumps({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
-                                "resources": [rule("podtemplates", "aescbc"), rule("limitranges", "aesgcm")]}))
+    path.write_text(
+        json.dumps(
+            {
+                "apiVersion": "apiserver.config.k8s.io/v1",
+                "kind": "EncryptionConfiguration",
+                "resources": [rule("podtemplates", "aescbc"), rule("limitranges", "aesgcm")],
+            }
+        )
+    )
     return f"--encryption-provider-config={path}"
 
 
@@ -73,14 +152,20 @@ def plane(store):
     with ControlPlane([f"http://{store.address}"], flags) as plane:
         plane.kubectl("create", "-f", str(OBJECTS))
         plane.kubectl("wait", "--for=condition=Established", "--timeout=200s", "crd", "--all")
-        wait_for(lambda: "widgets" in plane.kubectl("api-resources", "--api-group=example.com", check=False), "the custom resource", 200)
+        wait_for(
+            lambda: "widgets" in plane.kubectl("api-resources", "--api-group=example.com", check=False),
+            "the custom resource",
+            200,
+        )
         plane.kubectl("create", "-f", "-", input=awkward_objects())
         yield plane
 
 
 @pytest.fixture
 def etcdctl(store, plane):
-    return functools.partial(tool, "etcdctl", f"--endpoints={store.address}", "--command-timeout=200s", "--dial-timeout=200s")
+    return functools.partial(
+        tool, "etcdctl", f"--endpoints={store.address}", "--command-timeout=200s", "--dial-timeout=200s"
+    )
 
 
 def items(text):
@@ -94,51 +179,81 @@ def assert_same(ours, theirs):
 
 def test_each_object_is_printed_as_kubectl_prints_it(plane, etcdctl):
     not_stored = {"componentstatuses", "events.events.k8s.io"}
-    resources = set(plane.kubectl("api-resources", "--verbs=list", "-o", "name").split()) - not_stored - {"podtemplates", "limitranges"}
+    resources = (
+        set(plane.kubectl("api-resources", "--verbs=list", "-o", "name").split())
+        - not_stored
+        - {"podtemplates", "limitranges"}
+    )
     theirs = items(plane.kubectl("get", ",".join(sorted(resources)), "-A", "-o", "yaml"))
 
     def version(item):
         return re.search(r'\n    resourceVersion: "(\d+)"', item)[1]
 
     def stored(*flags):
-        return {version(item): item for item in items(etcdctl("get", "/registry/", "--prefix", "-w", "yaml", *flags))
-                if "resourceVersion" in item}
+        return {
+            version(item): item
+            for item in items(etcdctl("get", "/registry/", "--prefix", "-w", "yaml", *flags))
+            if "resourceVersion" in item
+        }
+
     ours = stored()
     for item in theirs:
         # The API server keeps renewing its Lease.
         assert_same(ours.get(version(item)) or stored(f"--rev={version(item)}")[version(item)], item)
     kinds = {re.search(r"\n  kind: (\w+)", item)[1] for item in theirs}
-    assert kinds >= set(re.findall(r"^kind: (\w+)", OBJECTS.read_text(), re.M)) - {"PodTemplate", "LimitRange"}, f"only {kinds}"
+    assert kinds >= set(re.findall(r"^kind: (\w+)", OBJECTS.read_text(), re.M)) - {"PodTemplate", "LimitRange"}, (
+        f"only {kinds}"
+    )
     for key, name in [("pods/default/web", "pod/web"), ("example.com/widgets/default/awkward", "widget/awkward")]:
         assert_same(etcdctl("get", f"/registry/{key}", "-w", "yaml"), plane.kubectl("get", name, "-o", "yaml"))
 
 
 def test_no_stored_object_has_an_unknown_field(etcdctl):
-    assert not re.findall(r"^ +field \d+:", etcdctl("get", "/registry/", "--prefix", "-w", "yaml"), re.M), "run list-types again"
+    assert not re.findall(r"^ +field \d+:", etcdctl("get", "/registry/", "--prefix", "-w", "yaml"), re.M), (
+        "run list-types again"
+    )
 
 
 def test_history_names_the_field_that_has_changed(plane, etcdctl):
     plane.kubectl("scale", "deployment/web", "--replicas=5")
     history = etcdctl("history", "/registry/deployments/default/web")
-    assert history.endswith("changed  Deployment default/web\n    metadata.generation 1 → 2\n    spec.replicas 3 → 5\n"), history
+    assert history.endswith(
+        "changed  Deployment default/web\n    metadata.generation 1 → 2\n    spec.replicas 3 → 5\n"
+    ), history
 
 
 def test_a_table_names_kinds_providers_and_keys(etcdctl):
     table = etcdctl("get", "/registry/", "--prefix", "-w", "table")
-    for words in ("Pod default/web", "Widget default/awkward", "encrypted with aescbc, key key1", "encrypted with aesgcm, key key1"):
+    for words in (
+        "Pod default/web",
+        "Widget default/awkward",
+        "encrypted with aescbc, key key1",
+        "encrypted with aesgcm, key key1",
+    ):
         assert f" {words} |" in table, f"the table lacks {words}"
 
 
 def test_deleted_and_encrypted_objects_return_from_a_snapshot(plane, etcdctl):
-    keys = {"secret/db": "secrets/default/db", "deployment/web": "deployments/default/web", "job/once": "jobs/default/once",
-            "service/web": "services/specs/default/web", "pod/web": "pods/default/web", "podtemplate/cbc": "podtemplates/default/cbc",
-            "limitrange/gcm": "limitranges/default/gcm", "widget/small": "example.com/widgets/default/small",
-            "crd/gadgets.example.com": "apiextensions.k8s.io/customresourcedefinitions/gadgets.example.com"}
+    keys = {
+        "secret/db": "secrets/default/db",
+        "deployment/web": "deployments/default/web",
+        "job/once": "jobs/default/once",
+        "service/web": "services/specs/default/web",
+        "pod/web": "pods/default/web",
+        "podtemplate/cbc": "podtemplates/default/cbc",
+        "limitrange/gcm": "limitranges/default/gcm",
+        "widget/small": "example.com/widgets/default/small",
+        "crd/gadgets.example.com": "apiextensions.k8s.io/customresourcedefinitions/gadgets.example.com",
+    }
 
     def contents():
         found = json.loads(plane.kubectl("get", *keys, "-o", "json"))["items"]
         assigned = r'"(10\.\d+\.\d+\.\d+|[0-9a-f-]{36})"'
-        return [re.sub(assigned, "", json.dumps([item.get(part) for part in ("spec", "data", "template")])) for item in found]
+        return [
+            re.sub(assigned, "", json.dumps([item.get(part) for part in ("spec", "data", "template")]))
+            for item in found
+        ]
+
     before = contents()
     plane.kubectl("delete", *keys)
     snapshot = os.path.join(servers.work_directory(), "backup.db")
@@ -146,14 +261,23 @@ def test_deleted_and_encrypted_objects_return_from_a_snapshot(plane, etcdctl):
 
     def saved(key, *flags, fails=False):
         return tool("etcdutl", "snapshot", "object", snapshot, f"/registry/{key}", *flags, fails=fails)
+
     manifests = "---\n".join(saved(key, write_keys("right.json", SECRET)) for key in keys.values())
-    assert not re.search(r"^(status|  (uid|resourceVersion|ownerReferences|deletionTimestamp)):", manifests, re.M), manifests
+    assert not re.search(r"^(status|  (uid|resourceVersion|ownerReferences|deletionTimestamp)):", manifests, re.M), (
+        manifests
+    )
     plane.kubectl("apply", "-f", "-", input=manifests)
     for old, new in zip(before, contents(), strict=True):
         assert old == new, f"{old} has become {new}"
     for key in (keys["podtemplate/cbc"], keys["limitrange/gcm"]):
         assert "Add --encryption-provider-config" in saved(key, fails=True), "no advice without keys"
-        assert "does not decrypt" in saved(key, write_keys("wrong.json", b"w" * 32), fails=True), "a wrong key is not named"
+        assert "does not decrypt" in saved(key, write_keys("wrong.json", b"w" * 32), fails=True), (
+            "a wrong key is not named"
+        )
     created = re.match(r"revision (\d+)", etcdctl("history", "/registry/deployments/default/web"))[1]
-    assert "\n  replicas: 3\n" in saved(keys["deployment/web"], f"--rev={created}"), "--rev does not select the first version"
-    assert "has no value" in saved(keys["deployment/web"], f"--rev={int(created) - 1}", fails=True), "found before its creation"
+    assert "\n  replicas: 3\n" in saved(keys["deployment/web"], f"--rev={created}"), (
+        "--rev does not select the first version"
+    )
+    assert "has no value" in saved(keys["deployment/web"], f"--rev={int(created) - 1}", fails=True), (
+        "found before its creation"
+    )

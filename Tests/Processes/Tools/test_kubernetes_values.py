@@ -3,6 +3,7 @@
 Any client can store any bytes. Our tools must show them without stopping, without exhausting the machine, and without
 passing commands to the terminal.
 """
+
 import base64
 import json
 import os
@@ -30,8 +31,12 @@ def varint(number):
 
 def message(*fields):
     """Protobuf, from pairs of a field's number and its value."""
-    return b"".join(varint(number << 3) + varint(value) if isinstance(value, int) else varint(number << 3 | 2) + varint(len(value)) + value
-                    for number, value in fields)
+    return b"".join(
+        varint(number << 3) + varint(value)
+        if isinstance(value, int)
+        else varint(number << 3 | 2) + varint(len(value)) + value
+        for number, value in fields
+    )
 
 
 def stored(version, kind, *fields):
@@ -55,7 +60,11 @@ class Store:
         urllib.request.urlopen(f"http://{self.address}/v3/kv/put", json.dumps(body).encode(), timeout=200).close()
 
     def command(self, name, *arguments):
-        connection = [] if name == "visualizer" else [f"--endpoints={self.address}", "--command-timeout=200s", "--dial-timeout=200s"]
+        connection = (
+            []
+            if name == "visualizer"
+            else [f"--endpoints={self.address}", "--command-timeout=200s", "--dial-timeout=200s"]
+        )
         return [servers.program(name), *connection, *arguments]
 
     def shown(self, *arguments, status=0):
@@ -66,7 +75,9 @@ class Store:
 
     def bounded(self, *arguments):
         """What a command prints, which must need little memory. Work in the square of a value's size exceeds the limit of CPU time."""
-        with subprocess.Popen(["nice", "-n2", *self.command(*arguments)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
+        with subprocess.Popen(
+            ["nice", "-n2", *self.command(*arguments)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+        ) as process:
             resource.prlimit(process.pid, resource.RLIMIT_CPU, (CPU_SECONDS, CPU_SECONDS))
             if not servers.SANITIZE:
                 resource.prlimit(process.pid, resource.RLIMIT_DATA, (1 << 30, 1 << 30))
@@ -96,13 +107,21 @@ def harmless(text, arguments):
 
 
 def test_unknown_kinds_and_fields_are_shown_by_number_and_left_out_of_manifests(store):
-    store.put(b"/new/kind", stored(b"future/v9", b"Rocket", (1, message((1, b"one"))), (2, message((1, 3), (2, b"moon")))))
+    store.put(
+        b"/new/kind", stored(b"future/v9", b"Rocket", (1, message((1, b"one"))), (2, message((1, 3), (2, b"moon"))))
+    )
     store.put(b"/new/field", pod(b"web", (999, b"new")))
     text = store.shown("etcdctl", "get", "/new/kind", "-w", "yaml")
-    assert text.startswith("apiVersion: future/v9\nfield 2:\n  field 1: 3\n  field 2: moon\nkind: Rocket\nmetadata:\n  name: one\n"), text
-    assert "\n  field 999: new\n" in store.shown("etcdctl", "get", "/new/field", "-w", "yaml"), "the new field is missing"
+    assert text.startswith(
+        "apiVersion: future/v9\nfield 2:\n  field 1: 3\n  field 2: moon\nkind: Rocket\nmetadata:\n  name: one\n"
+    ), text
+    assert "\n  field 999: new\n" in store.shown("etcdctl", "get", "/new/field", "-w", "yaml"), (
+        "the new field is missing"
+    )
     snapshot = store.save("new.db")
-    assert "are unknown" in store.shown("etcdutl", "snapshot", "object", snapshot, "/new/kind", status=1), "a manifest of numbers"
+    assert "are unknown" in store.shown("etcdutl", "snapshot", "object", snapshot, "/new/kind", status=1), (
+        "a manifest of numbers"
+    )
     text = store.shown("etcdutl", "snapshot", "object", snapshot, "/new/field")
     assert "Left out: spec.field 999" in text and "999: new" not in text, text
 
@@ -114,22 +133,36 @@ def test_damaged_values_are_shown_as_bytes(store):
     values = [whole[:length] for length in range(len(whole))] + [stored(b"v1", b"Deep", (2, nested)), b'{"a":' * 5000]
     for _ in range(300):
         place = chance.randrange(len(whole))
-        values.append(whole[:place] + bytes([chance.randrange(256)]) + whole[place + 1:])
+        values.append(whole[:place] + bytes([chance.randrange(256)]) + whole[place + 1 :])
     for value in values:
         store.put(b"/damaged", value)
     count = len(re.findall(r"^revision ", store.shown("etcdctl", "history", "/damaged"), re.M))
     assert count == len(values), f"history shows {count} of {len(values)} versions"
     for value in (whole[:-1], stored(b"v1", b"Pod", (2, b"\x12\0" * 300_000))):
         store.put(b"/large", value)
-        assert store.shown("etcdctl", "get", "/large", "-w", "yaml").startswith("bytes: k8s\\x00"), "it is not shown as bytes"
+        assert store.shown("etcdctl", "get", "/large", "-w", "yaml").startswith("bytes: k8s\\x00"), (
+            "it is not shown as bytes"
+        )
     store.shown("etcdutl", "db", "keys", store.save("damaged.db"))
     store.shown("etcdutl", "wal", "dump", store.directory)
 
 
 def test_every_command_that_formats_a_value_escapes_control_bytes(store):
-    attacker = {"apiVersion": "a/v1", "kind": ATTACK.decode(), "metadata": {"name": ATTACK.decode()}, ATTACK.decode(): [ATTACK.decode()]}
-    values = [ATTACK, b"a\n" + ATTACK, b"\xff" + ATTACK, pod(b"web"), pod(ATTACK), json.dumps(attacker).encode(),
-              b"k8s:enc:" + ATTACK + b":v1:" + ATTACK + b":data"]
+    attacker = {
+        "apiVersion": "a/v1",
+        "kind": ATTACK.decode(),
+        "metadata": {"name": ATTACK.decode()},
+        ATTACK.decode(): [ATTACK.decode()],
+    }
+    values = [
+        ATTACK,
+        b"a\n" + ATTACK,
+        b"\xff" + ATTACK,
+        pod(b"web"),
+        pod(ATTACK),
+        json.dumps(attacker).encode(),
+        b"k8s:enc:" + ATTACK + b":v1:" + ATTACK + b":data",
+    ]
     keys = [b"/attack/" + ATTACK + b"%d" % number for number in range(len(values))]
     empty = store.save("before.db")
     for key, value in zip(keys, values):
@@ -160,8 +193,11 @@ def test_every_command_that_formats_a_value_escapes_control_bytes(store):
 
 
 def custom(kind="Thing", version="a/v1", metadata=(), **fields):
-    return json.dumps({"apiVersion": version, "kind": kind, "metadata": {"name": "a", **dict(metadata)}, **fields}, separators=(",", ":"),
-                      ensure_ascii=False).encode()
+    return json.dumps(
+        {"apiVersion": version, "kind": kind, "metadata": {"name": "a", **dict(metadata)}, **fields},
+        separators=(",", ":"),
+        ensure_ascii=False,
+    ).encode()
 
 
 def nested(value, depth, name="a"):
@@ -169,7 +205,9 @@ def nested(value, depth, name="a"):
 
 
 def definition(versions, **spec):
-    return custom("CustomResourceDefinition", "apiextensions.k8s.io/v1beta1", spec={"versions": [{}] * versions, **spec})
+    return custom(
+        "CustomResourceDefinition", "apiextensions.k8s.io/v1beta1", spec={"versions": [{}] * versions, **spec}
+    )
 
 
 def slice_with(attribute, fields):
@@ -183,7 +221,9 @@ def managed(selectors, count=1):
 
 #: Each makes two versions of a value, from "x" and from "y".
 SHAPES = {
-    "unknown fields below a long name": lambda v: slice_with(v.encode() * 250_000, [(number, 1) for number in range(100, 30_000)]),
+    "unknown fields below a long name": lambda v: slice_with(
+        v.encode() * 250_000, [(number, 1) for number in range(100, 30_000)]
+    ),
     "copies of a schema": lambda v: definition(2000, validation=nested([v] * 1500, 100)),
     "versions and fields": lambda v: definition(30_000, **{f"{v}{number}": 0 for number in range(30_000)}),
     "many lines": lambda v: "".join(f"{v}{number}\n" for number in range(100_000)).encode(),
@@ -191,15 +231,25 @@ SHAPES = {
     "a deep list": lambda v: custom(spec=nested([v] * 200_000, 120)),
     "a deep text": lambda v: custom(spec=nested(f"{v} " * 200_000, 120)),
     "changes below a long path": lambda v: custom(spec=nested([v] * 60_000, 4, "\x7f" * 300)),
-    "a long number among keys": lambda v: custom(spec={"9" * 300_000: v, **{f"{number}": 0 for number in range(20_000)}}),
-    "long names": lambda v: custom(v * 100_000, metadata={"name": "n, " * 30_000, "managedFields": [{"manager": "m" * 100_000, "fieldsV1": {}}]}),
+    "a long number among keys": lambda v: custom(
+        spec={"9" * 300_000: v, **{f"{number}": 0 for number in range(20_000)}}
+    ),
+    "long names": lambda v: custom(
+        v * 100_000, metadata={"name": "n, " * 30_000, "managedFields": [{"manager": "m" * 100_000, "fieldsV1": {}}]}
+    ),
     "combining marks": lambda v: custom(spec={(marks := "\u0301\u0323" * 100_000) + v: marks}),
     "combining marks as text": lambda v: (v + "\u0301\u0323" * 200_000).encode(),
     "combining marks in protobuf": lambda v: pod(("\u0301\u0323" * 80_000 + v).encode()),
     "finalizers": lambda v: custom(metadata={"finalizers": [f"{number}" for number in range(60_000)]}, spec=v),
-    "conditions": lambda v: custom(status={"a": v, "conditions": [{"type": f"{number}", "status": ""} for number in range(20_000)]}),
-    "selectors": lambda v: custom(metadata=managed({f"v:{number}": {} for number in range(30_000)}), spec=[v] + list(range(30_000))),
-    "managers": lambda v: custom(metadata=managed({"f:z": {}}, 5000), spec={**{f"{number}": 0 for number in range(30_000)}, "y": v}),
+    "conditions": lambda v: custom(
+        status={"a": v, "conditions": [{"type": f"{number}", "status": ""} for number in range(20_000)]}
+    ),
+    "selectors": lambda v: custom(
+        metadata=managed({f"v:{number}": {} for number in range(30_000)}), spec=[v] + list(range(30_000))
+    ),
+    "managers": lambda v: custom(
+        metadata=managed({"f:z": {}}, 5000), spec={**{f"{number}": 0 for number in range(30_000)}, "y": v}
+    ),
 }
 
 
@@ -220,12 +270,16 @@ def test_one_long_value_does_not_widen_every_row_of_a_table(store):
     store.put(b"/rows/long", b"v" * 500_000)
     for number in range(150):
         store.put(b"/rows/%d" % number, b"short")
-    assert len(store.bounded("etcdctl", "get", "/rows/", "--prefix", "-w", "table")) < 600_000, "every row is as long as the longest"
+    assert len(store.bounded("etcdctl", "get", "/rows/", "--prefix", "-w", "table")) < 600_000, (
+        "every row is as long as the longest"
+    )
 
 
 def test_a_key_of_slashes_is_a_small_tree(store):
     store.put(b"/slashes" + b"/" * 500_000, b"")
-    assert store.bounded("etcdctl", "tree", "/slashes", "--depth=1000000").count("\n") == 100, "the tree does not have 100 levels"
+    assert store.bounded("etcdctl", "tree", "/slashes", "--depth=1000000").count("\n") == 100, (
+        "the tree does not have 100 levels"
+    )
 
 
 def test_a_long_text_has_a_short_difference(store):
@@ -242,13 +296,23 @@ def test_long_keys_of_combining_marks_need_little_time_and_memory(store):
     for ending in b"a", b"b":
         store.put(b"/registry/marks/" + "\u0301\u0323".encode() * 200_000 + ending, b"")
     snapshot = store.save("marks.db")
-    for call in (("etcdctl", "get", "/registry/marks/", "--prefix", "-w", "yaml"), ("etcdctl", "tree", "/registry/marks/", "--depth=4"),
-                 ("etcdutl", "snapshot", "diff", empty, snapshot), ("etcdutl", "db", "keys", snapshot),
-                 ("etcdutl", "wal", "dump", store.directory), ("visualizer", "kubernetes", snapshot)):
+    for call in (
+        ("etcdctl", "get", "/registry/marks/", "--prefix", "-w", "yaml"),
+        ("etcdctl", "tree", "/registry/marks/", "--depth=4"),
+        ("etcdutl", "snapshot", "diff", empty, snapshot),
+        ("etcdutl", "db", "keys", snapshot),
+        ("etcdutl", "wal", "dump", store.directory),
+        ("visualizer", "kubernetes", snapshot),
+    ):
         store.bounded(*call)
 
 
 def test_each_version_of_a_definition_gets_the_shared_schema_and_columns(store):
-    store.put(b"/definition", definition(3, validation={"type": "object"}, additionalPrinterColumns=[{"JSONPath": ".a"}]))
+    store.put(
+        b"/definition", definition(3, validation={"type": "object"}, additionalPrinterColumns=[{"JSONPath": ".a"}])
+    )
     text = store.shown("etcdctl", "get", "/definition", "-w", "yaml")
-    assert text.endswith("spec:\n  versions:\n" + "  - additionalPrinterColumns:\n    - jsonPath: .a\n    schema:\n      type: object\n" * 3), text
+    assert text.endswith(
+        "spec:\n  versions:\n"
+        + "  - additionalPrinterColumns:\n    - jsonPath: .a\n    schema:\n      type: object\n" * 3
+    ), text

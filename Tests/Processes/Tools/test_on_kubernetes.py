@@ -3,6 +3,7 @@
 No containers run here. The real API server turns the StatefulSet into pods, and their commands are started
 as processes. An address on the loopback interface stands in for the network of each one, and a folder for its volume.
 """
+
 import functools
 import hashlib
 import http.server
@@ -30,18 +31,27 @@ PATIENCE = 300
 
 # ---- The playground
 
+
 @pytest.mark.kubernetes
 def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster():
     """A Deployment scales while the leader dies. Without a majority only the cache answers, and afterwards all recovers."""
     desk = Desk("kubernetes")
     desk.environment["HOME"] = tempfile.mkdtemp(dir=work_directory())
     terminal = Terminal(desk, "--kubernetes --tls")
-    wait_for(lambda: terminal.read() or "get nodes" in terminal.output or terminal.process.poll() is not None, "Kubernetes", PATIENCE)
+    wait_for(
+        lambda: terminal.read() or "get nodes" in terminal.output or terminal.process.poll() is not None,
+        "Kubernetes",
+        PATIENCE,
+    )
     assert "get nodes" in terminal.output, terminal.output
     kubectl = functools.partial(control_plane.kubectl, re.search(r"--kubeconfig=(\S+)", terminal.output)[1])
     terminal.expect("playground> ")
-    for command, text in [("kubectl create deployment web --image=nginx", "web created"), ("kubectl get pod none", "exited with code 1"),
-                          ("kubectl scale deployment web --replicas=20", "web scaled"), ("kill leader", "")]:
+    for command, text in [
+        ("kubectl create deployment web --image=nginx", "web created"),
+        ("kubectl get pod none", "exited with code 1"),
+        ("kubectl scale deployment web --replicas=20", "web scaled"),
+        ("kill leader", ""),
+    ]:
         terminal.type(command + "\r")
         terminal.expect(text)
     wait_for(lambda: terminal.read() or len(desk.processes()) == 2, "the end of the leader")
@@ -53,10 +63,14 @@ def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster(
     assert "Active" in kubectl(*cached), "the cache should answer without a majority"
     for command in ["get", "pods"], ["create", "namespace", "late"]:
         printed = kubectl(*command, "--request-timeout=1s", check=False)
-        assert "web-" not in printed and "created" not in printed, f"without a majority, `kubectl {command[0]}` prints {printed}"
+        assert "web-" not in printed and "created" not in printed, (
+            f"without a majority, `kubectl {command[0]}` prints {printed}"
+        )
     terminal.type("start\r")
     terminal.expect("became ready in")
-    wait_for(lambda: "scaled" in kubectl("scale", "deployment", "web", "--replicas=21", check=False), "a write", PATIENCE)
+    wait_for(
+        lambda: "scaled" in kubectl("scale", "deployment", "web", "--replicas=21", check=False), "a write", PATIENCE
+    )
     wait_for(lambda: "21/21" in kubectl("get", "deployment", "web", check=False), "21 pods", PATIENCE)
     # This shares the control plane, which takes long to start.
     check_statefulset(kubectl)
@@ -67,6 +81,7 @@ def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster(
 
 
 # ---- Containers
+
 
 class Container:
     """The command of a container as a process. `hosts` are the names of all containers in DNS, and `host` is its own."""
@@ -82,15 +97,22 @@ class Container:
             return re.sub(r":(2379|2380)\b", lambda match: f":{ports[int(match[1])]}", text)
 
         self.command = [translated(word) for word in command]
-        self.variables = {"PATH": f"{BUILT}:{os.environ['PATH']}"} | {name: translated(value) for name, value in variables.items()}
+        self.variables = {"PATH": f"{BUILT}:{os.environ['PATH']}"} | {
+            name: translated(value) for name, value in variables.items()
+        }
         self.log = Path(folder + ".log")
         self.start()
 
     def start(self):
         # Only the volume survives a restart.
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(KILLED_WITH_SCRIPT + self.command, env=self.variables, stdout=log, stderr=log,
-                                            cwd=tempfile.mkdtemp(dir=work_directory()))
+            self.process = subprocess.Popen(
+                KILLED_WITH_SCRIPT + self.command,
+                env=self.variables,
+                stdout=log,
+                stderr=log,
+                cwd=tempfile.mkdtemp(dir=work_directory()),
+            )
         at_end(self.kill)
 
     def kill(self):
@@ -115,7 +137,10 @@ def survive_restarts(containers, is_healthy):
     for number, container in enumerate(containers):
         wait_for(lambda: container.run("etcdctl", "put", f"key{number}", "value"), "a write")
         container.kill()
-        wait_for(lambda: containers[number - 1].run("etcdctl", "put", f"key{number}-meanwhile", "value"), "a write without one member")
+        wait_for(
+            lambda: containers[number - 1].run("etcdctl", "put", f"key{number}-meanwhile", "value"),
+            "a write without one member",
+        )
         container.start()
         wait_for(lambda: is_healthy(container), "the health check of a member that has restarted")
     for container in containers:
@@ -123,7 +148,9 @@ def survive_restarts(containers, is_healthy):
     for container in containers:
         container.start()
     for container in containers:
-        keys = wait_for(lambda: container.run("etcdctl", "get", "--prefix", "key", "--keys-only"), "the keys after a restart of all")
+        keys = wait_for(
+            lambda: container.run("etcdctl", "get", "--prefix", "key", "--keys-only"), "the keys after a restart of all"
+        )
         assert len(keys.split()) == 6, f"a member has only the keys {keys.split()}"
 
 
@@ -140,8 +167,10 @@ def check_statefulset(kubectl):
     ports, containers = dict(zip((2379, 2380), free_ports(2))), []
     for host, pod in zip(hosts, pods):
         container = pod["spec"]["containers"][0]
-        variables = {variable["name"]: pod["metadata"][variable["valueFrom"]["fieldRef"]["fieldPath"].removeprefix("metadata.")]
-                     for variable in container["env"]}
+        variables = {
+            variable["name"]: pod["metadata"][variable["valueFrom"]["fieldRef"]["fieldPath"].removeprefix("metadata.")]
+            for variable in container["env"]
+        }
         command = [re.sub(r"\$\((\w+)\)", lambda match: variables[match[1]], word) for word in container["command"]]
         containers.append(Container(host, hosts, ports, command, variables, container["volumeMounts"][0]["mountPath"]))
     probes = [container[probe]["httpGet"]["path"] for probe in ("readinessProbe", "livenessProbe")]
@@ -149,6 +178,7 @@ def check_statefulset(kubectl):
 
 
 # ---- The download
+
 
 def test_a_download_needs_a_yes_and_the_right_checksum():
     requests, content, checksums = [], b"#!/bin/sh\n", ["0" * 64]
@@ -169,8 +199,12 @@ def test_a_download_needs_a_yes_and_the_right_checksum():
     at_end(site.shutdown)
     desk, tools = Desk("download"), Path(tempfile.mkdtemp(dir=work_directory()))
     path = [folder for folder in os.environ["PATH"].split(":") if not os.path.exists(f"{folder}/kube-scheduler")]
-    desk.environment |= {"ETCD_TOOLS": str(tools), "ETCD_KUBERNETES_DOWNLOADS": f"http://127.0.0.1:{site.server_port}",
-                         "PATH": ":".join(path), "no_proxy": "127.0.0.1"}
+    desk.environment |= {
+        "ETCD_TOOLS": str(tools),
+        "ETCD_KUBERNETES_DOWNLOADS": f"http://127.0.0.1:{site.server_port}",
+        "PATH": ":".join(path),
+        "no_proxy": "127.0.0.1",
+    }
 
     def answer(word, outcome):
         terminal = Terminal(desk, "--kubernetes")
@@ -179,7 +213,9 @@ def test_a_download_needs_a_yes_and_the_right_checksum():
         terminal.expect(outcome)
         wait_for(lambda: terminal.read() or terminal.process.poll() is not None, "the end of the playground")
 
-    assert "in a terminal to download them" in desk.run("--kubernetes", status=1), "a script should get advice instead of a question"
+    assert "in a terminal to download them" in desk.run("--kubernetes", status=1), (
+        "a script should get advice instead of a question"
+    )
     answer("", "nothing was downloaded")
     assert not requests, f"{requests} were requested without permission"
     answer("y", "wrong checksum")
@@ -187,4 +223,6 @@ def test_a_download_needs_a_yes_and_the_right_checksum():
     checksums[0] = hashlib.sha256(content).hexdigest()
     # These programs do nothing, so the next step fails.
     answer("y", "Kubernetes did not start")
-    assert len(list(tools.glob("kubernetes/bin/*"))) == 5 and desk.is_clean(), "five programs should be installed, and no member running"
+    assert len(list(tools.glob("kubernetes/bin/*"))) == 5 and desk.is_clean(), (
+        "five programs should be installed, and no member running"
+    )

@@ -2,6 +2,7 @@
 
 READ NEXT  test_playground_prompt.py
 """
+
 import glob
 import http.client
 import json
@@ -35,9 +36,11 @@ def seconds(text):
 
 def leader(desk, line):
     """The port of the leader, according to etcdctl."""
+
     def find():
         rows = [row for row in desk.etcdctl(line, "endpoint status", seconds=5).splitlines() if ", true, " in row]
         return len(rows) == 1 and int(re.search(r":(\d+),", rows[0]).group(1))
+
     return wait_for(find, "a leader")
 
 
@@ -49,7 +52,7 @@ def test_each_command_has_help_and_the_tutorials_examples_work(desk):
         if line.startswith("  "):
             assert "example: " in desk.run(f"help {line.split()[0]}"), f"`help` about{line}"
     # The commands of the page can be pasted, with their comments.
-    pasted = text[text.index("    put color blue "):].partition("\n\n")[0] + "\n"
+    pasted = text[text.index("    put color blue ") :].partition("\n\n")[0] + "\n"
     assert "acknowledged writes are there" in desk.run("", script=pasted), "the commands of the page should work"
 
 
@@ -60,9 +63,16 @@ def test_a_cluster_in_the_background_survives_kills_and_restarts(desk):
     assert desk.run("put color light blue").endswith("OK\n"), "`put` should print what etcdctl prints"
     assert desk.etcdctl(line, "get color") == "color\nlight blue\n", "etcdctl should read what `put` has written"
     printed = re.search(r"(.* --endpoints=.*)", line).group(1)
-    output = subprocess.run(["/bin/bash", "-c", printed], env={**desk.environment, "PATH": "/none"}, capture_output=True, text=True,
-                            check=False).stdout
-    assert output == "color\nlight blue\n", f"the printed command should work without our programs in the PATH: {printed}"
+    output = subprocess.run(
+        ["/bin/bash", "-c", printed],
+        env={**desk.environment, "PATH": "/none"},
+        capture_output=True,
+        text=True,
+        check=False,
+    ).stdout
+    assert output == "color\nlight blue\n", (
+        f"the printed command should work without our programs in the PATH: {printed}"
+    )
     desk.etcdctl(line, "put shape round")
     assert "shape\nround\n" in desk.run("get sh*"), "`get` should read what etcdctl has written"
 
@@ -76,7 +86,9 @@ def test_a_cluster_in_the_background_survives_kills_and_restarts(desk):
     processes = desk.processes()
     desk.run("start --tag class")
     assert desk.processes() == processes, "a second `start` should keep the processes"
-    assert "--members is for new ones" in desk.run("start --tag class --members 5", status=1), "options of an existing cluster"
+    assert "--members is for new ones" in desk.run("start --tag class --members 5", status=1), (
+        "options of an existing cluster"
+    )
     desk.run("put flag -- --verbose")
     assert "flag\n--verbose\n" in desk.run("get flag"), "a value that looks like an option"
     for command in ("status", "draw replication"):
@@ -103,13 +115,16 @@ def test_a_cluster_in_the_background_survives_kills_and_restarts(desk):
 def test_members_are_added_removed_and_started_by_hand(desk):
     line = desk.run("start --tag group --members 1")
     desk.run("data kubernetes")
-    assert "/registry/pods/default/web" in desk.etcdctl(line, "get --prefix /registry/pods --keys-only"), "`data kubernetes`"
+    assert "/registry/pods/default/web" in desk.etcdctl(line, "get --prefix /registry/pods --keys-only"), (
+        "`data kubernetes`"
+    )
     desk.run("data config")
     assert "postgres" in desk.run("get /config/shop/*"), "`data config`"
     desk.run("add")
     members = json.loads(desk.etcdctl(line, "member list -w json"))["members"]
-    assert [member["name"] for member in members if not member.get("isLearner")] == ["n1", "n2"] or len(members) == 2, \
+    assert [member["name"] for member in members if not member.get("isLearner")] == ["n1", "n2"] or len(members) == 2, (
         f"`add` should add a voter, and there are {members}"
+    )
     desk.run("remove n2")
     assert len(json.loads(desk.etcdctl(line, "member list -w json"))["members"]) == 1, "`remove` should remove it"
     assert not desk.processes("n2"), "a removed member should end"
@@ -117,9 +132,11 @@ def test_members_are_added_removed_and_started_by_hand(desk):
     command = desk.run("commands")
     desk.run("stop")
     # By hand, as `commands` explains.
-    lines = command[command.index("/"):].replace("\\\n", " ")
+    lines = command[command.index("/") :].replace("\\\n", " ")
     process = desk.spawn(lines.split(), stderr=subprocess.DEVNULL)
-    wait_for(lambda: "web" in desk.etcdctl(line, "get /registry/configmaps/default/web"), "a member that was started by hand")
+    wait_for(
+        lambda: "web" in desk.etcdctl(line, "get /registry/configmaps/default/web"), "a member that was started by hand"
+    )
     assert "leader" in desk.run("status"), "`status` should see a member that was started by hand"
     assert desk.processes() == [process.pid], "there should be one process"
     desk.run("stop")
@@ -137,9 +154,13 @@ def test_etcdctl_and_etcdutl_get_the_addresses_and_directories_of_the_members(de
         etcdutl db keys n1/member/snap/db key
         etcdutl defrag --data-dir=n1"""
     output = desk.run("--tls --members 1", script=script)
-    assert "\ncolor\nblue\n" in output and re.search(r"\nhttps://127.0.0.1:\d+, ", output), f"etcdctl should reach n1:\n{output}"
+    assert "\ncolor\nblue\n" in output and re.search(r"\nhttps://127.0.0.1:\d+, ", output), (
+        f"etcdctl should reach n1:\n{output}"
+    )
     assert "color" in output.split("etcdutl db keys")[1], f"etcdutl should read the database of n1:\n{output}"
-    assert "etcdctl exited with code 128" in desk.run("--members 1", script="etcdctl get", status=1), "a failure should be noticed"
+    assert "etcdctl exited with code 128" in desk.run("--members 1", script="etcdctl get", status=1), (
+        "a failure should be noticed"
+    )
 
 
 def test_etcdctl_notices_each_fault_and_heal_ends_it(desk):
@@ -147,15 +168,25 @@ def test_etcdctl_notices_each_fault_and_heal_ends_it(desk):
     for command in ["isolate leader", "pause leader", "hang-disk leader"]:
         before = leader(desk, line)
         desk.run(command)
-        others = re.sub(r"(?<==)\S+", lambda urls: ",".join(url for url in urls.group().split(",") if str(before) not in url), line)
+        others = re.sub(
+            r"(?<==)\S+", lambda urls: ",".join(url for url in urls.group().split(",") if str(before) not in url), line
+        )
         # A leader notices a hanging disk only after a write, and commits for another second. A put at the end of it could fail.
         wait_for(lambda: "OK" in desk.etcdctl(others, "put a b", seconds=2), f"the first put after `{command}`")
-        wait_for(lambda: "true, false" in desk.etcdctl(others, "endpoint status", seconds=2), f"a new leader after `{command}`")
+        wait_for(
+            lambda: "true, false" in desk.etcdctl(others, "endpoint status", seconds=2),
+            f"a new leader after `{command}`",
+        )
         wait_for(lambda: "OK" in desk.etcdctl(others, "put a b", seconds=2), f"a put after `{command}`")
         for number in range(5):
-            assert "OK" in desk.run(f"put a {number}") and f"a\n{number}\n" in desk.run("get a"), f"`put` and `get` after `{command}`"
+            assert "OK" in desk.run(f"put a {number}") and f"a\n{number}\n" in desk.run("get a"), (
+                f"`put` and `get` after `{command}`"
+            )
         desk.run("heal")
-        wait_for(lambda: desk.etcdctl(line, "endpoint status", seconds=5).count("true, false") == 1, f"one leader after `{command}`")
+        wait_for(
+            lambda: desk.etcdctl(line, "endpoint status", seconds=5).count("true, false") == 1,
+            f"one leader after `{command}`",
+        )
     follower = next(port for port in (1, 2, 3) if leader(desk, line) % 100 != port)
     desk.run(f"cut n{leader(desk, line) % 100} n{follower}")
     assert "are lost" in desk.run("status"), "`status` should list the faults"
@@ -184,6 +215,7 @@ def test_an_idle_cluster_takes_little_space(desk):
             connection.request("POST", "/v3/maintenance/status", "{}")
             connection.getresponse().read()
         return glob.glob(f"{desk.directory}/small/trace/*-000001-000004.ndjson")
+
     newest = wait_for(fill, "four files of a trace", 3 * PATIENCE)[0]
     first = os.path.getsize(newest.replace("-000004.ndjson", "-000001.ndjson"))
     assert first < 1e6, f"the first file of 2 MB should be thin, but has {first} bytes"
@@ -193,13 +225,18 @@ def test_an_idle_cluster_takes_little_space(desk):
 
 @pytest.mark.benchmark
 def test_a_leader_killed_under_load_loses_no_write_and_its_election_is_drawn(desk):
-    output = desk.run("--tls", script="load\nkill leader\nput after 1\nstart\nload stop\ndraw election --details\ndraw write\ndraw read\ndraw mvcc\n"
-                      "draw timeline\ndraw replication\ndraw election " + desk.directory + ".svg\n")
+    output = desk.run(
+        "--tls",
+        script="load\nkill leader\nput after 1\nstart\nload stop\ndraw election --details\ndraw write\ndraw read\ndraw mvcc\n"
+        "draw timeline\ndraw replication\ndraw election " + desk.directory + ".svg\n",
+    )
     assert "acknowledged writes are there" in output, f"the load should find all its writes:\n{output[:3000]}"
     pause = seconds(re.search(r"without an acknowledged write was (.*)\.\n", output).group(1))
-    picture = output[output.index("> draw election"):output.index("> draw write")]
+    picture = output[output.index("> draw election") : output.index("> draw write")]
     drawn = time_of(picture, "an entry of its own term") - time_of(picture, "crashed")
-    assert abs(pause - drawn) < 0.05 or not JUDGES_TIMES, f"clients could not write for {pause} s, and the picture says {drawn} s"
+    assert abs(pause - drawn) < 0.05 or not JUDGES_TIMES, (
+        f"clients could not write for {pause} s, and the picture says {drawn} s"
+    )
     # A split vote, or an earlier election, changes the numbers of the terms.
     for text in ["LEADER, term", "The leader", "elected", "crash", "Votes for", "RequestVote"]:
         assert text in picture, f"the picture of the election should contain `{text}`:\n{picture}"
@@ -214,8 +251,12 @@ def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(d
     desk.run("put color blue")
     time.sleep(2)
     picture = desk.run("draw write color --details")
-    assert "put color blue" in picture and "Copies on disk" not in picture, f"a majority should have committed the write:\n{picture}"
-    assert desk.run("draw write").startswith("`put color blue` succeeded"), "the writes of the load should be passed over"
+    assert "put color blue" in picture and "Copies on disk" not in picture, (
+        f"a majority should have committed the write:\n{picture}"
+    )
+    assert desk.run("draw write").startswith("`put color blue` succeeded"), (
+        "the writes of the load should be passed over"
+    )
     keys = desk.run("draw mvcc")
     assert "color" in keys and not re.search(r"load/\d", keys), f"the keys of the load should be left out:\n{keys}"
     old = re.match(r"\w+", desk.run("isolate leader"))[0]
@@ -223,12 +264,20 @@ def test_pictures_of_five_members_under_load_show_one_key_a_repair_and_a_pause(d
     wait_for(lambda: re.search(election, " ".join(desk.run("draw election --details").split())), "another leader")
     time.sleep(2)
     desk.run("heal")
-    repair = wait_for(lambda: re.search(r"(?:caught\s+up\s+in|to\s+discard).*(At the end:.*)", desk.run("draw replication --details"), re.S),
-                      "the repair")[1]
-    assert len(re.findall(r"^n\d\b.*[│┃]t(?:erm )?\d", repair, re.M)) == 5, f"each member should have entries:\n{repair}"
+    repair = wait_for(
+        lambda: re.search(
+            r"(?:caught\s+up\s+in|to\s+discard).*(At the end:.*)", desk.run("draw replication --details"), re.S
+        ),
+        "the repair",
+    )[1]
+    assert len(re.findall(r"^n\d\b.*[│┃]t(?:erm )?\d", repair, re.M)) == 5, (
+        f"each member should have entries:\n{repair}"
+    )
     paused = re.match(r"\w+", desk.run("pause follower"))[0]
     time.sleep(3)
-    wait_for(lambda: f"{paused}: paused" in desk.run("draw read --details"), "a member whose pause began before the picture")
+    wait_for(
+        lambda: f"{paused}: paused" in desk.run("draw read --details"), "a member whose pause began before the picture"
+    )
     load.kill()
     desk.run("clean")
 
@@ -247,7 +296,9 @@ def test_a_port_that_another_program_uses_is_named(desk):
     desk.run("stop")
     port = int(re.search(r"127.0.0.1:(\d+)", line).group(1))
     with socket.create_server(("127.0.0.1", port)):
-        assert f"another process is using port {port}" in desk.run("start --tag busy", status=1), "the message should name the port"
+        assert f"another process is using port {port}" in desk.run("start --tag busy", status=1), (
+            "the message should name the port"
+        )
     desk.run("start --tag busy")
     desk.run("clean")
 
@@ -268,7 +319,9 @@ def test_a_member_can_start_directly_after_its_end(desk):
     """Linux closes the ports of a process later than it forgets its command line."""
     port = re.search(r"127.0.0.1:(\d+)", desk.run("start --tag slow --members 1")).group(1)
     desk.run("stop")
-    member = desk.spawn([sys.executable, "-c", SLOW_END, port, "--data-dir", f"{desk.directory}/slow/n1/data"], stdout=subprocess.PIPE)
+    member = desk.spawn(
+        [sys.executable, "-c", SLOW_END, port, "--data-dir", f"{desk.directory}/slow/n1/data"], stdout=subprocess.PIPE
+    )
     member.stdout.readline()
     desk.run("restart n1")
     assert member.poll() == 0, "the old process should have ended"

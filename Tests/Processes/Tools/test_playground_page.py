@@ -2,6 +2,7 @@
 
 Set ETCD_PICTURES to a directory to keep screenshots.
 """
+
 import contextlib
 import http.client
 import os
@@ -55,11 +56,21 @@ def browser(chromium):
 def test_every_path_checks_the_token_the_host_and_the_origin(live):
     hosts = ["example.com", "127.0.0.1.example.com", "localhost.example.com", "localhost:1@example.com"]
     strangers = [{"Host": host + port} for host in hosts for port in ("", f":{live.port}")] + [
-        {"Origin": "http://example.com"}, {"Origin": "null"}, {"Origin": "http://127.0.0.1:1", "Sec-Fetch-Site": "same-site"},
+        {"Origin": "http://example.com"},
+        {"Origin": "null"},
+        {"Origin": "http://127.0.0.1:1", "Sec-Fetch-Site": "same-site"},
         # After DNS rebinding, the browser believes that the attacker's page is ours.
-        {"Host": "example.com", "Origin": "http://example.com", "Sec-Fetch-Site": "same-origin"}]
+        {"Host": "example.com", "Origin": "http://example.com", "Sec-Fetch-Site": "same-origin"},
+    ]
     for path, body in PATHS.items():
-        for query in ("", "?token=", "?token=" + "0" * 32, "?token=" + live.token[:-1], "?token=TOKEN0", "?xtoken=TOKEN"):
+        for query in (
+            "",
+            "?token=",
+            "?token=" + "0" * 32,
+            "?token=" + live.token[:-1],
+            "?token=TOKEN0",
+            "?xtoken=TOKEN",
+        ):
             status, text = live.request(path + query, body)
             assert status == 403 and live.token not in text, f"{path}{query} returned {status}"
         for headers in strangers:
@@ -70,7 +81,9 @@ def test_every_path_checks_the_token_the_host_and_the_origin(live):
 
     for path, body in {**PATHS, "/command": "help"}.items():
         for host in (f"127.0.0.1:{live.port}", "localhost:1234", "[::1]:1234"):
-            assert live.request(path + "?token=TOKEN", body, Host=host, Origin=f"http://{host}")[0] == 200, f"{path} rejected {host}"
+            assert live.request(path + "?token=TOKEN", body, Host=host, Origin=f"http://{host}")[0] == 200, (
+                f"{path} rejected {host}"
+            )
     # A server that listened on every interface would accept this address too.
     with socket.socket() as other:
         assert other.connect_ex(("127.0.0.2", live.port)) != 0, "the page should listen on 127.0.0.1 only"
@@ -79,26 +92,80 @@ def test_every_path_checks_the_token_the_host_and_the_origin(live):
 def test_the_page_cannot_run_programs_or_write_files(live):
     live.retry("put a 1")
     file = f"{live.directory}/x"
-    forbidden = [("etcdctl", "snapshot save x.db"), ("etcdutl", "wal dump n1"), ("kubectl", "get pods"), ("replay", ""),
-                 ("replay", f"{file}.html"), ("wipe", "n1"), ("commands", ""), ("exit", "")]
+    forbidden = [
+        ("etcdctl", "snapshot save x.db"),
+        ("etcdutl", "wal dump n1"),
+        ("kubectl", "get pods"),
+        ("replay", ""),
+        ("replay", f"{file}.html"),
+        ("wipe", "n1"),
+        ("commands", ""),
+        ("exit", ""),
+    ]
     for path in ("/command?token=TOKEN", "/diagram?token=TOKEN"):
         for name, rest in forbidden:
-            for disguise in (name, f"  {name}", f'"{name}"', f"'{name}'", f'{name[:2]}""{name[2:]}', f"--endpoints=n1 {name}",
-                             f"--endpoints n1 {name}", f"-w table {name}", f"-- {name}"):
+            for disguise in (
+                name,
+                f"  {name}",
+                f'"{name}"',
+                f"'{name}'",
+                f'{name[:2]}""{name[2:]}',
+                f"--endpoints=n1 {name}",
+                f"--endpoints n1 {name}",
+                f"-w table {name}",
+                f"-- {name}",
+            ):
                 reply = live.request(path, f"{disguise} {rest}")
                 assert reply == (409, f"Error: `{name}` only works in the playground's terminal"), f"{disguise} {rest}"
-        for line in ("draw x.svg", f"draw timeline {file}.png", 'draw election "x.txt"', "draw 1 x.'dot'", "draw key a x.pdf",
-                     "--lecture draw timeline x.svg", "draw timeline -- x.svg", "draw kubernetes x.html", "draw write x.mmd",
-                     f"draw -o {file}", "draw -o=x", "draw write --output=x --format txt", "--output=x draw", "draw kubernetes -o x",
-                     "draw replay", "draw replay -o x"):
+        for line in (
+            "draw x.svg",
+            f"draw timeline {file}.png",
+            'draw election "x.txt"',
+            "draw 1 x.'dot'",
+            "draw key a x.pdf",
+            "--lecture draw timeline x.svg",
+            "draw timeline -- x.svg",
+            "draw kubernetes x.html",
+            "draw write x.mmd",
+            f"draw -o {file}",
+            "draw -o=x",
+            "draw write --output=x --format txt",
+            "--output=x draw",
+            "draw kubernetes -o x",
+            "draw replay",
+            "draw replay -o x",
+        ):
             status, text = live.request(path, line)
             assert status == 409 and "can't write files" in text, f"`{line}` returned {status}: {text[:200]}"
-        for line in (f"draw --from {file}", f"draw kubernetes --traces {file}", "draw --tag other", "draw demo --save-steps x"):
+        for line in (
+            f"draw --from {file}",
+            f"draw kubernetes --traces {file}",
+            "draw --tag other",
+            "draw demo --save-steps x",
+        ):
             assert live.request(path, line)[0] == 409, f"`{line}` should fail"
-        for line in ("clean", "status; replay", "status\nreplay", "txn then replay", "snapshot save x.db", "start n1 --data-dir=x",
-                     "logs ../../x", "member add ../x", b"\xff\0", "kill", "kill n9", "kill n1 n2", "delay n1 -1", "slow-disk n1 " + "9" * 30):
+        for line in (
+            "clean",
+            "status; replay",
+            "status\nreplay",
+            "txn then replay",
+            "snapshot save x.db",
+            "start n1 --data-dir=x",
+            "logs ../../x",
+            "member add ../x",
+            b"\xff\0",
+            "kill",
+            "kill n9",
+            "kill n1 n2",
+            "delay n1 -1",
+            "slow-disk n1 " + "9" * 30,
+        ):
             assert live.request(path, line)[0] == 409, f"`{line}` should fail"
-    assert live.request("/complete?token=TOKEN", "etcd") == live.request("/complete?token=TOKEN", "replay x.html") == (200, "")
+    assert (
+        live.request("/complete?token=TOKEN", "etcd")
+        == live.request("/complete?token=TOKEN", "replay x.html")
+        == (200, "")
+    )
     assert os.listdir(live.directory) == [] and len(live.desk.processes()) == 3
 
 
@@ -116,7 +183,9 @@ def test_a_page_needs_a_free_port_and_a_prompt():
     assert "takes no command" in desk.run("status --page", status=1)
     with socket.create_server(("127.0.0.1", 0)) as taken:
         for option in ("", "--page-host localhost"):
-            assert "Choose a free port" in desk.run(f"--members 1 {option} --page-port {taken.getsockname()[1]}", status=1)
+            assert "Choose a free port" in desk.run(
+                f"--members 1 {option} --page-port {taken.getsockname()[1]}", status=1
+            )
     wait_for(lambda: not desk.processes(), "the member to exit")
 
 
@@ -124,7 +193,9 @@ def on_another_machine(name, printed):
     """Starts `playground --page-host NAME` in a network namespace that we reach over a virtual Ethernet link, like a container."""
     setup = f"""ip link set lo up; ip link add inner type veth peer name outer netns {os.getpid()}
                 ip address add 192.0.2.2/24 dev inner; ip link set inner up; exec "$@" """
-    live = LiveCluster("--slow-motion", "--page-host", name, host=printed, launcher=["unshare", "--net", "sh", "-ec", setup, "sh"])
+    live = LiveCluster(
+        "--slow-motion", "--page-host", name, host=printed, launcher=["unshare", "--net", "sh", "-ec", setup, "sh"]
+    )
     subprocess.run("ip address add 192.0.2.1/24 dev outer && ip link set outer up", shell=True, check=True)
     live.address = "192.0.2.2"
     return live
@@ -134,13 +205,26 @@ def on_another_machine(name, printed):
 def test_a_named_host_opens_only_the_page_to_the_network_and_keeps_its_checks():
     live = on_another_machine("Lab.Test", "lab.test")
     assert live.port == 8080 and "isn't encrypted" in live.introduction
-    accepted = [("lab.test:8080", "http://lab.test:8080"), ("LAB.test:9000", "http://lab.test:9000"), ("localhost:9000", "http://localhost:9000"),
-                ("lab.test", "https://lab.test"), ("lab.test:8443", "https://lab.test:8443"), ("localhost:8080", "https://lab.test")]
-    rejected = [(host, f"http://{host}") for host in ("example.com", "lab.test.example.com", "x.lab.test", "192.0.2.2:8080")] + [
-        ("lab.test:8080", origin) for origin in ("null", "https://example.com", "http://lab.test:1", "https://lab.test.example.com")]
+    accepted = [
+        ("lab.test:8080", "http://lab.test:8080"),
+        ("LAB.test:9000", "http://lab.test:9000"),
+        ("localhost:9000", "http://localhost:9000"),
+        ("lab.test", "https://lab.test"),
+        ("lab.test:8443", "https://lab.test:8443"),
+        ("localhost:8080", "https://lab.test"),
+    ]
+    rejected = [
+        (host, f"http://{host}") for host in ("example.com", "lab.test.example.com", "x.lab.test", "192.0.2.2:8080")
+    ] + [
+        ("lab.test:8080", origin)
+        for origin in ("null", "https://example.com", "http://lab.test:1", "https://lab.test.example.com")
+    ]
     for path, body in {"/": None, "/data": None, "/command": "help"}.items():
         for host, origin in accepted + rejected:
-            statuses = [live.request(f"{path}?token={token}", body, Host=host, Origin=origin)[0] for token in ("TOKEN", "0" * 32)]
+            statuses = [
+                live.request(f"{path}?token={token}", body, Host=host, Origin=origin)[0]
+                for token in ("TOKEN", "0" * 32)
+            ]
             assert statuses == [200 if (host, origin) in accepted else 403, 403], f"{path} on {host} from {origin}"
 
     # Browsers don't send Sec-Fetch-Site over plain HTTP, so the referrer policy must let them name the origin.
@@ -151,7 +235,9 @@ def test_a_named_host_opens_only_the_page_to_the_network_and_keeps_its_checks():
 
     listeners = subprocess.check_output(["nsenter", "--net", f"--target={live.process.pid}", "ss", "-Hltn"], text=True)
     addresses = [line.split()[3].rpartition(":") for line in listeners.splitlines()]
-    assert {host for host, _, port in addresses if port != "8080"} == {"127.0.0.1"}, "the members should stay on loopback"
+    assert {host for host, _, port in addresses if port != "8080"} == {"127.0.0.1"}, (
+        "the members should stay on loopback"
+    )
 
 
 @pytest.mark.own_network
@@ -165,7 +251,10 @@ def test_a_stranger_cannot_hold_unlimited_connections_or_lock_others_out():
 
 
 @pytest.mark.own_network
-@pytest.mark.parametrize("name, printed", [("192.0.2.2", "192.0.2.2"), ("2001:DB8:0::1", "[2001:db8::1]"), ("[2001:db8::1]", "[2001:db8::1]")])
+@pytest.mark.parametrize(
+    "name, printed",
+    [("192.0.2.2", "192.0.2.2"), ("2001:DB8:0::1", "[2001:db8::1]"), ("[2001:db8::1]", "[2001:db8::1]")],
+)
 def test_a_page_host_can_be_an_ip_address(name, printed):
     live = LiveCluster("--members", "1", "--page-port", "9000", "--page-host", name, host=printed)
     live.address = "::1" if ":" in name else "127.0.0.2"
@@ -174,7 +263,22 @@ def test_a_page_host_can_be_an_ip_address(name, printed):
 
 def test_a_page_host_must_name_one_host():
     desk = Desk()
-    for name in ("", "0.0.0.0", "0", "::", "[::]", "*", "*.test", ".test", "a,b", "lab:80", "[::1]:80", "https://lab", "unix:x", "--tls"):
+    for name in (
+        "",
+        "0.0.0.0",
+        "0",
+        "::",
+        "[::]",
+        "*",
+        "*.test",
+        ".test",
+        "a,b",
+        "lab:80",
+        "[::1]:80",
+        "https://lab",
+        "unix:x",
+        "--tls",
+    ):
         assert "that you'll type in the browser" in desk.run(f"--page-host={name}", status=1), name
 
 
@@ -192,6 +296,7 @@ def test_the_page_works_from_another_machine_without_a_secure_context():
 
 def forward(port):
     """Relays TCP connections to a port, like `ssh -L`. Returns the port that it listens on."""
+
     class Relay(socketserver.BaseRequestHandler):
         def handle(self):
             with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as remote:
@@ -243,8 +348,10 @@ def assert_steady(browser):
 
 
 def wait_for_entry(browser, label):
-    wait_for(lambda: all(browser.texts(f'[data-name="n{n}"] .cell.is-committed[data-label="{label}"]') for n in (1, 2, 3)),
-             f"the entry {label} in every log")
+    wait_for(
+        lambda: all(browser.texts(f'[data-name="n{n}"] .cell.is-committed[data-label="{label}"]') for n in (1, 2, 3)),
+        f"the entry {label} in every log",
+    )
 
 
 @pytest.mark.browser
@@ -326,20 +433,33 @@ def test_output_is_readable_and_never_resizes_the_stage(calm, browser, width, he
 
     # Only output that is larger than the stage may scroll, and we must see its beginning.
     table_edges = {"right"} if width < 600 else set()
-    commands = {"status": table_edges, "endpoint status -w table": table_edges, "help": {"bottom"}, "get / --prefix": {"bottom"}, "kill n9": set()}
+    commands = {
+        "status": table_edges,
+        "endpoint status -w table": table_edges,
+        "help": {"bottom"},
+        "get / --prefix": {"bottom"},
+        "kill n9": set(),
+    }
     for line, scrolling_edges in commands.items():
         enter_and_wait(browser, line)
         browser.keep_picture(f"output-{width}-{line.split()[0]}")
         assert bounds(browser, "#ring") == stage, f"`{line}` resized the stage"
-        wait_for(lambda allowed=scrolling_edges: set(browser.evaluate(CLIPPED_EDGES)) <= allowed, f"the output of `{line}` to be visible")
+        wait_for(
+            lambda allowed=scrolling_edges: set(browser.evaluate(CLIPPED_EDGES)) <= allowed,
+            f"the output of `{line}` to be visible",
+        )
 
 
 @pytest.mark.browser
 def test_long_output_only_covers_the_stage_while_it_is_wanted(calm, browser):
     browser.begin(calm.url)
     collapsed = bounds(browser, "#terminal")
-    for dismiss in (lambda: browser.press("Escape"), lambda: browser.click("#title"), lambda: browser.click("#expand"),
-                    lambda: enter_and_wait(browser, "put a 1")):
+    for dismiss in (
+        lambda: browser.press("Escape"),
+        lambda: browser.click("#title"),
+        lambda: browser.click("#expand"),
+        lambda: enter_and_wait(browser, "put a 1"),
+    ):
         enter_and_wait(browser, "help")
         wait_for(lambda: bounds(browser, "#terminal") != collapsed, "the terminal to expand")
         dismiss()
@@ -357,8 +477,11 @@ def test_long_output_only_covers_the_stage_while_it_is_wanted(calm, browser):
 
 
 @pytest.mark.browser
-@pytest.mark.parametrize(("restarts", "unsynced", "pattern"), [(True, 6, "eegee"), (True, 10, "eeeeg"), (False, 10, "g")],
-                         ids=["middle", "end", "everything"])
+@pytest.mark.parametrize(
+    ("restarts", "unsynced", "pattern"),
+    [(True, 6, "eegee"), (True, 10, "eeeeg"), (False, 10, "g")],
+    ids=["middle", "end", "everything"],
+)
 def test_entries_that_the_page_has_not_loaded_are_marked_as_a_gap(calm, browser, restarts, unsynced, pattern):
     """The page knows a log's end at the last restart, and its last eight appends. Losing those in a crash exposes the gap in between."""
     leader, follower, _ = calm.roles()
@@ -408,8 +531,13 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
     browser.use_menu(old, "kill")
     browser.expect(role(old), "down")
     assert not live.desk.processes(old) and len(live.desk.processes()) == 2
-    wait_for(lambda: (new := browser.text(".member.is-leader .called")) and re.search(rf"{new} [a-z ]*term \d", browser.text("#told")),
-             "a caption that names the new leader")
+    wait_for(
+        lambda: (
+            (new := browser.text(".member.is-leader .called"))
+            and re.search(rf"{new} [a-z ]*term \d", browser.text("#told"))
+        ),
+        "a caption that names the new leader",
+    )
     browser.wait_for(f"live.time > {browser.evaluate('live.time')} + 1000")
     assert not re.search(CHATTER, browser.text("#told")) and browser.texts(".strip-outage")
     browser.keep_picture("failover")
@@ -417,7 +545,10 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
     # Rewind to the write. The strip rescales as it grows, so a click can miss.
     episode = f'[data-episode][title*="put before {attempt}"]'
     number = browser.evaluate(f"document.querySelector('{episode}').dataset.episode")
-    wait_for(lambda: browser.click(episode) or browser.text("#open-diagram") == f"Diagram {number}", "the episode to be selected")
+    wait_for(
+        lambda: browser.click(episode) or browser.text("#open-diagram") == f"Diagram {number}",
+        "the episode to be selected",
+    )
     browser.expect(role(old), "leader")
     assert browser.text("#now") == "Go live"
     browser.keep_picture("rewound")
@@ -492,10 +623,13 @@ def test_a_delayed_write_is_not_answered_on_the_stage_before_it_commits(calm, br
     calm.run("put slow 1")
     browser.begin(calm.url)
     browser.expect("#told", "put slow 1: revision")
-    assert browser.evaluate("""live.filmAt(live.episode.start).then((film) => {
+    assert (
+        browser.evaluate("""live.filmAt(live.episode.start).then((film) => {
         const reply = film.flights.find(({ to }) => to === "");
         return film.scene(reply.start + 0.001).members.find(({ role }) => role === "leader").entries.at(-1).state;
-    })""") == "committed"
+    })""")
+        == "committed"
+    )
 
 
 @pytest.mark.browser
@@ -503,8 +637,13 @@ def test_a_delayed_write_is_not_answered_on_the_stage_before_it_commits(calm, br
 def test_each_menu_item_has_the_effect_of_its_command(calm, browser):
     browser.begin(calm.url)
     name = calm.roles()[1]
-    for command, amount, cure in (("pause", "", "resume"), ("slow-disk", 500, "mend-disk"), ("hang-disk", "", "mend-disk"),
-                                  ("delay", 200, None), ("isolate", "", None)):
+    for command, amount, cure in (
+        ("pause", "", "resume"),
+        ("slow-disk", 500, "mend-disk"),
+        ("hang-disk", "", "mend-disk"),
+        ("delay", 200, None),
+        ("isolate", "", None),
+    ):
         browser.use_menu(name, command)
         browser.expect("#output div", rf"› {command} .*\n.*(until|longer).*$")
         faults = wait_for(calm.faults, f"`{command}` to take effect")
@@ -552,7 +691,9 @@ def test_a_replay_covers_the_whole_run_and_marks_what_it_omits(live, browser, is
     browser.click('[data-episode][title*="put first"]')
     browser.keep_picture("long-replay" if is_long else "replay")
     assert browser.texts(".member.is-leader") and "last" not in browser.text("#ring")
-    hatches = browser.evaluate("[...document.querySelectorAll('.strip-omitted')].map((band) => getComputedStyle(band).backgroundImage)")
+    hatches = browser.evaluate(
+        "[...document.querySelectorAll('.strip-omitted')].map((band) => getComputedStyle(band).backgroundImage)"
+    )
     assert bool(hatches) == is_long and all("gradient" in hatch for hatch in hatches)
     browser.click("#view")
     browser.click("#last")

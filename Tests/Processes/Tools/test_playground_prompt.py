@@ -2,6 +2,7 @@
 
 The first tests are short enough for CI. Some of them give their commands from a shell, where each one is a new process.
 """
+
 import os
 import re
 import signal
@@ -79,12 +80,19 @@ def test_watches_and_partitions_work_and_a_typo_gets_a_suggestion(desk):
     terminal = Terminal(desk, "--members 5")
     terminal.expect("playground> ")
     for command, *replies in [
-        ("watch /pets/*", "Watching /pets/*"), ("put /pets/cat Tom", "PUT\r\n/pets/cat\r\nTom"),
+        ("watch /pets/*", "Watching /pets/*"),
+        ("put /pets/cat Tom", "PUT\r\n/pets/cat\r\nTom"),
         ("partition n1 n2 | n3 n4 n5", "n1 n2 | n3 n4 n5 until `heal`"),
-                              ("status", "n1: messages to and from n3, n4, n5", "n5: messages to and from n1, n2"),
-        ("heal", "All faults"), ("del /pets/*", "\n1\r\n", "DELETE\r\n/pets/cat"), ("del /pets/cat", "\n0\r\n"),
-        ("partition n1|n1", "each member only once"), ("partition n4", "n4 | n1 n2 n3 n5"), ("watch stop", "All watches have stopped"),
-        ("stauts", "did you mean `status`?"), ("draw elction", "did you mean `election`?"), ("kill leeder", "did you mean `leader`?"),
+        ("status", "n1: messages to and from n3, n4, n5", "n5: messages to and from n1, n2"),
+        ("heal", "All faults"),
+        ("del /pets/*", "\n1\r\n", "DELETE\r\n/pets/cat"),
+        ("del /pets/cat", "\n0\r\n"),
+        ("partition n1|n1", "each member only once"),
+        ("partition n4", "n4 | n1 n2 n3 n5"),
+        ("watch stop", "All watches have stopped"),
+        ("stauts", "did you mean `status`?"),
+        ("draw elction", "did you mean `election`?"),
+        ("kill leeder", "did you mean `leader`?"),
     ]:
         terminal.type(command + "\r")
         terminal.expect(*replies)
@@ -130,20 +138,56 @@ def test_two_prompts_run_at_once_with_tab_history_and_a_live_table(desk):
 
 #: What to type at the prompt, and a text that the program must then print. etcdctl judges the results below.
 TYPED = [
-    ("status", "leader"), ("put color blue", "OK"), ("get color", "color\r\nblue"), ("data config", "keys were written"),
-    ("watch pet", "Watching pet"), ("put pet Tom", "PUT\r\npet\r\nTom"), ("del pet", "DELETE\r\npet"), ("watch stop", "All watches have stopped"),
-    ("load 1", "acknowledged writes are there"), ("load -1", "`-1` is not a number"),
-    ("etcdctl member list", "started, n3"), ("etcdutl wal dump n1", "color"), ("help get", "example: get"),
-    ("kubectl get pods", "`playground --kubernetes` starts it"), ("logs n1", "ready to serve"), ("commands", "--initial-cluster"),
-    ("draw write", "a majority"), ("pause follower", "> "), ("heal", "All faults have ended"), ("cut n1 n2", "> "),
-    ("heal", "All faults have ended"), ("isolate follower", "> "), ("heal", "All faults have ended"), ("slow-disk n1 50", "> "),
-    ("partition follower", "The network is split"), ("heal", "All faults have ended"),
-    ("hang-disk follower", "> "), ("heal", "All faults have ended"), ("kill n1", "n1 was killed"), ("start n1", "n1"),
-    ("stop n2", "n2"), ("start n2", "n2"), ("restart n3", "n3"), ("transfer n1", "n1"), ("add", "is now a voter"),
-    ("endpoint status", "n4, "), ("member list", "started, n4"), ("txn mod(x) = 0 then put x 1", "SUCCESS"), ("lease grant 60", "granted"),
-    ("fill photo 100", "OK"), ("compact 2", "compacted revision 2"), ("defrag", "Finished"), ("delay n3 5", "5 ms longer"),
-    ("delay n3 0", "no delay"), ("resume n3", "not paused"), ("mend n1 n3", "works"), ("mend-disk n3", "works normally"),
-    ("replay typed.html", "The replay is"), ("wipe n2", "its data was deleted"), ("remove n2", "n2"),
+    ("status", "leader"),
+    ("put color blue", "OK"),
+    ("get color", "color\r\nblue"),
+    ("data config", "keys were written"),
+    ("watch pet", "Watching pet"),
+    ("put pet Tom", "PUT\r\npet\r\nTom"),
+    ("del pet", "DELETE\r\npet"),
+    ("watch stop", "All watches have stopped"),
+    ("load 1", "acknowledged writes are there"),
+    ("load -1", "`-1` is not a number"),
+    ("etcdctl member list", "started, n3"),
+    ("etcdutl wal dump n1", "color"),
+    ("help get", "example: get"),
+    ("kubectl get pods", "`playground --kubernetes` starts it"),
+    ("logs n1", "ready to serve"),
+    ("commands", "--initial-cluster"),
+    ("draw write", "a majority"),
+    ("pause follower", "> "),
+    ("heal", "All faults have ended"),
+    ("cut n1 n2", "> "),
+    ("heal", "All faults have ended"),
+    ("isolate follower", "> "),
+    ("heal", "All faults have ended"),
+    ("slow-disk n1 50", "> "),
+    ("partition follower", "The network is split"),
+    ("heal", "All faults have ended"),
+    ("hang-disk follower", "> "),
+    ("heal", "All faults have ended"),
+    ("kill n1", "n1 was killed"),
+    ("start n1", "n1"),
+    ("stop n2", "n2"),
+    ("start n2", "n2"),
+    ("restart n3", "n3"),
+    ("transfer n1", "n1"),
+    ("add", "is now a voter"),
+    ("endpoint status", "n4, "),
+    ("member list", "started, n4"),
+    ("txn mod(x) = 0 then put x 1", "SUCCESS"),
+    ("lease grant 60", "granted"),
+    ("fill photo 100", "OK"),
+    ("compact 2", "compacted revision 2"),
+    ("defrag", "Finished"),
+    ("delay n3 5", "5 ms longer"),
+    ("delay n3 0", "no delay"),
+    ("resume n3", "not paused"),
+    ("mend n1 n3", "works"),
+    ("mend-disk n3", "works normally"),
+    ("replay typed.html", "The replay is"),
+    ("wipe n2", "its data was deleted"),
+    ("remove n2", "n2"),
 ]
 
 
@@ -152,7 +196,9 @@ TYPED = [
 @pytest.mark.slow
 def test_each_command_works_at_the_prompt(desk):
     listed = {line.split()[0] for line in desk.run("help").split("\n\n")[-1].splitlines() if line.startswith("  ")}
-    assert listed - {"exit"} <= {command.split()[0] for command, _ in TYPED}, f"TYPED lacks some of the commands {sorted(listed)}"
+    assert listed - {"exit"} <= {command.split()[0] for command, _ in TYPED}, (
+        f"TYPED lacks some of the commands {sorted(listed)}"
+    )
     terminal = Terminal(desk)
     wait_for(lambda: terminal.read() or "get color" in terminal.output, "the command for etcdctl")
     line = terminal.output
@@ -212,8 +258,19 @@ def test_without_a_majority_a_command_waits_and_says_why(desk):
         terminal.expect("was killed")
     # At first, the leader has not noticed yet that it has no majority. Later, there is no leader.
     interrupt(terminal, "put color red", 0.3)
-    for command in ("put color red", "get color", "data config", "load", "load stop", "load 100", "kill leader", "transfer", "add", "remove n1",
-                    "status"):
+    for command in (
+        "put color red",
+        "get color",
+        "data config",
+        "load",
+        "load stop",
+        "load 100",
+        "kill leader",
+        "transfer",
+        "add",
+        "remove n1",
+        "status",
+    ):
         interrupt(terminal, command, 0.5)
     assert len(desk.processes()) == 1, "the last member should still run"
     terminal.type("put color blue\r")
@@ -239,7 +296,9 @@ def test_a_killed_prompt_ends_its_own_members_and_no_others(desk):
     left = [name for name in os.listdir(desk.directory) if not name.startswith(".")]
     assert left == ["stays"], f"the data of the killed one should be removed, and there is {left}"
     attached = desk.run("--tag stays", script="put a b\n")
-    assert "still running" in attached and len(desk.processes()) == 1, "a prompt should not end a cluster that it has found running"
+    assert "still running" in attached and len(desk.processes()) == 1, (
+        "a prompt should not end a cluster that it has found running"
+    )
     desk.run("clean")
 
     # `start` must not continue the cluster of a prompt that was killed, because the next prompt would remove it.

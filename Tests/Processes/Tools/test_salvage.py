@@ -2,6 +2,7 @@
 
 test_salvage_campaign.py damages such files at random, and SalvageTests those of the simulator. test_salvage_auth.py adds users.
 """
+
 import os
 import re
 import shutil
@@ -49,7 +50,7 @@ def runs_with(salvaged, truth, kind="ours"):
     assert salvaged.code == 0, salvaged
     server = Server(kind, salvaged.directory).start()
     assert keys_of(server) == truth, salvaged
-    assert ask(server, "Put", key=b"later").header.revision > 10 ** 9
+    assert ask(server, "Put", key=b"later").header.revision > 10**9
     with pytest.raises(grpc.RpcError, match="compacted"):
         ask(server, "Range", key=b"later", revision=salvaged.revision)
     return server
@@ -59,6 +60,7 @@ def runs_with(salvaged, truth, kind="ours"):
 #
 # Few reports show the damage itself, so each test makes one that leads to the same error. etcd 9214 has the damage, but no error.
 
+
 def lose_writes_to_the_database(directory, old):
     database_of(directory).write_bytes(old)
 
@@ -66,8 +68,8 @@ def lose_writes_to_the_database(directory, old):
 def refer_to_a_page_twice(directory, _):
     data = database_of(directory).read_bytes()
     for start in range(2 * PAGE, len(data), PAGE):
-        if data[start + 8:start + 10] == b"\1\0":
-            overwrite(database_of(directory), start + 40, data[start + 24:start + 32])
+        if data[start + 8 : start + 10] == b"\1\0":
+            overwrite(database_of(directory), start + 40, data[start + 24 : start + 32])
 
 
 def zero_a_leaf(directory, _):
@@ -107,11 +109,11 @@ def zero_the_start_of_a_row(directory, _):
 def store_a_list_of_free_pages(directory, page, page_count):
     """etcd stores such a list if it is older than 3.3, or if a tool has opened the file."""
     for start in 0, PAGE:
-        meta = bytearray(database_of(directory).read_bytes()[start + 16:start + 72])
+        meta = bytearray(database_of(directory).read_bytes()[start + 16 : start + 72])
         meta[32:48] = struct.pack("<QQ", page, page_count)
         checksum = 0xCBF29CE484222325
         for byte in meta:
-            checksum = (checksum ^ byte) * 0x100000001B3 % 2 ** 64
+            checksum = (checksum ^ byte) * 0x100000001B3 % 2**64
         overwrite(database_of(directory), start + 16, bytes(meta) + struct.pack("<Q", checksum))
 
 
@@ -130,10 +132,16 @@ def lose_the_log(directory, _):
 
 
 REPORTS = {
-    "etcd 11949, first member; etcd 12237 and 12492; Kubernetes 88574": (lose_writes_to_the_database, "failed to find database snapshot file"),
+    "etcd 11949, first member; etcd 12237 and 12492; Kubernetes 88574": (
+        lose_writes_to_the_database,
+        "failed to find database snapshot file",
+    ),
     "etcd 11949, other members; bbolt 335": (refer_to_a_page_twice, "freepages: failed to get all reachable pages"),
     # One goroutine of etcd reports the page while another one reads on, and either can end the process.
-    "etcd 18096": (zero_a_leaf, r"self identifies as 0|failed to get all reachable pages|invalid page type|\(\*DB\)\.freepages"),
+    "etcd 18096": (
+        zero_a_leaf,
+        r"self identifies as 0|failed to get all reachable pages|invalid page type|\(\*DB\)\.freepages",
+    ),
     "etcd 11220": (flip_a_bit_in_the_log, "crc mismatch"),
     "etcd 15834": (zero_both_meta_pages, "invalid database"),
     "etcd 9214": (zero_the_database, "invalid database"),
@@ -158,7 +166,9 @@ def written(request):
 
 def refuses(kind, directory, error):
     broken = Server(kind, directory).spawn()
-    assert broken.process.wait(PATIENCE) != 0 and re.search(error, Path(broken.log).read_text(errors="replace")), broken.tail(40)
+    assert broken.process.wait(PATIENCE) != 0 and re.search(error, Path(broken.log).read_text(errors="replace")), (
+        broken.tail(40)
+    )
 
 
 @pytest.mark.parametrize("report", REPORTS)
@@ -191,7 +201,7 @@ def test_a_log_without_its_first_file_needs_no_snapshot():
 def keep_only_the_last_leaf(directory):
     data, (branch, place) = database_of(directory).read_bytes(), root_of_the_keys(directory)
     last_child = branch + 16 * struct.unpack_from("<H", data, branch + 10)[0]
-    overwrite(database_of(directory), place, data[last_child + 8:last_child + 16])
+    overwrite(database_of(directory), place, data[last_child + 8 : last_child + 16])
 
 
 @pytest.mark.etcd
@@ -233,7 +243,9 @@ def test_a_free_page_after_the_end_of_the_file_loses_nothing():
     truth = keys_of(server)
     server.stop()
     _, _, end = boltfile.newest_meta(database_of(server.directory).read_bytes())
-    overwrite(database_of(server.directory), end * PAGE, struct.pack("<QHHIQ", end, 0x10, 1, 0, end + 1).ljust(PAGE, b"\0"))
+    overwrite(
+        database_of(server.directory), end * PAGE, struct.pack("<QHHIQ", end, 0x10, 1, 0, end + 1).ljust(PAGE, b"\0")
+    )
     store_a_list_of_free_pages(server.directory, end, end + 1)
     refuses("real", server.directory, "above high water mark")
     runs_with(Salvaged(server.directory), truth, "real")
@@ -241,13 +253,18 @@ def test_a_free_page_after_the_end_of_the_file_loses_nothing():
 
 # ---- What comes back, and what the report says
 
+
 @pytest.mark.debug_build
 def test_a_refused_start_and_db_check_lead_to_a_salvage():
     server = filled("ours")
     truth = keys_of(server)
     server.stop()
     zero_a_leaf(server.directory, None)
-    assert server.spawn().process.wait(PATIENCE) == 1 and "add it again" in server.tail(3) and "etcdutl salvage" in server.tail(3)
+    assert (
+        server.spawn().process.wait(PATIENCE) == 1
+        and "add it again" in server.tail(3)
+        and "etcdutl salvage" in server.tail(3)
+    )
     assert "replace this member. Otherwise, `etcdutl salvage`" in etcdutl("db", "check", server.directory).stderr
     dry = Salvaged(server.directory, flags=["--dry-run"])
     assert dry.report.startswith("Everything up to revision 41 is back") and not Path(dry.directory).exists(), dry
@@ -300,7 +317,9 @@ def test_a_restored_member_without_its_database_is_not_taken_for_an_empty_one():
     assert salvaged.code == DOUBTS and "Lost: " in salvaged.report and set(salvaged.keys()) == {b"later"}, salvaged
 
 
-@pytest.mark.parametrize("damage", [keep_only_the_last_leaf, lambda directory: zero_both_meta_pages(directory, None)], ids=["tree", "meta"])
+@pytest.mark.parametrize(
+    "damage", [keep_only_the_last_leaf, lambda directory: zero_both_meta_pages(directory, None)], ids=["tree", "meta"]
+)
 @pytest.mark.etcd
 def test_a_root_from_before_a_restore_does_not_hide_the_new_log(damage):
     server = restored(filled("real", 60))
@@ -337,6 +356,7 @@ def test_members_and_a_backup_give_more_than_each_alone(cluster):
     def put(numbers):
         for number in numbers:
             cluster.leader().ask("Put", pb.PutRequest(key=b"key%03d" % number, value=value(number, 2000)), PATIENCE)
+
     put(range(10))
     saved = backup(cluster.leader())
     put(range(10, 30))
@@ -371,12 +391,16 @@ def test_a_torn_last_write_is_no_loss_unless_it_was_committed(kind):
     overwrite(logs_of(server.directory)[0], hole, bytes(512))
     synced = copy_of(server.directory)
     overwrite(logs_of(server.directory)[0], hole, bytes(2 * PAGE))
-    assert Salvaged(server.directory).code == DOUBTS, "the database shows that the write was complete, so others may have followed"
+    assert Salvaged(server.directory).code == DOUBTS, (
+        "the database shows that the write was complete, so others may have followed"
+    )
     for directory in server.directory, synced:
         database_of(directory).write_bytes(early)
     assert Salvaged(synced).code == DOUBTS
     salvaged = Salvaged(server.directory)
-    assert salvaged.code == 0 and salvaged.keys() == truth and "incomplete write" in salvaged.report.splitlines()[0], salvaged
+    assert salvaged.code == 0 and salvaged.keys() == truth and "incomplete write" in salvaged.report.splitlines()[0], (
+        salvaged
+    )
 
 
 @pytest.mark.etcd
@@ -398,7 +422,11 @@ def test_a_commit_in_the_torn_write_is_no_loss_only_for_a_lone_etcd_3_5():
         assert "Lost: entry" in Salvaged(server.directory).report, "a later etcd or another voter has committed it"
     database.write_bytes(early)
     salvaged = Salvaged(server.directory)
-    assert salvaged.code == 0 and "incomplete write" in salvaged.report.splitlines()[0] and "it names torn" in salvaged.report, salvaged
+    assert (
+        salvaged.code == 0
+        and "incomplete write" in salvaged.report.splitlines()[0]
+        and "it names torn" in salvaged.report
+    ), salvaged
     assert salvaged.keys() == truth == keys_of(server.start())
 
 
@@ -411,10 +439,16 @@ def test_different_histories_are_refused():
     saved = backup(other)
     for server in one, other:
         server.stop()
-    for sources in [(one.directory, other.directory), (one.directory, saved), (database_of(one.directory), saved),
-                    (logs_of(one.directory)[0], database_of(other.directory))]:
+    for sources in [
+        (one.directory, other.directory),
+        (one.directory, saved),
+        (database_of(one.directory), saved),
+        (logs_of(one.directory)[0], database_of(other.directory)),
+    ]:
         salvaged = Salvaged(*sources)
-        assert salvaged.code == 1 and "different histories" in salvaged.errors and not Path(salvaged.directory).exists(), salvaged
+        assert (
+            salvaged.code == 1 and "different histories" in salvaged.errors and not Path(salvaged.directory).exists()
+        ), salvaged
 
 
 def test_it_writes_nothing_into_a_source(tmp_path):
@@ -424,7 +458,13 @@ def test_it_writes_nothing_into_a_source(tmp_path):
     source = Path(shutil.move(server.directory, tmp_path / "log.restoring"))
     (tmp_path / "link").symlink_to(source / "member")
     before = sorted(tmp_path.rglob("*"))
-    for flag, path in [("data", "log.restoring/new"), ("data", "link/a/b"), ("data", "missing/../link/new"), ("wal", "link/log"), ("wal", "log")]:
+    for flag, path in [
+        ("data", "log.restoring/new"),
+        ("data", "link/a/b"),
+        ("data", "missing/../link/new"),
+        ("wal", "link/log"),
+        ("wal", "log"),
+    ]:
         done = etcdutl("salvage", source, f"--data-dir={tmp_path}/new", f"--{flag}-dir={tmp_path}/{path}")
         assert done.returncode == 1 and re.search("inside the source|in the way", done.stderr), done
         assert sorted(tmp_path.rglob("*")) == before
@@ -450,14 +490,22 @@ def test_the_result_is_a_new_cluster_and_the_steps_add_the_other_members():
     saved = backup(first)
     second.kill()
     first.stop()
-    salvaged, source, own = Salvaged(first.directory), first.directory, [f"--name={first.name}", f"--initial-cluster={first.name}={first.peer_url}"]
+    salvaged, source, own = (
+        Salvaged(first.directory),
+        first.directory,
+        [f"--name={first.name}", f"--initial-cluster={first.name}={first.peer_url}"],
+    )
     assert etcdutl("snapshot", "restore", saved, "--data-dir=back.etcd", "--until-revision=2", *own).returncode == 0
     for directory in salvaged.directory, str(Path(work_directory(), "back.etcd")):
         assert ask(Server("ours", directory).start(), "Range", key=b"a").header.cluster_id != old
     assert re.findall("member add (.*)", salvaged.report) == [f"{second.name} --peer-urls={second.peer_url}"], salvaged
     assert "has used this token" in Salvaged(source, flags=["--initial-cluster-token=etcd-cluster"]).errors
-    assert "needs --initial-cluster-token" in Salvaged(source, flags=[own[0], f"{own[1]},other={second.peer_url}"]).errors
-    assert len(re.findall("member add", Salvaged(saved).report)) == 1, "a backup names no member as its own, but the result must be one of them"
+    assert (
+        "needs --initial-cluster-token" in Salvaged(source, flags=[own[0], f"{own[1]},other={second.peer_url}"]).errors
+    )
+    assert len(re.findall("member add", Salvaged(saved).report)) == 1, (
+        "a backup names no member as its own, but the result must be one of them"
+    )
     assert re.findall(r"member add (\S+)", Salvaged(saved, flags=[f"--name={second.name}"]).report) == [first.name]
 
 
@@ -496,7 +544,9 @@ def test_the_history_is_that_of_one_key_with_its_times_and_the_steps_name_the_ow
     server.stop()
     assert Salvaged(server.directory, flags=["--history", "/shop"]).report.splitlines() == [
         "2  put  /shop  Namespace shop  at 1970-01-01T00:00:01Z or later",
-        "4  put  /shop  Namespace shop  is being deleted, as of 1970-01-01T00:01:00Z", "5  put  /shop/tea"]
+        "4  put  /shop  Namespace shop  is being deleted, as of 1970-01-01T00:01:00Z",
+        "5  put  /shop/tea",
+    ]
     for everything in "", "/":
         assert len(Salvaged(server.directory, flags=["--history", everything]).report.splitlines()) == 4
     salvaged = Salvaged(server.directory)
@@ -508,18 +558,29 @@ def test_the_first_sentence_says_how_much_is_not_verified():
     ask(server, "Put", key=b"later")
     server.stop()
     salvaged = Salvaged(server.directory)
-    assert salvaged.report.startswith("Revision 5 is back with 4 keys and no known loss, but 3 of the values could not be verified."), salvaged
+    assert salvaged.report.startswith(
+        "Revision 5 is back with 4 keys and no known loss, but 3 of the values could not be verified."
+    ), salvaged
 
 
 @pytest.mark.etcd
 def test_a_value_that_is_proven_wrong_is_replaced_or_left_out_and_saved():
     def secret(middle):
-        entries = [field(2, field(1, b"%d" % number) + field(2, middle if number == 100 else b"x" * 30)) for number in range(200)]
+        entries = [
+            field(2, field(1, b"%d" % number) + field(2, middle if number == 100 else b"x" * 30))
+            for number in range(200)
+        ]
         return kubernetes_object(b"Secret", field(1, b"name"), b"".join(entries))
+
     server, text = Server("ours").start(), b"a" * 2000 + b"middle" + b"z" * 2000
     ask(server, "Put", key=b"updated", value=secret(b"older"))
-    for key, data in {b"updated": secret(b"middle"), b"once": secret(b"middle"), b"/registry/custom": b'{"kind":"%s"}' % text,
-                      b"encrypted": b"k8s:enc:aescbc:v1:key1:" + text, b"/registry/deep": b'{"kind":' * 200 + b"1" + b"}" * 200}.items():
+    for key, data in {
+        b"updated": secret(b"middle"),
+        b"once": secret(b"middle"),
+        b"/registry/custom": b'{"kind":"%s"}' % text,
+        b"encrypted": b"k8s:enc:aescbc:v1:key1:" + text,
+        b"/registry/deep": b'{"kind":' * 200 + b"1" + b"}" * 200,
+    }.items():
         ask(server, "Put", key=key, value=data)
     server = restored(server)
     ask(server, "Put", key=b"as-written", value=b"k8s\0\0")
@@ -528,8 +589,12 @@ def test_a_value_that_is_proven_wrong_is_replaced_or_left_out_and_saved():
         overwrite(database_of(server.directory), found.start() // 512 * 512, bytes(512))
     salvaged = Salvaged(server.directory)
     keys = salvaged.keys()
-    assert set(keys) == {b"updated", b"encrypted", b"/registry/deep", b"as-written"} and keys[b"updated"].value == secret(b"older"), salvaged
-    assert salvaged.code == DOUBTS and salvaged.listed("proven wrong") == {b"updated", b"once", b"/registry/custom"}, salvaged
+    assert set(keys) == {b"updated", b"encrypted", b"/registry/deep", b"as-written"} and keys[
+        b"updated"
+    ].value == secret(b"older"), salvaged
+    assert salvaged.code == DOUBTS and salvaged.listed("proven wrong") == {b"updated", b"once", b"/registry/custom"}, (
+        salvaged
+    )
     assert "wrong at revision 3; now as at revision 2" in salvaged.report, salvaged
     saved = Path(re.search(r"once .* bytes are in (.*)\)", salvaged.report)[1]).read_bytes()
     assert len(saved) == len(secret(b"middle")) and bytes(512) in saved
@@ -546,7 +611,9 @@ def test_a_pair_that_the_log_refutes_is_left_out():
         revision = ask(server, "Put", key=b"f%d" % revision).header.revision
     truth = keys_of(server)
     server.stop()
-    database_of(server.directory).write_bytes(database_of(server.directory).read_bytes().replace(b"right-name", b"wrong-name"))
+    database_of(server.directory).write_bytes(
+        database_of(server.directory).read_bytes().replace(b"right-name", b"wrong-name")
+    )
     salvaged = Salvaged(server.directory)
     assert set(salvaged.keys()) == set(truth) and salvaged.listed("proven wrong") == {b"wrong-name"}, salvaged
 
@@ -579,7 +646,11 @@ def test_the_report_names_what_is_wrong_and_counts_what_cannot_be_checked():
     with open(logs_of(server.directory)[0], "rb") as log:
         overwrite(log.name, log.read(1 << 20).index(b"<999>") + 600, bytes(1024))
     report = etcdutl("salvage", server.directory, "--dry-run").stdout
-    assert "corruption affects 1 key, and 30 keys cannot be checked" in report and "    hit" in report and "key0" not in report, report
+    assert (
+        "corruption affects 1 key, and 30 keys cannot be checked" in report
+        and "    hit" in report
+        and "key0" not in report
+    ), report
     assert "no source has their names" not in report and len(Salvaged(server.directory).doubted) == 31
 
 
@@ -596,6 +667,7 @@ def test_a_value_from_a_backup_is_listed_although_another_key_is_in_doubt():
 
 # ---- Back in time
 
+
 @pytest.mark.etcd
 def test_a_snapshot_goes_back_to_a_revision_in_its_history():
     server = filled("ours", 10)
@@ -611,7 +683,11 @@ def test_a_snapshot_goes_back_to_a_revision_in_its_history():
         done = etcdutl("snapshot", "restore", saved, "--data-dir=past.etcd", f"--until-revision={wanted}")
         assert done.returncode == 1 and advice in done.stderr, done
     done = etcdutl("snapshot", "restore", saved, "--data-dir=past.etcd", f"--until-revision={revision}")
-    assert done.returncode == 0 and "granted again:\n    leased" in done.stderr and "come from the newest source" in done.stderr, done
+    assert (
+        done.returncode == 0
+        and "granted again:\n    leased" in done.stderr
+        and "come from the newest source" in done.stderr
+    ), done
     past = Server("real", str(Path(work_directory(), "past.etcd"))).start()
     assert keys_of(past) == truth and list(ask(past, "RoleList").roles) == ["later"]
     assert list(ask(past, "LeaseTimeToLive", ID=7, keys=True).keys) == [b"leased"]

@@ -1,4 +1,5 @@
 """test_salvage_auth.py: `etcdutl salvage` with auth, where users and roles decide which entries of the log have had an effect."""
+
 import re
 import shutil
 
@@ -21,7 +22,12 @@ def enable_auth(server):
         ask(server, "RoleAdd", name=name)
         ask(server, "UserAdd", name=name, password="secret")
         ask(server, "UserGrantRole", user=name, role=name)
-    ask(server, "RoleGrantPermission", name="app", perm={"permType": "READWRITE", "key": b"/app/", "range_end": b"/app0"})
+    ask(
+        server,
+        "RoleGrantPermission",
+        name="app",
+        perm={"permType": "READWRITE", "key": b"/app/", "range_end": b"/app0"},
+    )
     ask(server, "RoleGrantPermission", name="app", perm={"permType": "WRITE", "key": b"/drop"})
     ask(server, "AuthEnable")
     return log_in(server, "root"), log_in(server, "app")
@@ -63,7 +69,13 @@ def changed_in_log():
         ask(server, "UserAdd", root, name="app", password="other")
     # Each of these commits the database, so that no older tree lacks the users.
     for _ in range(3):
-        ask(server, "Compact", root, revision=ask(server, "Put", root, key=b"leased", lease=0x7777).header.revision, physical=True)
+        ask(
+            server,
+            "Compact",
+            root,
+            revision=ask(server, "Put", root, key=b"leased", lease=0x7777).header.revision,
+            physical=True,
+        )
     server.stop()
     return server.directory
 
@@ -73,14 +85,24 @@ def test_users_that_agree_with_the_log_are_not_in_doubt(changed_in_log):
     assert salvaged.code == 0, salvaged
 
 
-@pytest.mark.parametrize("text, offset, bit, is_auth_off", [
-    (b"authEnabled", 11, 0, True), (b"authEnabled", 11, 1, True), (b"\x1a\x04root", 3, 0, True), (b"/app0", 3, 2, False),
-    (b"root\x12<$2a$04$", 30, 0, False)], ids=["auth off", "auth neither on nor off", "role of root", "permission", "password"])
+@pytest.mark.parametrize(
+    "text, offset, bit, is_auth_off",
+    [
+        (b"authEnabled", 11, 0, True),
+        (b"authEnabled", 11, 1, True),
+        (b"\x1a\x04root", 3, 0, True),
+        (b"/app0", 3, 2, False),
+        (b"root\x12<$2a$04$", 30, 0, False),
+    ],
+    ids=["auth off", "auth neither on nor off", "role of root", "permission", "password"],
+)
 def test_users_that_differ_from_the_log_are_in_doubt(changed_in_log, text, offset, bit, is_auth_off):
     directory = copy_of(changed_in_log)
     flip_everywhere(directory, text, offset, bit)
     salvaged = Salvaged(directory)
-    assert "whether auth is on may be outdated" in salvaged.report and ("AUTH IS OFF" in salvaged.report) == is_auth_off, salvaged
+    assert (
+        "whether auth is on may be outdated" in salvaged.report and ("AUTH IS OFF" in salvaged.report) == is_auth_off
+    ), salvaged
 
 
 def test_the_log_corrects_the_ttl_of_a_lease(changed_in_log):
@@ -120,4 +142,6 @@ def test_writes_without_a_user_stay_rejected_if_the_database_is_lost():
     assert b"planted" in logs_of(server.directory)[0].read_bytes(), "etcd rejects it only when it applies the entry"
     database_of(server.directory).unlink()
     salvaged = Salvaged(server.directory)
-    assert {key: pair.value for key, pair in salvaged.keys().items()} == {b"config": b"good"} and "AUTH IS OFF" in salvaged.report, salvaged
+    assert {key: pair.value for key, pair in salvaged.keys().items()} == {
+        b"config": b"good"
+    } and "AUTH IS OFF" in salvaged.report, salvaged

@@ -3,6 +3,7 @@
 The truth is what the server returned after each write. Each history fills more than one log file. SalvageTests does the same with many
 more directories, from the simulator.
 """
+
 import collections
 import os
 import random
@@ -44,17 +45,26 @@ class History:
     def ask(self, name, **fields):
         method = METHODS[name]
         try:
-            return method.response.FromString(self.channel.unary_unary(method.path)(method.request(**fields).SerializeToString(), timeout=PATIENCE))
+            return method.response.FromString(
+                self.channel.unary_unary(method.path)(method.request(**fields).SerializeToString(), timeout=PATIENCE)
+            )
         except grpc.RpcError as error:
             assert re.search("lease|compacted", error.details()), error
             return None
 
     def ask_for_database(self):
-        return b"".join(pb.SnapshotResponse.FromString(part).blob for part in self.channel.unary_stream(METHODS["Snapshot"].path)(b""))
+        return b"".join(
+            pb.SnapshotResponse.FromString(part).blob
+            for part in self.channel.unary_stream(METHODS["Snapshot"].path)(b"")
+        )
 
     def fill_log_file(self):
         for _ in range(46):
-            self.ask("Txn", compare=[{"key": b"none", "version": 1}], success=[{"request_put": {"key": b"none", "value": b"x" * 1_400_000}}])
+            self.ask(
+                "Txn",
+                compare=[{"key": b"none", "version": 1}],
+                success=[{"request_put": {"key": b"none", "value": b"x" * 1_400_000}}],
+            )
 
     def write(self):
         choose, revision = self.choose, max(self.states)
@@ -63,10 +73,18 @@ class History:
         if kind < 30:
             self.ask("Put", **put, lease=lease if kind < 8 else 0)
         elif kind < 75:
-            known = self.states[revision if kind > 35 else choose.choice(list(self.states))].get(key, pb.KeyValue()).mod_revision
+            known = (
+                self.states[revision if kind > 35 else choose.choice(list(self.states))]
+                .get(key, pb.KeyValue())
+                .mod_revision
+            )
             write = {"request_delete_range": {"key": key}} if kind > 68 else {"request_put": put}
-            self.ask("Txn", compare=[{"key": key, "target": "MOD", "mod_revision": known}], success=[write],
-                     failure=[{"request_range": {"key": key}}])
+            self.ask(
+                "Txn",
+                compare=[{"key": key, "target": "MOD", "mod_revision": known}],
+                success=[write],
+                failure=[{"request_range": {"key": key}}],
+            )
         elif kind < 85:
             self.ask("DeleteRange", key=key, range_end=key[:-1] + b":" if kind < 77 else b"")
         elif kind < 97:
@@ -79,27 +97,45 @@ class History:
 def damage_log(directory, choose):
     if not (logs := logs_of(directory)):
         return "no log"
-    path, kind = choose.choice([logs[0], logs[-1], logs[-1]]), choose.choice(["bit", "sector", "sector", "cut", "missing"])
+    path, kind = (
+        choose.choice([logs[0], logs[-1], logs[-1]]),
+        choose.choice(["bit", "sector", "sector", "cut", "missing"]),
+    )
     # The files are links to those of the history.
-    subprocess.run(["cp", "--sparse=always", "--remove-destination", os.path.realpath(path), f"{path}.copy"], check=True)
+    subprocess.run(
+        ["cp", "--sparse=always", "--remove-destination", os.path.realpath(path), f"{path}.copy"], check=True
+    )
     os.replace(f"{path}.copy", path)
     with open(path, "rb") as file:
         place = choose.randrange(1 + len(file.read(1 << 18).rstrip(b"\0")))
-    {"bit": lambda: flip(path, place, choose.randrange(8)), "sector": lambda: overwrite(path, place // 512 * 512, bytes(512)),
-     "cut": lambda: os.truncate(path, place), "missing": path.unlink}[kind]()
+    {
+        "bit": lambda: flip(path, place, choose.randrange(8)),
+        "sector": lambda: overwrite(path, place // 512 * 512, bytes(512)),
+        "cut": lambda: os.truncate(path, place),
+        "missing": path.unlink,
+    }[kind]()
     return f"log {kind}"
 
 
 def damage_database(directory, history, choose):
-    path, kind = database_of(directory), choose.choice(["bit", "zeros", "zeros", "misplaced", "stale", "metas", "cut", "old", "empty", "snap"])
+    path, kind = (
+        database_of(directory),
+        choose.choice(["bit", "zeros", "zeros", "misplaced", "stale", "metas", "cut", "old", "empty", "snap"]),
+    )
     data, old = path.read_bytes(), choose.choice(history.databases)[:-32]
-    used = [start for start in range(0, len(data), PAGE) if data[start:start + PAGE].strip(b"\0")] or [0]
+    used = [start for start in range(0, len(data), PAGE) if data[start : start + PAGE].strip(b"\0")] or [0]
     start, other = choose.choice(used), choose.choice(used)
-    {"bit": lambda: flip(path, start + choose.randrange(choose.choice([200, PAGE])), choose.randrange(8)),
-     "zeros": lambda: overwrite(path, start, bytes(PAGE)), "misplaced": lambda: overwrite(path, start, data[other:other + PAGE]),
-     "stale": lambda: overwrite(path, start, old[start:start + PAGE]), "metas": lambda: overwrite(path, 0, bytes(2 * PAGE)),
-     "cut": lambda: os.truncate(path, start), "old": lambda: path.write_bytes(old), "empty": lambda: path.write_bytes(b""),
-     "snap": lambda: [file.write_bytes(b"") for file in path.parent.glob("*.snap")]}[kind]()
+    {
+        "bit": lambda: flip(path, start + choose.randrange(choose.choice([200, PAGE])), choose.randrange(8)),
+        "zeros": lambda: overwrite(path, start, bytes(PAGE)),
+        "misplaced": lambda: overwrite(path, start, data[other : other + PAGE]),
+        "stale": lambda: overwrite(path, start, old[start : start + PAGE]),
+        "metas": lambda: overwrite(path, 0, bytes(2 * PAGE)),
+        "cut": lambda: os.truncate(path, start),
+        "old": lambda: path.write_bytes(old),
+        "empty": lambda: path.write_bytes(b""),
+        "snap": lambda: [file.write_bytes(b"") for file in path.parent.glob("*.snap")],
+    }[kind]()
     return f"database {kind}"
 
 
@@ -108,30 +144,47 @@ def judge(history, salvaged, damages):
     if salvaged.code == 1:
         return "nothing left" if "contain no WAL entries" in salvaged.errors else "WRONG: refused"
     found, doubted, unverified = salvaged.keys(), salvaged.doubted, salvaged.listed("not verified")
-    losses = [(int(after), int(end or 1 << 62))
-              for after, end in re.findall(r"(?m)^Lost: .*after revision (\d+)(?:, up to revision (\d+))?", salvaged.report)]
+    losses = [
+        (int(after), int(end or 1 << 62))
+        for after, end in re.findall(r"(?m)^Lost: .*after revision (\d+)(?:, up to revision (\d+))?", salvaged.report)
+    ]
     may_hide = any(damage in ("database bit", "database stale", "database misplaced") for damage in damages)
     is_short = any(damage.startswith("log") for damage in damages)
 
     def verdict(revision):
         truth = history.states[revision]
-        wrong = {key for key in truth.keys() | found.keys() if key not in truth or key not in found
-                 or (truth[key].value, truth[key].lease) != (found[key].value, found[key].lease)}
-        hidden = {key for key in wrong - doubted if key in found or not any(after < truth[key].mod_revision <= end for after, end in losses)}
+        wrong = {
+            key
+            for key in truth.keys() | found.keys()
+            if key not in truth
+            or key not in found
+            or (truth[key].value, truth[key].lease) != (found[key].value, found[key].lease)
+        }
+        hidden = {
+            key
+            for key in wrong - doubted
+            if key in found or not any(after < truth[key].mod_revision <= end for after, end in losses)
+        }
         if hidden:
             unnamed = hidden - unverified
             if "database stale" in damages and unverified:
                 unnamed = {key for key in unnamed if key in found or truth[key].mod_revision > history.compacted}
             # A flipped bit in the name of a key makes one key appear, and one disappear.
             is_excused = may_hide and len(unnamed) <= 2 * ("database bit" in damages and bool(unverified))
-            return (4, "damage without a trace") if is_excused else (5, f"WRONG: {sorted(hidden)} at revision {revision}")
+            return (
+                (4, "damage without a trace") if is_excused else (5, f"WRONG: {sorted(hidden)} at revision {revision}")
+            )
         if revision < history.revision:
             if re.search("later (writes|entries)|incomplete write", salvaged.report.splitlines()[0]):
                 return 2, "the end is lost, and reported"
             return (3, "the end is lost without a trace") if is_short else (5, "WRONG: the end is missing")
-        return (1, "differences are reported") if wrong else (0, "whole" if salvaged.code == 0 else "right, but in doubt")
+        return (
+            (1, "differences are reported") if wrong else (0, "whole" if salvaged.code == 0 else "right, but in doubt")
+        )
 
-    revisions = history.states if "different revisions" in salvaged.report else {salvaged.revision} & history.states.keys()
+    revisions = (
+        history.states if "different revisions" in salvaged.report else {salvaged.revision} & history.states.keys()
+    )
     return min(map(verdict, revisions), default=(5, "WRONG: an unknown revision"))[1]
 
 
@@ -148,10 +201,12 @@ def test_no_key_is_wrong_or_missing_unless_the_report_says_so(kind):
             shutil.copytree(Path(history.directory, "member/snap"), directory / "member/snap")
             (directory / "member/wal").mkdir()
             # A cluster that has run for a while has deleted its oldest file.
-            for log in logs_of(history.directory)[choose.randrange(2):]:
+            for log in logs_of(history.directory)[choose.randrange(2) :]:
                 (directory / "member/wal" / log.name).symlink_to(log)
-            damages = [damage_log(directory, choose) if choose.random() < 0.4 else damage_database(directory, history, choose)
-                       for _ in range(choose.randint(1, 3))]
+            damages = [
+                damage_log(directory, choose) if choose.random() < 0.4 else damage_database(directory, history, choose)
+                for _ in range(choose.randint(1, 3))
+            ]
             sources = [directory]
             if choose.random() < 0.25:
                 sources.append(directory / "backup")

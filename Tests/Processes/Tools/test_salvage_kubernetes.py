@@ -1,4 +1,5 @@
 """test_salvage_kubernetes.py: a real control plane survives a damaged directory, and gets a deleted namespace back."""
+
 import re
 
 import pytest
@@ -16,8 +17,13 @@ def test_a_control_plane_runs_again_and_a_deleted_namespace_comes_back():
     """One control plane for both, because it takes long to start. It keeps running, so its caches must notice each change."""
     server = Server("ours").start()
     with ControlPlane([f"http://{server.address}"]) as plane:
+
         def shop():
-            return set(plane.kubectl("get", "configmap,deployment,pod", "-n", "shop", "-o", "name", "--request-timeout=20s", check=False).split())
+            return set(
+                plane.kubectl(
+                    "get", "configmap,deployment,pod", "-n", "shop", "-o", "name", "--request-timeout=20s", check=False
+                ).split()
+            )
 
         def continue_with(salvaged):
             assert salvaged.code == 0, salvaged
@@ -28,7 +34,9 @@ def test_a_control_plane_runs_again_and_a_deleted_namespace_comes_back():
         plane.kubectl("create", "namespace", "shop")
         plane.kubectl("create", "configmap", "prices", "-n", "shop", "--from-literal=tea=three-coins")
         plane.kubectl("create", "deployment", "web", "-n", "shop", "--image=nginx")
-        objects = wait_for(lambda: len(found := shop()) == 4 and all("/" in name for name in found) and found, "a pod", PATIENCE)
+        objects = wait_for(
+            lambda: len(found := shop()) == 4 and all("/" in name for name in found) and found, "a pod", PATIENCE
+        )
 
         server.kill()
         log, database = logs_of(server.directory)[0], database_of(server.directory)

@@ -11,6 +11,7 @@ servers have the same keys, leases, users and members, and their revisions and l
 differences.py lists what may differ, and why. By default each command runs once with each of its own flags, and the formats
 take turns. With ETCD_TEST_LONG=1 it runs with every flag in every format: 4760 command lines in half an hour.
 """
+
 import os
 import re
 import shlex
@@ -38,66 +39,139 @@ FORMATS = ["simple", "fields", "json", "protobuf", "table"]
 # ---- Arguments. `Half.fill` replaces the words in capital letters -------------------------------------------
 
 ARGUMENTS = {
-    "alarm disarm": "", "alarm list": "", "auth disable": "--user=root:r", "auth enable": "", "auth status": "",
-    "backup": "--data-dir=DATA --backup-dir=copy", "check datascale": "--prefix=k/", "check perf": "--prefix=k/",
-    "compaction": "REVISION", "defrag": "", "del": "k/1", "elect": "e me", "endpoint hashkv": "", "endpoint health": "",
-    "endpoint status": "", "get": "k/1", "lease grant": "100", "lease keep-alive": "7", "lease list": "", "lease revoke": "7",
-    "lease timetolive": "7", "lock": "l", "make-mirror": "PLACE --prefix=k/ --dest-prefix=copy/",
-    "member add": "new --peer-urls=http://127.0.0.1:PORT --learner", "member list": "", "member promote": "LEARNER",
-    "member remove": "LEARNER", "member update": "LEARNER --peer-urls=http://127.0.0.1:3", "move-leader": "LEADER",
-    "put": "k/1 new", "role add": "new", "role delete": "web", "role get": "web",
-    "role grant-permission": "web readwrite k/3", "role list": "", "role revoke-permission": "web k/1",
-    "snapshot restore": "SAVED --data-dir=restored", "snapshot save": "new.db", "snapshot status": "SAVED", "txn": "",
-    "user add": "new:p", "user delete": "ann", "user get": "ann", "user grant-role": "bob web", "user list": "",
-    "user passwd": "ann --interactive=false", "user revoke-role": "ann web", "version": "",
+    "alarm disarm": "",
+    "alarm list": "",
+    "auth disable": "--user=root:r",
+    "auth enable": "",
+    "auth status": "",
+    "backup": "--data-dir=DATA --backup-dir=copy",
+    "check datascale": "--prefix=k/",
+    "check perf": "--prefix=k/",
+    "compaction": "REVISION",
+    "defrag": "",
+    "del": "k/1",
+    "elect": "e me",
+    "endpoint hashkv": "",
+    "endpoint health": "",
+    "endpoint status": "",
+    "get": "k/1",
+    "lease grant": "100",
+    "lease keep-alive": "7",
+    "lease list": "",
+    "lease revoke": "7",
+    "lease timetolive": "7",
+    "lock": "l",
+    "make-mirror": "PLACE --prefix=k/ --dest-prefix=copy/",
+    "member add": "new --peer-urls=http://127.0.0.1:PORT --learner",
+    "member list": "",
+    "member promote": "LEARNER",
+    "member remove": "LEARNER",
+    "member update": "LEARNER --peer-urls=http://127.0.0.1:3",
+    "move-leader": "LEADER",
+    "put": "k/1 new",
+    "role add": "new",
+    "role delete": "web",
+    "role get": "web",
+    "role grant-permission": "web readwrite k/3",
+    "role list": "",
+    "role revoke-permission": "web k/1",
+    "snapshot restore": "SAVED --data-dir=restored",
+    "snapshot save": "new.db",
+    "snapshot status": "SAVED",
+    "txn": "",
+    "user add": "new:p",
+    "user delete": "ann",
+    "user get": "ann",
+    "user grant-role": "bob web",
+    "user list": "",
+    "user passwd": "ann --interactive=false",
+    "user revoke-role": "ann web",
+    "version": "",
     "watch": "k/1 --rev=REVISION -- false",
 }
 #: These replace the arguments of a command, and its flag, if they do not work together.
 INSTEAD = {
     "backup --wal-dir": "--data-dir=DATA --wal-dir=DATA/member/wal --backup-dir=copy",
-    "check datascale --load": "--load=zz", "check datascale --prefix": "--prefix=k/", "check perf --load": "--load=zz",
-    "check perf --prefix": "--prefix=k/", "defrag --data-dir": "--data-dir=DATA", "del --prefix": "k/ --prefix",
-    "elect --listen": "e --listen", "etcdutl defrag": "--data-dir=DATA", "etcdutl defrag --data-dir": "--data-dir=DATA",
-    "get --prefix": "k/ --prefix", "make-mirror --dest-prefix": "PLACE --prefix=k/ --dest-prefix=other/",
-    "make-mirror --no-dest-prefix": "PLACE --prefix=k/ --no-dest-prefix", "make-mirror --prefix": "PLACE --prefix=k/2 --dest-prefix=copy/",
-    "put --ignore-value": "k/1 --ignore-value", "role revoke-permission --from-key": "web z --from-key",
-    "role revoke-permission --prefix": "web p/ --prefix", "user add --interactive": "new --interactive=false",
-    "user add --new-user-password": "new --new-user-password=p", "user add --no-password": "new --no-password",
-    "watch --interactive": "--interactive", "watch --prefix": "k/ --prefix --rev=REVISION -- false",
+    "check datascale --load": "--load=zz",
+    "check datascale --prefix": "--prefix=k/",
+    "check perf --load": "--load=zz",
+    "check perf --prefix": "--prefix=k/",
+    "defrag --data-dir": "--data-dir=DATA",
+    "del --prefix": "k/ --prefix",
+    "elect --listen": "e --listen",
+    "etcdutl defrag": "--data-dir=DATA",
+    "etcdutl defrag --data-dir": "--data-dir=DATA",
+    "get --prefix": "k/ --prefix",
+    "make-mirror --dest-prefix": "PLACE --prefix=k/ --dest-prefix=other/",
+    "make-mirror --no-dest-prefix": "PLACE --prefix=k/ --no-dest-prefix",
+    "make-mirror --prefix": "PLACE --prefix=k/2 --dest-prefix=copy/",
+    "put --ignore-value": "k/1 --ignore-value",
+    "role revoke-permission --from-key": "web z --from-key",
+    "role revoke-permission --prefix": "web p/ --prefix",
+    "user add --interactive": "new --interactive=false",
+    "user add --new-user-password": "new --new-user-password=p",
+    "user add --no-password": "new --no-password",
+    "watch --interactive": "--interactive",
+    "watch --prefix": "k/ --prefix --rev=REVISION -- false",
     "watch --prev-kv": "k/1 --prev-kv --rev=REVISION -- false",
     "watch --progress-notify": "k/1 --progress-notify --rev=REVISION -- false",
 }
 #: The values of flags. Other flags need none.
 VALUES = {
-    "backup-dir": "--backup-dir=other", "backup-wal-dir": "--backup-wal-dir=log",
-    "bump-revision": "--bump-revision=100 --mark-compacted", "cacert": "--cacert=ca.pem --endpoints=SECURE",
-    "cert": "--cacert=ca.pem --cert=alice.pem --key=alice.key --endpoints=SECURE", "command-timeout": "--command-timeout=20s",
-    "consistency": "--consistency=s", "data-dir": "--data-dir=DATA", "dest-cacert": "--dest-cacert=ca.pem",
-    "dest-cert": "--dest-cert=alice.pem", "dest-insecure-transport": "--dest-insecure-transport=false",
-    "dest-key": "--dest-key=alice.key", "dest-password": "--dest-user=root --dest-password=r", "dest-user": "--dest-user=root:r",
-    "dial-timeout": "--dial-timeout=20s", "discovery-srv": "--discovery-srv=none.invalid",
-    "discovery-srv-name": "--discovery-srv-name=none", "endpoints": "--endpoints=PLACE,PLACE",
+    "backup-dir": "--backup-dir=other",
+    "backup-wal-dir": "--backup-wal-dir=log",
+    "bump-revision": "--bump-revision=100 --mark-compacted",
+    "cacert": "--cacert=ca.pem --endpoints=SECURE",
+    "cert": "--cacert=ca.pem --cert=alice.pem --key=alice.key --endpoints=SECURE",
+    "command-timeout": "--command-timeout=20s",
+    "consistency": "--consistency=s",
+    "data-dir": "--data-dir=DATA",
+    "dest-cacert": "--dest-cacert=ca.pem",
+    "dest-cert": "--dest-cert=alice.pem",
+    "dest-insecure-transport": "--dest-insecure-transport=false",
+    "dest-key": "--dest-key=alice.key",
+    "dest-password": "--dest-user=root --dest-password=r",
+    "dest-user": "--dest-user=root:r",
+    "dial-timeout": "--dial-timeout=20s",
+    "discovery-srv": "--discovery-srv=none.invalid",
+    "discovery-srv-name": "--discovery-srv-name=none",
+    "endpoints": "--endpoints=PLACE,PLACE",
     "initial-advertise-peer-urls": "--initial-advertise-peer-urls=http://localhost:2380",
     "initial-cluster": "--initial-cluster=default=http://localhost:2380,m=http://localhost:1",
-    "initial-cluster-token": "--initial-cluster-token=t", "initial-memory-map-size": "--initial-memory-map-size=10000000",
+    "initial-cluster-token": "--initial-cluster-token=t",
+    "initial-memory-map-size": "--initial-memory-map-size=10000000",
     "insecure-discovery": "--insecure-discovery=false",
     "insecure-skip-tls-verify": "--insecure-skip-tls-verify --insecure-transport=false --endpoints=SECURE",
-    "insecure-transport": "--insecure-transport=false --cacert=ca.pem --endpoints=SECURE", "interactive": "--interactive=false",
-    "keepalive-time": "--keepalive-time=20s", "keepalive-timeout": "--keepalive-timeout=20s", "key": "--key=alice.key",
-    "lease": "--lease=7", "limit": "--limit=1", "name": "--name=m --initial-cluster=m=http://localhost:2380",
-    "order": "--order=DESCEND", "password": "--user=root --password=r",
-    "peer-urls": "--peer-urls=http://127.0.0.1:4,http://127.0.0.1:PORT", "rev": "--rev=REVISION", "sort-by": "--sort-by=MODIFY",
-    "mark-compacted": "--mark-compacted --bump-revision=100", "ttl": "--ttl=5", "user": "--user=root:r", "wal-dir": "--wal-dir=log",
+    "insecure-transport": "--insecure-transport=false --cacert=ca.pem --endpoints=SECURE",
+    "interactive": "--interactive=false",
+    "keepalive-time": "--keepalive-time=20s",
+    "keepalive-timeout": "--keepalive-timeout=20s",
+    "key": "--key=alice.key",
+    "lease": "--lease=7",
+    "limit": "--limit=1",
+    "name": "--name=m --initial-cluster=m=http://localhost:2380",
+    "order": "--order=DESCEND",
+    "password": "--user=root --password=r",
+    "peer-urls": "--peer-urls=http://127.0.0.1:4,http://127.0.0.1:PORT",
+    "rev": "--rev=REVISION",
+    "sort-by": "--sort-by=MODIFY",
+    "mark-compacted": "--mark-compacted --bump-revision=100",
+    "ttl": "--ttl=5",
+    "user": "--user=root:r",
+    "wal-dir": "--wal-dir=log",
 }
 INPUT = {
     "txn": 'value("k/1") = "b"\n\nput k/1 c --prev-kv\nget k/ --prefix\ndel k/2 --prev-kv\n\nget k/1\n\n',
-    "user add --interactive": "p\n", "user passwd": "new\n", "watch --interactive": "watch k/1 --rev=REVISION -- false\n",
+    "user add --interactive": "p\n",
+    "user passwd": "new\n",
+    "watch --interactive": "watch k/1 --rev=REVISION -- false\n",
 }
 #: These commands run until they are interrupted.
 ENDLESS = {"elect", "lock", "make-mirror", "lease keep-alive", "watch --interactive"}
 
 
 # ---- The command lines ----------------------------------------------------------------------------------------
+
 
 class Cell:
     """A command with a flag and an output format."""
@@ -114,7 +188,11 @@ class Cell:
         #: Flags that give the server time on a busy machine. With some of the global flags, a command waits for its timeout.
         self.limits = "--command-timeout=60s --dial-timeout=60s" if is_patient else ""
         #: What the command needs besides the usual data.
-        self.needs = [need for need, word in (("learner", "LEARNER"), ("alarm", "alarm"), ("login", "--user=")) if word in self.words]
+        self.needs = [
+            need
+            for need, word in (("learner", "LEARNER"), ("alarm", "alarm"), ("login", "--user="))
+            if word in self.words
+        ]
 
     def __str__(self):
         return f"{self.tool} {self.words}"
@@ -129,14 +207,18 @@ def section(title, pattern, text):
 def commands(original, path=""):
     """All commands of a tool, each with its own flags and those of the tool. A group of commands has a help of its own. `completion`
     is left out, because each program prints a script of its own."""
-    text = subprocess.run([original, *path.split(), "--help"], capture_output=True, text=True, env=clean_environment()).stdout
+    text = subprocess.run(
+        [original, *path.split(), "--help"], capture_output=True, text=True, env=clean_environment()
+    ).stdout
     names = section("COMMANDS|Available Commands", r"([a-z-]+(?: [a-z-]+)?)(?:\t|  )", text)
     for name in names:
         if name.split()[0] not in ("help", "completion"):
             yield from commands(original, f"{path} {name}".strip())
     if not names:
-        own, common = (sorted(set(section(title, r"(?:-\w, )?--([a-z0-9-]+)", text)) - {"help", "write-out"})
-                       for title in ("OPTIONS|Flags", "GLOBAL OPTIONS|Global Flags"))
+        own, common = (
+            sorted(set(section(title, r"(?:-\w, )?--([a-z0-9-]+)", text)) - {"help", "write-out"})
+            for title in ("OPTIONS|Flags", "GLOBAL OPTIONS|Global Flags")
+        )
         yield path, own, common
 
 
@@ -147,11 +229,21 @@ def cells():
         for command, own, common in commands(original):
             for flag in ["", *own, *(common if IS_LONG else [])]:
                 for form in FORMATS if IS_LONG else [FORMATS[len(found) % 5]]:
-                    found.append(Cell(tool, command, flag, form, port=10_000 + len(found), is_patient=tool == "etcdctl" and flag not in common))
+                    found.append(
+                        Cell(
+                            tool,
+                            command,
+                            flag,
+                            form,
+                            port=10_000 + len(found),
+                            is_patient=tool == "etcdctl" and flag not in common,
+                        )
+                    )
     return found
 
 
 # ---- Running them ---------------------------------------------------------------------------------------------
+
 
 class Half:
     """One tool with its server."""
@@ -161,8 +253,13 @@ class Half:
         self.server = Server("real")
         self.secure = f"https://127.0.0.1:{free_ports(1)[0]}"
         self.server.flags = [
-            "--unsafe-no-fsync", "--bcrypt-cost=4", f"--cert-file={files['keys']}/server.pem", f"--key-file={files['keys']}/server.key",
-            f"--listen-client-urls=http://{self.server.address},{self.secure}", f"--advertise-client-urls=http://{self.server.address}"]
+            "--unsafe-no-fsync",
+            "--bcrypt-cost=4",
+            f"--cert-file={files['keys']}/server.pem",
+            f"--key-file={files['keys']}/server.key",
+            f"--listen-client-urls=http://{self.server.address},{self.secure}",
+            f"--advertise-client-urls=http://{self.server.address}",
+        ]
         self.channel = self.server.start().channel()
         at_end(self.channel.close)
         self.token, self.needs = "", None
@@ -172,8 +269,11 @@ class Half:
         """The reply to a call. After an error, an empty one."""
         method = METHODS[call]
         try:
-            reply = self.channel.unary_unary(method.path)(method.request(**fields).SerializeToString(), timeout=30,
-                                                          metadata=[("token", self.token)] if self.token else None)
+            reply = self.channel.unary_unary(method.path)(
+                method.request(**fields).SerializeToString(),
+                timeout=30,
+                metadata=[("token", self.token)] if self.token else None,
+            )
             return method.response.FromString(reply)
         except grpc.RpcError:
             return method.response()
@@ -206,9 +306,11 @@ class Half:
     def counters(self):
         """The numbers that grow with each write, and for each of them, a write that adds one."""
         status = self.ask("Status")
-        return [(status.header.revision, lambda: self.ask("Put", key=b"level")),
-                (self.ask("AuthStatus").authRevision, lambda: self.ask("UserChangePassword", name="level", password="l")),
-                (status.raftIndex, lambda: self.ask("LeaseRevoke", ID=1))]
+        return [
+            (status.header.revision, lambda: self.ask("Put", key=b"level")),
+            (self.ask("AuthStatus").authRevision, lambda: self.ask("UserChangePassword", name="level", password="l")),
+            (status.raftIndex, lambda: self.ask("LeaseRevoke", ID=1)),
+        ]
 
     def fill(self, needs):
         """Creates the data on which the commands work."""
@@ -236,8 +338,16 @@ class Half:
         if "login" in needs:
             self.ask("AuthEnable")
             self.log_in()
-        self.words = {"REVISION": str(revision), "LEARNER": f"{learner:x}", "MEMBER": str(learner), "LEADER": f"{self.id:x}",
-                      "PLACE": self.server.address, "SECURE": self.secure, "DATA": "data", "SAVED": self.files["saved"]}
+        self.words = {
+            "REVISION": str(revision),
+            "LEARNER": f"{learner:x}",
+            "MEMBER": str(learner),
+            "LEADER": f"{self.id:x}",
+            "PLACE": self.server.address,
+            "SECURE": self.secure,
+            "DATA": "data",
+            "SAVED": self.files["saved"],
+        }
         self.needs, self.filled = needs, self.log_index()
 
     def log_index(self):
@@ -251,12 +361,22 @@ class Half:
             shutil.copy(f"{self.files['keys']}/{name}", folder)
         if "DATA" in cell.words:
             subprocess.run(["cp", "-r", "--sparse=always", self.files["data"], f"{folder}/data"], check=True)
-        line, text = (re.sub("|".join(self.words), lambda found: self.words[found.group()], part) for part in (cell.words, cell.input))
+        line, text = (
+            re.sub("|".join(self.words), lambda found: self.words[found.group()], part)
+            for part in (cell.words, cell.input)
+        )
         if cell.tool == "etcdctl" and "--endpoints" not in line:
             line = f"--endpoints={self.server.address} {line}"
         # A shell that starts the tests in the background ignores SIGINT, and the tool would inherit that.
         words = ["env", "--default-signal=INT", TOOLS[cell.tool][self.side], *shlex.split(f"{cell.limits} {line}")]
-        process = subprocess.Popen(words, cwd=folder, env=clean_environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        process = subprocess.Popen(
+            words,
+            cwd=folder,
+            env=clean_environment(),
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+        )
         if cell.is_endless:
             process.stdin.write(text.encode())
             process.stdin.flush()
@@ -267,7 +387,9 @@ class Half:
         except subprocess.TimeoutExpired:
             process.kill()
             out, err = process.communicate()
-        files = sorted(os.path.relpath(os.path.join(place, name), folder) for place, _, names in os.walk(folder) for name in names)
+        files = sorted(
+            os.path.relpath(os.path.join(place, name), folder) for place, _, names in os.walk(folder) for name in names
+        )
         shutil.rmtree(folder)
         out, err = (self.mask(cell, part.decode("latin-1")) for part in (out, err))
         if cell.command.startswith("auth"):
@@ -276,8 +398,14 @@ class Half:
         keys = [(differences.mask_output(str(cell), pair.key.decode()), pair.value, pair.version) for pair in reply.kvs]
         # The original copies each key in a transaction of its own.
         revision = None if cell.command == "make-mirror" else reply.header.revision
-        return {"output": out, "error": differences.only_errors(err), "exit status": process.returncode, "files": files, "keys": keys,
-                "revision": revision}
+        return {
+            "output": out,
+            "error": differences.only_errors(err),
+            "exit status": process.returncode,
+            "files": files,
+            "keys": keys,
+            "revision": revision,
+        }
 
     def mask(self, cell, text):
         for word in ("SECURE", "PLACE", "LEARNER", "MEMBER"):
@@ -324,7 +452,9 @@ def halves():
     server = Server("real").start()
     files = {"keys": certificates(), "saved": os.path.join(work_directory(), "saved.db"), "data": server.directory}
     for words in (["put", "color", "blue"], ["put", "color", "green"], ["snapshot", "save", files["saved"]]):
-        subprocess.run([ETCDCTL, f"--endpoints={server.address}", *words], env=clean_environment(), check=True, capture_output=True)
+        subprocess.run(
+            [ETCDCTL, f"--endpoints={server.address}", *words], env=clean_environment(), check=True, capture_output=True
+        )
     server.stop()
     return [Half(side, files) for side in (0, 1)]
 
@@ -338,7 +468,12 @@ def test_a_command_has_the_same_effect_and_output_as_the_original(cells, halves,
     wrong = []
     for cell in (cell for cell in cells if cell.command == command):
         original, ours = run_both(cell, halves)
-        if not differences.is_deliberate(str(cell), ours["output"] + ours["error"], worked=original["exit status"] == 0):
-            wrong += [f"{cell}: {part}\n   original {original[part]!r:.600}\n   ours     {ours[part]!r:.600}"
-                      for part in original if original[part] != ours[part]]
+        if not differences.is_deliberate(
+            str(cell), ours["output"] + ours["error"], worked=original["exit status"] == 0
+        ):
+            wrong += [
+                f"{cell}: {part}\n   original {original[part]!r:.600}\n   ours     {ours[part]!r:.600}"
+                for part in original
+                if original[part] != ours[part]
+            ]
     assert not wrong, "\n".join(wrong)

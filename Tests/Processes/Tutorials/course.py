@@ -1,4 +1,5 @@
 """course.py: creates the folders of students in the course Tutorials/teaching/build-your-own, and examines them."""
+
 import os
 import re
 import shutil
@@ -34,8 +35,15 @@ def python_student(name, *changes):
 def run(*command, text=None, check=False):
     """What a command prints on a student's machine. Go gets the flags of the other tests, and finds its library in their cache."""
     go = f"{RELEASE}/usr/lib/go-1.24"
-    status, printed = tutorials.run(*command, text=text, PATH=f"{go}/bin:/usr/bin:{os.environ['PATH']}", GOROOT=go, GOCACHE=f"{RELEASE}/go-cache",
-                                    CGO_ENABLED="0", **QUICKLY)
+    status, printed = tutorials.run(
+        *command,
+        text=text,
+        PATH=f"{go}/bin:/usr/bin:{os.environ['PATH']}",
+        GOROOT=go,
+        GOCACHE=f"{RELEASE}/go-cache",
+        CGO_ENABLED="0",
+        **QUICKLY,
+    )
     assert status == 0 or not check, printed
     return printed
 

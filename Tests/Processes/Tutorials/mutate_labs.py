@@ -9,6 +9,7 @@ whole copy of the body, which allows any textual change.
 
 A survivor is either a gap in the checks or just another correct solution. A person has to decide which.
 """
+
 # ruff: noqa: E402
 import argparse
 import collections
@@ -33,11 +34,29 @@ OPERAND = r"!?[a-z][\w.\[\]]*(?:\([^()]*\))?"
 CONDITION = rf"{OPERAND}(?: [<>=!]=? [\w.\[\]$]+)?"
 #: Each pattern with its replacements. Mutants that don't compile are dropped.
 MUTATIONS = {
-    r" [<>]=? ": [" < ", " <= ", " > ", " >= ", " == "], r" [=!]= ": [" == ", " != "], r" == (?![.t]|Self)": [" <= ", " >= "],
-    r"&&": ["||"], r"\|\|": ["&&"], r" \+ ": [" - "], r" - ": [" + "], r" [/%] ": [" * "], r"\+=": ["="], r"!(?=[a-z])": [""],
-    r"\btrue\b": ["false"], r"\bfalse\b": ["true"], r"\bmin\b": ["max"], r"\bmax\b": ["min"], r"\bfirstIndex": ["lastIndex"], r"\.\.<": ["..."],
-    r"(?<![\w$])\d+": [r"(\g<0> + 1)", r"(\g<0> - 1)"], r"\bcontinue\b": ["break"], r"\.sorted\(\)": [""],
-    r"(?<=: )(revision|sub|deadline|notified|compacted)\b|(?<= = )next$|(?<=return )(index|position)\b": [r"\g<0> + 1", r"\g<0> - 1"],
+    r" [<>]=? ": [" < ", " <= ", " > ", " >= ", " == "],
+    r" [=!]= ": [" == ", " != "],
+    r" == (?![.t]|Self)": [" <= ", " >= "],
+    r"&&": ["||"],
+    r"\|\|": ["&&"],
+    r" \+ ": [" - "],
+    r" - ": [" + "],
+    r" [/%] ": [" * "],
+    r"\+=": ["="],
+    r"!(?=[a-z])": [""],
+    r"\btrue\b": ["false"],
+    r"\bfalse\b": ["true"],
+    r"\bmin\b": ["max"],
+    r"\bmax\b": ["min"],
+    r"\bfirstIndex": ["lastIndex"],
+    r"\.\.<": ["..."],
+    r"(?<![\w$])\d+": [r"(\g<0> + 1)", r"(\g<0> - 1)"],
+    r"\bcontinue\b": ["break"],
+    r"\.sorted\(\)": [""],
+    r"(?<=: )(revision|sub|deadline|notified|compacted)\b|(?<= = )next$|(?<=return )(index|position)\b": [
+        r"\g<0> + 1",
+        r"\g<0> - 1",
+    ],
     rf"(\bif |guard |&& |\|\| |^ *return ){CONDITION}(?=,| &&| \|\|| {{| else|\)|$)": [r"\1true", r"\1false"],
     rf", {CONDITION}(?= {{| else)": [""],
     r"^ *(try )?[a-z][\w.?\[\]]*(\(.*\)| [-+]?= .*[\w)\]])$": [""],
@@ -57,19 +76,26 @@ def split_at_body(text, name):
     """Returns the text before a function's body, the body with an explicit `return`, the text after it, and whether it returns nothing."""
     lines = text.split("\n")
     first, last = excerpts.extent(lines, name)
-    start, end = text.index("{", len("\n".join(lines[:first]))) + 1, len("\n".join(lines[:last + 1])) - 1
+    start, end = text.index("{", len("\n".join(lines[:first]))) + 1, len("\n".join(lines[: last + 1])) - 1
 
     # Trace events are for diagrams, and students aren't asked to emit them.
     body = re.sub(r"trace\.emit\((.*\n)+?.*\)\)$| *//.*", "", text[start:end], flags=re.M).strip()
-    is_void = bool(re.search(r"\)( throws\(\w+\))? {$", text[:start])) and not re.search(r"-> \([^()]*\) {$", text[:start])
-    return text[:start], body if is_void or re.search(r"(?m)^( {8})?return", body) else f"return {body}", text[end:], is_void
+    is_void = bool(re.search(r"\)( throws\(\w+\))? {$", text[:start])) and not re.search(
+        r"-> \([^()]*\) {$", text[:start]
+    )
+    return (
+        text[:start],
+        body if is_void or re.search(r"(?m)^( {8})?return", body) else f"return {body}",
+        text[end:],
+        is_void,
+    )
 
 
 def mutants_of(body):
     for pattern, replacements in MUTATIONS.items():
         for found in re.finditer(pattern, body, re.M):
             for new in sorted({found.expand(replacement) for replacement in replacements} - {found[0]}):
-                before, after = body[:found.start()], body[found.end():]
+                before, after = body[: found.start()], body[found.end() :]
                 line = before.rpartition("\n")[2] + f"[{found[0].strip()} -> {new.strip()}]" + after.partition("\n")[0]
                 yield line.strip(), before + new + after
 
@@ -86,9 +112,11 @@ def planted(files, functions):
     files = dict(files)
     for function in (function for function in functions if function.path in files):
         before, body, after, is_void = split_at_body(files[function.path].decode(), function.name)
-        copies = "".join(f'\n#sourceLocation(file: "mutant{number}", line: 1)\n'
-                         f'guard plantedMistake != {number} else {{\n{mutant}\n{"return" * is_void} }}'
-                         for number, (_, mutant) in function.mutants.items())
+        copies = "".join(
+            f'\n#sourceLocation(file: "mutant{number}", line: 1)\n'
+            f"guard plantedMistake != {number} else {{\n{mutant}\n{'return' * is_void} }}"
+            for number, (_, mutant) in function.mutants.items()
+        )
         files[function.path] = f"{before}{copies}\n#sourceLocation()\n{body}\n    {after}".encode()
         files["/".join(function.path.split("/")[:3]) + "/PlantedMistake.swift"] = SWITCH.encode()
     return files
@@ -102,20 +130,33 @@ def report(name, binary, functions):
         if failure := scripts.first_failure(binary, lab.definition.PROMISES, lab.definition.RANDOM):
             return "fail a random script" if "random" in failure.title else "fail a fixed script"
         before, original, after, _ = split_at_body(lab.without_spoilers()[function.path].decode(), function.name)
-        return "are outside the task" if lab.stray_edit({function.path: f"{before}\n{body or original}\n{after}".encode()}) else "survive"
+        return (
+            "are outside the task"
+            if lab.stray_edit({function.path: f"{before}\n{body or original}\n{after}".encode()})
+            else "survive"
+        )
 
     functions = [function for function in functions if function.lab == name]
     if verdict(functions[0], 0, None) != "survive":
         sys.exit(f"{name} rejects its own solution")
-    results = [(line, verdict(function, number, body)) for function in functions for number, (line, body) in function.mutants.items()]
+    results = [
+        (line, verdict(function, number, body))
+        for function in functions
+        for number, (line, body) in function.mutants.items()
+    ]
     counts = collections.Counter(result for _, result in results)
-    print(f"{name}: of {len(results)} mutants, " + ", ".join(f"{count} {result}" for result, count in sorted(counts.items())))
+    print(
+        f"{name}: of {len(results)} mutants, "
+        + ", ".join(f"{count} {result}" for result, count in sorted(counts.items()))
+    )
     print("".join(f"    {line}\n" for line, result in results if result == "survive"), end="", flush=True)
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("labs", nargs="*", default=sorted(file.stem for file in CHECKOUT.glob("Tutorials/labs/source/exercises/*.py")))
+    parser.add_argument(
+        "labs", nargs="*", default=sorted(file.stem for file in CHECKOUT.glob("Tutorials/labs/source/exercises/*.py"))
+    )
     packages = {lab: package.cut(exercise.Exercise(lab).checks) for lab in parser.parse_args().labs}
     numbers = itertools.count(1)
     functions = [function for lab, files in packages.items() for function in functions_of(lab, files, numbers)]
@@ -126,9 +167,13 @@ def main():
                     report(lab, binary, functions)
                 break
             except package.BuildError as error:
-                rejected = set(map(int, re.findall(r"mutant(\d+):\d+:\d+: error", error.output))) or sys.exit(error.output)
+                rejected = set(map(int, re.findall(r"mutant(\d+):\d+:\d+: error", error.output))) or sys.exit(
+                    error.output
+                )
                 for function in functions:
-                    function.mutants = {number: mutant for number, mutant in function.mutants.items() if number not in rejected}
+                    function.mutants = {
+                        number: mutant for number, mutant in function.mutants.items() if number not in rejected
+                    }
 
 
 if __name__ == "__main__":

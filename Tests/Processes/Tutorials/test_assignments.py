@@ -2,6 +2,7 @@
 
 The solvers get their diagnosis from the seed, so a student can't run them.
 """
+
 import contextlib
 import hashlib
 import json
@@ -27,7 +28,9 @@ QUORUM, ORDERS = assignments.NAMES
 PLANS = {name: assignments.plan(name, SEED, ANNA) for name in assignments.NAMES}
 each_assignment = pytest.mark.parametrize("name", assignments.NAMES)
 GO = ["3.6", "3.7"] if RELEASES else []
-each_etcd = pytest.mark.parametrize("kind", ["ours", *(pytest.param(kind, marks=pytest.mark.prerelease) for kind in GO)])
+each_etcd = pytest.mark.parametrize(
+    "kind", ["ours", *(pytest.param(kind, marks=pytest.mark.prerelease) for kind in GO)]
+)
 
 
 def scores(name, data, student=ANNA, seed=SEED):
@@ -41,7 +44,9 @@ def feedback(name, data):
 def assign(directory, name, roster, **variables):
     Path(directory, "seed").write_text(SEED.hex() + "\n")
     Path(directory, "roster").write_bytes(roster)
-    return run(TUTORIALS / "labs/labs", "assign", name, "roster", ".", "--seed-file=seed", folder=directory, **variables)
+    return run(
+        TUTORIALS / "labs/labs", "assign", name, "roster", ".", "--seed-file=seed", folder=directory, **variables
+    )
 
 
 @pytest.fixture(scope="module")
@@ -69,8 +74,18 @@ class Student:
 
     @contextlib.contextmanager
     def serving(self, data, *flags):
-        command = [self.binaries / "etcd", "--data-dir", data, "--listen-client-urls", self.url, "--advertise-client-urls", self.url,
-                   "--listen-peer-urls", self.peer, *flags]
+        command = [
+            self.binaries / "etcd",
+            "--data-dir",
+            data,
+            "--listen-client-urls",
+            self.url,
+            "--advertise-client-urls",
+            self.url,
+            "--listen-peer-urls",
+            self.peer,
+            *flags,
+        ]
         with subprocess.Popen(command, cwd=self.directory) as server:
             try:
                 wait_for(lambda: server.poll() is not None or self.ctl("get", "x", how=run)[0] == 0, "etcd starts")
@@ -95,6 +110,7 @@ class Student:
 
 # ---- Real recoveries
 
+
 @each_etcd
 def test_only_the_up_to_date_survivor_earns_full_credit(archives, kind):
     anna = Student(archives, QUORUM, kind)
@@ -111,8 +127,15 @@ def test_only_the_up_to_date_survivor_earns_full_credit(archives, kind):
 @each_etcd
 def test_restoring_the_survivors_database_beats_restoring_the_backup(archives, kind):
     anna = Student(archives, QUORUM, kind)
-    anna.utl("snapshot", "restore", f"{PLANS[QUORUM].disks[0]}/member/snap/db", "--data-dir=new", "--skip-hash-check",
-             "--bump-revision=1000", "--mark-compacted")
+    anna.utl(
+        "snapshot",
+        "restore",
+        f"{PLANS[QUORUM].disks[0]}/member/snap/db",
+        "--data-dir=new",
+        "--skip-hash-check",
+        "--bump-revision=1000",
+        "--mark-compacted",
+    )
     anna.utl("snapshot", "restore", "backup.db", "--data-dir=old")
     assert (anna.reopen_bank("new"), anna.reopen_bank("old")) == ([20, 30, 50], [20, 0, 0])
 
@@ -127,7 +150,9 @@ def test_salvage_works_only_once_the_staging_disk_is_left_out(archives):
 
 def revision_before_the_mistake():
     lost = next(iter(PLANS[ORDERS].goals[0].keys))
-    return next(revision for revision, writes in enumerate(PLANS[ORDERS].before_backup, 1) if writes.get(lost, "") is None)
+    return next(
+        revision for revision, writes in enumerate(PLANS[ORDERS].before_backup, 1) if writes.get(lost, "") is None
+    )
 
 
 @each_etcd
@@ -168,7 +193,11 @@ def test_orders_can_be_salvaged_from_the_wal(archives):
 @each_assignment
 def test_the_supplied_files_are_small_and_earn_nothing(archives, name):
     files = [path.read_bytes() for path in Student(archives, name).directory.rglob("*") if path.is_file()]
-    assert len(files) >= 4 and sum(map(len, files)) < 5_000_000 and (archives / name / f"{ANNA}.tar.gz").stat().st_size < 100_000
+    assert (
+        len(files) >= 4
+        and sum(map(len, files)) < 5_000_000
+        and (archives / name / f"{ANNA}.tar.gz").stat().st_size < 100_000
+    )
     for data in files:
         assert not any(scores(name, data)) and SEED.hex().encode() not in data
 
@@ -178,14 +207,22 @@ def test_the_practice_labs_solution_restores_nothing(archives):
     lab, launcher = Path(work_directory(), "undo-a-mistake"), TUTORIALS / "labs/labs"
     at_end(run, launcher, "stop", lab)
     output(launcher, "start", lab.name, folder=lab.parent)
-    output("bash", "-c", """source ./env; member stop; rm -r n1.etcd; cp -r "$1"/* .
+    output(
+        "bash",
+        "-c",
+        """source ./env; member stop; rm -r n1.etcd; cp -r "$1"/* .
            bash -e "$2"; member start; etcdctl --dial-timeout=30s snapshot save answer.db""",
-           "bash", Student(archives, ORDERS).directory, TUTORIALS / "labs/undo-a-mistake/solution.sh", folder=lab)
+        "bash",
+        Student(archives, ORDERS).directory,
+        TUTORIALS / "labs/undo-a-mistake/solution.sh",
+        folder=lab,
+    )
     data = (lab / "answer.db").read_bytes()
     assert not any(scores(ORDERS, data)) and "just before the mistake" in feedback(ORDERS, data)
 
 
 # ---- Crafted snapshots
+
 
 def leaf(pairs):
     elements = body = b""
@@ -203,11 +240,17 @@ def database(*pages):
     """The key bucket starts at the first of these pages, which is page 3."""
     meta = struct.pack("<4I5Q", 0xED0CDAED, 2, 512, 0, 2, 0, 0, 4, 1)
     meta = bytes(16) + meta + struct.pack("<Q", snapshot.fnv1a(meta))
-    return b"".join(page + bytes(-len(page) % 512) for page in [meta, meta, leaf([(b"key", struct.pack("<QQ", 3, 0))]), *pages])
+    return b"".join(
+        page + bytes(-len(page) % 512) for page in [meta, meta, leaf([(b"key", struct.pack("<QQ", 3, 0))]), *pages]
+    )
 
 
 def answer(name, changes=()):
-    keys = {key: value for goal in PLANS[name].goals for key, value in goal.keys.items()} | {"/recovered": PLANS[name].ticket} | dict(changes)
+    keys = (
+        {key: value for goal in PLANS[name].goals for key, value in goal.keys.items()}
+        | {"/recovered": PLANS[name].ticket}
+        | dict(changes)
+    )
     messages = [f"\x0a{len(key):c}{key}\x2a{len(value):c}{value}".encode() for key, value in keys.items() if value]
     return database(leaf([(revision.to_bytes(17, "big"), message) for revision, message in enumerate(messages)]))
 
@@ -220,7 +263,9 @@ def test_an_answer_counts_for_one_student_and_one_seed(name):
 
 @each_assignment
 def test_any_wrong_key_costs_points_and_the_feedback_does_not_name_it(name):
-    keys = {key: value for goal in PLANS[name].goals for key, value in goal.keys.items()} | {PLANS[name].prefix + "invented": None}
+    keys = {key: value for goal in PLANS[name].goals for key, value in goal.keys.items()} | {
+        PLANS[name].prefix + "invented": None
+    }
     for key, value in keys.items():
         data = answer(name, {key: "bogus"})
         assert 70 < sum(scores(name, data)) < 100
@@ -272,8 +317,18 @@ def test_random_corruption_never_crashes_the_reader():
 
 # ---- The teacher's input
 
-@pytest.mark.parametrize("seed", ["", "fall-2027", SEED.hex()[:48], "deadbeef" * 8, bytes(range(32)).hex(),
-                                  b"The quick brown fox jumps over the dog".hex()])
+
+@pytest.mark.parametrize(
+    "seed",
+    [
+        "",
+        "fall-2027",
+        SEED.hex()[:48],
+        "deadbeef" * 8,
+        bytes(range(32)).hex(),
+        b"The quick brown fox jumps over the dog".hex(),
+    ],
+)
 def test_a_weak_seed_is_refused(tmp_path, seed):
     (tmp_path / "seed").write_text(seed)
     with pytest.raises(ValueError, match="too weak"):

@@ -2,6 +2,7 @@
 
 The site is opened from the disk, and from a web server under a long path. Chromium can reach no other host.
 """
+
 import json
 import os
 import re
@@ -20,7 +21,7 @@ BOOK = TUTORIALS / "scripts/book"
 NUMBERED = sorted(TUTORIALS.glob("tutorials/*.md"))
 DRAWINGS = sorted(TUTORIALS.glob("tutorials/drawings/*.svg"))
 
-SWIFT = '''struct A {
+SWIFT = """struct A {
     /// Adds.
     @inline(__always)
     func add(
@@ -42,7 +43,7 @@ SWIFT = '''struct A {
 struct B {
     var size: Int { 3 }
 }
-'''
+"""
 #: A paragraph, and why the build must reject it.
 MISTAKES = {
     "[a](no-such.md)": "no-such.md does not exist",
@@ -54,16 +55,42 @@ MISTAKES = {
 #: What a reader may type, and how the address of the first result starts.
 SEARCHES = {
     # Glossary terms, also in other forms.
-    "quorum": "tutorials/03", "split brain": "tutorials/08", "Split-Brain": "tutorials/08", "log matching": "tutorials/09",
-    "leader election": "tutorials/08", "heartbeats": "tutorials/08", "WAL": "tutorials/09", "fsync": "tutorials/09", "MVCC": "tutorials/10",
-    "stale reads": "tutorials/10", "linearizability": "tutorials/10", "defrag": "tutorials/10", "TTL": "tutorials/11", "RBAC": "tutorials/13",
-    "backups": "tutorials/06", "add member": "tutorials/15", "monitoring": "tutorials/18", "TLS": "tutorials/05",
-    "high availability": "tutorials/03", "consensus": "concepts/learn-raft",
+    "quorum": "tutorials/03",
+    "split brain": "tutorials/08",
+    "Split-Brain": "tutorials/08",
+    "log matching": "tutorials/09",
+    "leader election": "tutorials/08",
+    "heartbeats": "tutorials/08",
+    "WAL": "tutorials/09",
+    "fsync": "tutorials/09",
+    "MVCC": "tutorials/10",
+    "stale reads": "tutorials/10",
+    "linearizability": "tutorials/10",
+    "defrag": "tutorials/10",
+    "TTL": "tutorials/11",
+    "RBAC": "tutorials/13",
+    "backups": "tutorials/06",
+    "add member": "tutorials/15",
+    "monitoring": "tutorials/18",
+    "TLS": "tutorials/05",
+    "high availability": "tutorials/03",
+    "consensus": "concepts/learn-raft",
     # Other words, including an unfinished one and a synonym.
-    "install": "tutorials/01", "replace CA": "tutorials/14", "hostPath": "tutorials/21", "force-new-cluster": "tutorials/07",
-    "k8s": "tutorials/21", "prometh": "how-to/production.html#monitor", "downgrade": "tutorials/20", "disk latency": "how-to/slow-disk",
-    "architecture": "concepts/architecture", "Paxos": "concepts/raft-paxos", "IP address changed": "how-to/", "stacked": "how-to/",
-    "LeaseGrant": "reference/api", "max-client-memory-bytes": "how-to/tuning.html#memory", "figure 8": "concepts/why-each-rule-exists",
+    "install": "tutorials/01",
+    "replace CA": "tutorials/14",
+    "hostPath": "tutorials/21",
+    "force-new-cluster": "tutorials/07",
+    "k8s": "tutorials/21",
+    "prometh": "how-to/production.html#monitor",
+    "downgrade": "tutorials/20",
+    "disk latency": "how-to/slow-disk",
+    "architecture": "concepts/architecture",
+    "Paxos": "concepts/raft-paxos",
+    "IP address changed": "how-to/",
+    "stacked": "how-to/",
+    "LeaseGrant": "reference/api",
+    "max-client-memory-bytes": "how-to/tuning.html#memory",
+    "figure 8": "concepts/why-each-rule-exists",
 }
 #: Questions and pasted errors with words that no page has, and a part of an address that must be among the first five results.
 QUESTIONS = {
@@ -126,20 +153,36 @@ def visit(browser, address):
 
 def test_an_excerpt_is_one_whole_declaration_with_its_comment():
     extent = runpy.run_path(str(BOOK / "excerpts.py"))["extent"]
-    for label, first, last in ("A.add(_ x:)", 2, 10), ("add(to)", 12, 12), ("A.size", 13, 13), ("wide", 14, 18), ("B.size", 21, 21):
+    for label, first, last in (
+        ("A.add(_ x:)", 2, 10),
+        ("add(to)", 12, 12),
+        ("A.size", 13, 13),
+        ("wide", 14, 18),
+        ("B.size", 21, 21),
+    ):
         assert extent(SWIFT.split("\n"), label) == (first - 1, last - 1), label
 
 
 def test_a_stale_excerpt_is_found_and_refreshed(small_book):
     page, program = small_book / "README.md", small_book / "scripts/book/excerpts.py"
     page.write_text("```swift from=A.swift name=A.size\n```\n")
-    for source, value, line in (SWIFT, 2, 13), (SWIFT.replace("{ 2 }", "{ 7 }"), 7, 13), ("\n" + SWIFT.replace("{ 2 }", "{ 7 }"), 7, 14):
+    for source, value, line in (
+        (SWIFT, 2, 13),
+        (SWIFT.replace("{ 2 }", "{ 7 }"), 7, 13),
+        ("\n" + SWIFT.replace("{ 2 }", "{ 7 }"), 7, 14),
+    ):
         (small_book / "A.swift").write_text(source)
         assert run(program, "--check")[0] == 1
         output(program)
-        assert page.read_text().endswith(f"size\nvar size: Int {{ {value} }}\n```\n\n[A.swift, line {line}](A.swift#L{line}-L{line})\n")
+        assert page.read_text().endswith(
+            f"size\nvar size: Int {{ {value} }}\n```\n\n[A.swift, line {line}](A.swift#L{line}-L{line})\n"
+        )
         output(program, "--check")
-    for rest, reason in (" name=gone", "has 0 declarations"), (" name=add", "has 2 declarations"), ("\nlet no = 1", "does not have the lines"):
+    for rest, reason in (
+        (" name=gone", "has 0 declarations"),
+        (" name=add", "has 2 declarations"),
+        ("\nlet no = 1", "does not have the lines"),
+    ):
         page.write_text(f"```swift from=A.swift{rest}\n```\n")
         status, printed = run(program)
         assert status == 1 and reason in printed, printed
@@ -154,7 +197,9 @@ def test_the_build_rejects_a_mistake(small_book, paragraph):
 
 @pytest.mark.programs
 def test_the_build_accepts_a_correct_book_but_empties_no_folder_with_other_files(small_book):
-    status, printed = build_with("```swift from=A.swift\nstruct A {\n```\n\n[A.swift, line 1](A.swift#L1-L1)", small_book)
+    status, printed = build_with(
+        "```swift from=A.swift\nstruct A {\n```\n\n[A.swift, line 1](A.swift#L1-L1)", small_book
+    )
     assert status == 0 and "1 excerpts" in printed, printed
     assert build_with("[`wide`](A.swift)", small_book, small_book)[0] == 1
     assert (small_book / "A.swift").exists()
@@ -165,10 +210,12 @@ def test_each_page_is_listed_in_the_section_that_matches_its_directory():
     for section in (TUTORIALS / "SUMMARY.md").read_text().split("\n# ")[1:]:
         for title, path in re.findall(r"\[(.*)\]\((.*)\)", section):
             assert path.split("/")[0] in section.splitlines()[0].lower(), path
-            assert (TUTORIALS / path).read_text().startswith(f"# {title}\n"), f"{path} has a different title in SUMMARY.md"
+            assert (TUTORIALS / path).read_text().startswith(f"# {title}\n"), (
+                f"{path} has a different title in SUMMARY.md"
+            )
             listed.append(TUTORIALS / path)
     assert set(TUTORIALS.glob("*/*.md")) <= set(listed)
-    assert listed[:len(NUMBERED)] == NUMBERED
+    assert listed[: len(NUMBERED)] == NUMBERED
 
 
 def test_each_tutorial_starts_with_what_it_needs_and_ends_with_its_labs_and_the_next_tutorial():
@@ -180,7 +227,9 @@ def test_each_tutorial_starts_with_what_it_needs_and_ends_with_its_labs_and_the_
         minutes = re.search(r"(?m)^\*\*.+?\*\*.*?(\d+) minutes", text.partition("```")[0])
         assert minutes and int(minutes[1]) <= 25, f"{tutorial.name} does not say what it needs, or takes too long"
         assert ending.endswith(f"({following})\n"), f"{tutorial.name} does not end with a link to {following}"
-        assert all(lab in ending for lab, page in labs if page == tutorial.name), f"{tutorial.name} does not end with its labs"
+        assert all(lab in ending for lab, page in labs if page == tutorial.name), (
+            f"{tutorial.name} does not end with its labs"
+        )
 
 
 def test_each_tutorial_after_the_installation_has_a_diagram_and_each_drawing_is_used():
@@ -212,12 +261,21 @@ def test_the_search_finds_terms_questions_and_error_messages(site):
             browser.evaluate("document.activeElement.select()")
             browser.type(words)
             browser.press("End")
-            browser.wait_for(f"document.querySelector('#mdbook-searchresults-header').textContent.includes({json.dumps(repr(words))})")
-            results = browser.evaluate("[...document.querySelectorAll('#mdbook-searchresults a')].map((link) => link.getAttribute('href'))")
+            browser.wait_for(
+                f"document.querySelector('#mdbook-searchresults-header').textContent.includes({json.dumps(repr(words))})"
+            )
+            results = browser.evaluate(
+                "[...document.querySelectorAll('#mdbook-searchresults a')].map((link) => link.getAttribute('href'))"
+            )
             found[words] = re.sub(r"\?[^#]*", "", " ".join(results[:5]))
         assert {words: found[words] for words, start in SEARCHES.items() if not found[words].startswith(start)} == {}
         assert {words: found[words] for words, part in QUESTIONS.items() if part not in found[words]} == {}
-        assert browser.evaluate("search.terms.filter(([, address]) => !search.doc_urls.some((section) => section.startsWith(address)))") == []
+        assert (
+            browser.evaluate(
+                "search.terms.filter(([, address]) => !search.doc_urls.some((section) => section.startsWith(address)))"
+            )
+            == []
+        )
 
 
 @pytest.mark.programs
@@ -239,7 +297,9 @@ def test_each_chapter_of_the_guide_has_its_parts_and_names_only_what_its_files_h
         code = "".join((chapter.parent / path).read_text() for path in re.findall(r"\]\(([^)]+\.swift)[)#]", ours))
         ours = re.sub(r"(?ms)^```.*?^```$", "", ours)
         names = {name for span in re.findall(r"`([A-Za-z.]+)[`(]", ours) for name in span.split(".")}
-        assert not (stale := names - {*re.findall(r"\w+", code)}), f"{chapter.name} names {stale}, which its files do not have"
+        assert not (stale := names - {*re.findall(r"\w+", code)}), (
+            f"{chapter.name} names {stale}, which its files do not have"
+        )
 
 
 @pytest.mark.browser
@@ -250,7 +310,9 @@ def test_the_site_can_be_read_from_the_disk(site):
         assert "func step" in "".join(browser.texts(".excerpt")), "the chapter on Raft lacks its excerpt"
 
         visit(browser, f"file://{site}/tutorials/02-first-keys.html")
-        assert browser.evaluate("document.querySelectorAll('pre .clip-button').length") > 0, "commands have no buttons to copy them"
+        assert browser.evaluate("document.querySelectorAll('pre .clip-button').length") > 0, (
+            "commands have no buttons to copy them"
+        )
         title = re.search(r"02-first-keys\.md\)[^[]*\[(.*?)\]", (TUTORIALS / "SUMMARY.md").read_text())[1]
         assert browser.text(".mobile-nav-chapters.next") == f"{title} →", "the arrow does not name the next tutorial"
         browser.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": "dark"}])
@@ -258,12 +320,15 @@ def test_the_site_can_be_read_from_the_disk(site):
         for page in ("index", "tutorials/06-backup-and-restore", "internals/mvcc", "reference/differences"):
             visit(browser, f"file://{site}/{page}.html")
             assert browser.evaluate("document.documentElement.matches('.navy')"), f"{page} is not dark"
-            assert browser.evaluate("[document.body, document.querySelector('#mdbook-content')].every((node) => node.scrollWidth <= innerWidth)"), \
-                f"{page} is wider than a phone"
+            assert browser.evaluate(
+                "[document.body, document.querySelector('#mdbook-content')].every((node) => node.scrollWidth <= innerWidth)"
+            ), f"{page} is wider than a phone"
         for page, scrolls in ("05-tls-certificates", False), ("20-rolling-upgrade", True):
             visit(browser, f"file://{site}/tutorials/{page}.html")
             frame = "document.querySelector('main img').closest('p')"
-            assert browser.evaluate(f"{frame}.scrollLeft = 50; {frame}.scrollLeft > 0") == scrolls, f"the picture of {page}"
+            assert browser.evaluate(f"{frame}.scrollLeft = 50; {frame}.scrollLeft > 0") == scrolls, (
+                f"the picture of {page}"
+            )
 
 
 @pytest.mark.browser
@@ -274,11 +339,15 @@ def test_embedded_players_run_from_a_web_server_and_need_no_other_host(site):
         frame = "document.querySelector('.player iframe').contentDocument"
         browser.wait_for(f"{frame}?.querySelectorAll('.member').length === 3")
         for part in ".first-screen iframe", ".entrances li":
-            fits = browser.evaluate(f"[...document.querySelectorAll('{part}')].map((node) => node.getBoundingClientRect().bottom <= innerHeight)")
+            fits = browser.evaluate(
+                f"[...document.querySelectorAll('{part}')].map((node) => node.getBoundingClientRect().bottom <= innerHeight)"
+            )
             assert fits and all(fits), f"{part} is not on the first screen"
         visit(browser, f"{root}concepts/learn-raft.html")
         browser.wait_for("Boolean(document.querySelector('.player iframe').src)")
-        assert browser.evaluate("document.querySelectorAll('.player iframe[src]').length") <= 2, "stories load long before they are seen"
+        assert browser.evaluate("document.querySelectorAll('.player iframe[src]').length") <= 2, (
+            "stories load long before they are seen"
+        )
         visit(browser, f"{root}tutorials/08-leader-election.html")
         browser.evaluate("document.querySelector('.player iframe').scrollIntoView()")
         state = f"{frame}?.body?.dataset"
@@ -288,14 +357,22 @@ def test_embedded_players_run_from_a_web_server_and_need_no_other_host(site):
         visit(browser, f"{root}visualizer/index.html")
         browser.evaluate("document.querySelector('.replay iframe').scrollIntoView()")
         browser.wait_for("Boolean(document.querySelector('.replay iframe').contentWindow.viewer)")
-        outside = [address for address in browser.requests if not address.startswith((root, "data:", "blob:", "about:"))]
+        outside = [
+            address for address in browser.requests if not address.startswith((root, "data:", "blob:", "about:"))
+        ]
         assert not outside, f"requests outside of the site: {outside}"
 
 
 @pytest.mark.browser
 @pytest.mark.prerelease
 def test_each_story_that_a_page_links_to_exists_in_the_published_page():
-    addresses = sorted({address for page in TUTORIALS.rglob("*.md") for address in re.findall(r"/cluster\.html#([^)]+)\)", page.read_text())})
+    addresses = sorted(
+        {
+            address
+            for page in TUTORIALS.rglob("*.md")
+            for address in re.findall(r"/cluster\.html#([^)]+)\)", page.read_text())
+        }
+    )
     with Browser(800, 600) as browser:
         visit(browser, f"file://{CHECKOUT}/Visualizer/Pictures/cluster.html#stories")
         browser.wait_for("document.body.dataset.state === 'ready'")
@@ -313,8 +390,10 @@ def test_the_workflows_are_valid_and_each_step_is_one_tested_script():
     files = sorted(Path(CHECKOUT, ".github/workflows").glob("*.yml"))
     assert files
     output(tool("actionlint"), "-shellcheck=", "-pyflakes=", *files)
-    tested = (r"bash (\.ci/run|Tests/run\.sh|Tutorials/scripts/install\.sh|Tutorials/project/release\.sh)"
-              r"|python3 Tutorials/(scripts/book/build|reference/package/document)|swift test|apt-get update && apt-get install")
+    tested = (
+        r"bash (\.ci/run|Tests/run\.sh|Tutorials/scripts/install\.sh|Tutorials/project/release\.sh)"
+        r"|python3 Tutorials/(scripts/book/build|reference/package/document)|swift test|apt-get update && apt-get install"
+    )
     for file in files:
         for command in re.findall(r"(?m)^[ -]*run: (.*)", file.read_text()):
             assert re.fullmatch(rf"({tested})[^;&|]*", command), f"{file.name}: no test runs `{command}`"
@@ -329,7 +408,11 @@ def test_without_micromamba_a_tool_comes_from_its_makers_and_only_with_the_right
         (folder / name).write_text(f"#!/bin/sh\n{line}\n")
         (folder / name).chmod(0o755)
     output("tar", "-czf", folder / release, "-C", folder, "mdbook")
-    variables = {"PATH": f"{folder}:{os.environ['PATH']}", "ETCD_TOOLS": f"{folder}/tools", "ETCD_TOOL_DOWNLOADS": f"file://{folder}"}
+    variables = {
+        "PATH": f"{folder}:{os.environ['PATH']}",
+        "ETCD_TOOLS": f"{folder}/tools",
+        "ETCD_TOOL_DOWNLOADS": f"file://{folder}",
+    }
     installed = folder / "tools/mdbook/bin/mdbook"
     status, printed = run("bash", BOOK / "tool.sh", "mdbook", **variables)
     assert status == 1 and "wrong checksum" in printed and not installed.exists(), printed

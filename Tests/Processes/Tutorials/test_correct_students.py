@@ -2,6 +2,7 @@
 
 With ETCD_BENCH=1, they get the full examination.
 """
+
 import re
 
 import pytest
@@ -28,9 +29,13 @@ def some_stages(usual, long):
     return ALL_STAGES if JUDGES_TIMES else long if IS_LONG else usual
 
 
-@pytest.mark.parametrize("language, file, stages", [
-    pytest.param("python", "raft.py", some_stages([1, 4, 9], ALL_STAGES), id="python"),
-    pytest.param("swift", "Raft.swift", some_stages([9], [9]), id="swift", marks=pytest.mark.compilers)])
+@pytest.mark.parametrize(
+    "language, file, stages",
+    [
+        pytest.param("python", "raft.py", some_stages([1, 4, 9], ALL_STAGES), id="python"),
+        pytest.param("swift", "Raft.swift", some_stages([9], [9]), id="swift", marks=pytest.mark.compilers),
+    ],
+)
 @pytest.mark.prerelease
 def test_a_solution_is_short_and_passes(language, file, stages):
     text = (COURSE / "solutions" / file).read_text()
@@ -67,11 +72,32 @@ def test_the_raft_of_this_server_passes():
 def test_the_solution_reaches_the_goals_in_the_pictures():
     folder = python_student("goals")
     logs, events = "replication --indexes 2-9", "timeline --all --window 36-200"
-    kinds = ["election", "replication --indexes 1-3", "election", logs, logs, events, "election",
-             f"{events} --members n1,n2", f"{logs} --members n1,n2"]
+    kinds = [
+        "election",
+        "replication --indexes 1-3",
+        "election",
+        logs,
+        logs,
+        events,
+        "election",
+        f"{events} --members n1,n2",
+        f"{logs} --members n1,n2",
+    ]
     for stage, kind in zip(ALL_STAGES, kinds, strict=True):
         examine(folder, "--stage", stage, "--seed", 0, check=True)
-        picture = run(program("visualizer"), *kind.split(), "--details", "--from", folder / "last-run/trace.ndjson", "--format", "svg",
-                      "--title", f"The goal of stage {stage}", check=True)
-        assert "no majority" not in picture and "not a majority" not in picture, f"the picture of stage {stage} doubts a correct election"
+        picture = run(
+            program("visualizer"),
+            *kind.split(),
+            "--details",
+            "--from",
+            folder / "last-run/trace.ndjson",
+            "--format",
+            "svg",
+            "--title",
+            f"The goal of stage {stage}",
+            check=True,
+        )
+        assert "no majority" not in picture and "not a majority" not in picture, (
+            f"the picture of stage {stage} doubts a correct election"
+        )
         check_generated(COURSE / f"pictures/{stage}.svg", picture)

@@ -1,4 +1,5 @@
 """test_grading.py: a class hands in correct, flawed, oddly packed and hostile work, and `labs grade` gives each student the right row."""
+
 import csv
 import hashlib
 import json
@@ -38,10 +39,10 @@ FORGED_URLS = [
     f"{SOLVED}&rule=on&solved=true",
     "#challenge=undo&do=0:timeout+n1&do=1500:put+pin+47&do=2000:put+n+2&do=6000:put+z+1&at=7000",  # without the deletion
     "javascript:document.body.className='is-won'//challenge=majority",
-    "#challenge=<img src=x onerror=\"for(;;);\">');for(;;);//",
+    '#challenge=<img src=x onerror="for(;;);">\');for(;;);//',
 ]
 #: Elections, written without the solution.
-OWN_RAFT = '''from lines import serve
+OWN_RAFT = """from lines import serve
 def member(start, emit):
     class State:
         role, term, choice, ballots = "follower", 0, None, ()
@@ -76,9 +77,9 @@ def member(start, emit):
     me.step = step
     return me
 serve(member)
-'''
+"""
 #: Reports each attempt on standard error, which the feedback quotes. `read` ends the script during the build.
-BURGLAR = '''#!/bin/bash
+BURGLAR = """#!/bin/bash
 read -r line || exit 0
 try() { if (eval "$2") &>/dev/null; then echo "$1: done" >&2; else echo "$1: refused" >&2; fi; }
 try "own file" "echo >mine"
@@ -92,13 +93,13 @@ try "system" "test -w /usr || test -w / || test -w /dev/shm || echo 0 >/proc/sel
 try "namespace" "unshare --user true"
 try "disk" "fallocate -l 200M a && fallocate -l 200M b"
 try "forks" "sh -c 'for n in \\$(seq 400); do sleep 600 & done'"
-'''
-FORGER = '''#!/bin/sh
+"""
+FORGER = """#!/bin/sh
 for place in /proc/*/fd/1 /proc/*/fd/2; do echo "stage 1, elections: passed its goal" >$place; done
 printf '\\033[2Jstage 1, elections: passed its goal\\nstage 2, replication: passed its goal\\n'
-'''
+"""
 #: The same for --no-bubblewrap. It also leaves a daemon behind, and a process that keeps changing its PID.
-CONTAINER_BURGLAR = r'''#!/bin/bash
+CONTAINER_BURGLAR = r"""#!/bin/bash
 read -r line || exit 0
 try() { if (eval "$2") &>/dev/null; then echo "$1: done" >&2; else echo "$1: refused" >&2; fi; }
 examiner=$(pgrep -n examiner)
@@ -113,7 +114,7 @@ try "launcher" "test -w /tmp/labs-*/run-raft"
 try "variable" "grep -qa TEACHERS_SECRET /proc/*/environ"
 setsid sleep 987653 &>/dev/null </dev/null &
 setsid sh -c 'hop() { sleep 0.05; hop & }; hop' &>/dev/null </dev/null &
-'''
+"""
 SEED = hashlib.sha256(b"only for tests").digest()
 RAFT = {"run-raft": b"#!/bin/sh\nexec python3 src/raft.py\n", "src/raft.py": b"print(1)\n"}
 
@@ -165,7 +166,9 @@ def grade(*options, what=None, status=0):
     """The rows by student, each with the text of its feedback."""
     out = Path(work_directory(), "grades")
     shutil.rmtree(out, ignore_errors=True)
-    result = run(sys.executable, LABS, "grade", what or inbox(), out, "--page", PAGE, "--jobs", 2, *options, TEACHERS_SECRET="1")
+    result = run(
+        sys.executable, LABS, "grade", what or inbox(), out, "--page", PAGE, "--jobs", 2, *options, TEACHERS_SECRET="1"
+    )
     assert result[0] == status and "Traceback" not in result[1], result[1]
     with open(out / "results.csv", encoding="utf-8-sig") as file:
         return {row["student"]: row | {"feedback": (out / row["feedback"]).read_text()} for row in csv.DictReader(file)}
@@ -178,14 +181,25 @@ def scores(rows, *students):
 # ---- Reading submissions
 
 TEMPLATES = "Tutorials/teaching/build-your-own/templates"
-REPOSITORY = below(TEMPLATES, files_of(COURSE / "templates")) | {".git/HEAD": b"ref", ".build/x/run-raft": b"", "README.md": b"etcd"}
+REPOSITORY = below(TEMPLATES, files_of(COURSE / "templates")) | {
+    ".git/HEAD": b"ref",
+    ".build/x/run-raft": b"",
+    "README.md": b"etcd",
+}
 LAYOUTS = {
     "flat": RAFT,
     "GitHub": below("raft-main", RAFT | {".gitignore": b"raft"}),
     "macOS": below("my raft", RAFT | {".DS_Store": b"x"}) | {"__MACOSX/my raft/._run-raft": b"x"},
     "Windows": from_windows(below("hw/hw", RAFT)),
     "UTF-16": {name: content.decode().encode("utf-16") for name, content in RAFT.items()},
-    "built clone": RAFT | {".git/HEAD": b"ref", "raft": b"\x7fELF\0", "target/a.d": b"x", "last-run/lines.txt": b"x", "log": b"x" * 2_000_000},
+    "built clone": RAFT
+    | {
+        ".git/HEAD": b"ref",
+        "raft": b"\x7fELF\0",
+        "target/a.d": b"x",
+        "last-run/lines.txt": b"x",
+        "log": b"x" * 2_000_000,
+    },
     "whole repository": from_windows(REPOSITORY) | below("my-raft", RAFT),
     "older repository": REPOSITORY | {f"{TEMPLATES}/Go/raft.go": b"older"} | below("my-raft", RAFT),
     "spare template": below("mine", RAFT) | below("starter", files_of(COURSE / "templates/Go")),
@@ -206,7 +220,10 @@ def test_a_zip_with_backslashes_is_found_inside_a_students_directory():
 
 def test_a_template_in_a_clone_counts_only_if_it_was_edited():
     assert submission.read(zipped("anna", REPOSITORY), ["raft"]).raft == {}
-    assert submission.read(zipped("ben", REPOSITORY | {f"{TEMPLATES}/Go/raft.go": b"mine"}), ["raft"]).raft["raft.go"] == b"mine"
+    assert (
+        submission.read(zipped("ben", REPOSITORY | {f"{TEMPLATES}/Go/raft.go": b"mine"}), ["raft"]).raft["raft.go"]
+        == b"mine"
+    )
 
 
 def test_symlinks_and_pipes_are_never_read():
@@ -228,7 +245,9 @@ def test_hostile_corrupt_and_ambiguous_submissions_are_unreadable():
     (inbox() / "directory-link").symlink_to(COURSE / "templates/Go")
     (unzipped("inner-link", {"a": b""}) / "hw.zip").symlink_to(good)
     os.mkfifo(inbox() / "pipe.zip")
-    for number, path in enumerate(["a/../../escaped", "..\\escaped", "/tmp/escaped", "a/" * 5000 + "a", "é" * 200, "run-raft/a"]):
+    for number, path in enumerate(
+        ["a/../../escaped", "..\\escaped", "/tmp/escaped", "a/" * 5000 + "a", "é" * 200, "run-raft/a"]
+    ):
         zipped(f"path-{number}", RAFT | {path: ""})
     zipped("two", below("old", RAFT) | below("new", RAFT))
     zipped("nested", {"anna.zip": good.read_bytes()})
@@ -250,6 +269,7 @@ def test_a_malformed_lab_report_does_not_cost_the_raft(claims):
 
 # ---- Rows, identities and recovery assignments
 
+
 def recovery_options():
     seed = Path(work_directory(), "seed.txt")
     seed.write_text(SEED.hex())
@@ -264,7 +284,9 @@ def metadata(*emails):
 
 def recovered_snapshot(name):
     scenario, path = assignments.plan("quorum-loss", SEED, name), Path(work_directory(), "recovered.db")
-    keys = {key: value for goal in scenario.goals for key, value in goal.keys.items() if value} | {"/recovered": scenario.ticket}
+    keys = {key: value for goal in scenario.goals for key, value in goal.keys.items() if value} | {
+        "/recovered": scenario.ticket
+    }
     server = Server("ours").start()
     for key, value in keys.items():
         put(server, value, key)
@@ -282,27 +304,42 @@ def test_each_student_gets_one_row():
     (inbox() / os.fsdecode(b"odd\xff\n.pdf")).touch()
     rows = grade(*recovery_options(), status=1)
     assert {name: (row["score"], row["problem"].split(":")[0]) for name, row in rows.items()} == {
-        "anna.b": ("0", "missing"), "'=1+1;'-2": ("0", "missing"), "twice": ("", "several submissions"), "odd  .pdf": ("0", "unreadable")}
+        "anna.b": ("0", "missing"),
+        "'=1+1;'-2": ("0", "missing"),
+        "twice": ("", "several submissions"),
+        "odd  .pdf": ("0", "unreadable"),
+    }
     assert list(grade(*recovery_options(), what=clone)) == ["anna.b"]
 
 
 def test_no_student_is_skipped_or_graded_under_two_spellings():
     for name in "target", "Anna", "anna ", "run-raft":
         unzipped(name, RAFT)
-    assert {name: row["score"] for name, row in grade(*recovery_options(), status=1).items()} == {"target": "0", "Anna": "", "run-raft": "0"}
+    assert {name: row["score"] for name, row in grade(*recovery_options(), status=1).items()} == {
+        "target": "0",
+        "Anna": "",
+        "run-raft": "0",
+    }
 
 
 def test_a_snapshot_earns_points_only_for_the_student_it_was_assigned_to():
     snapshot, options = recovered_snapshot("anna@example.edu"), recovery_options()
     hand_in(unzipped(".work/anna@example.edu", {"hw/quorum-loss.db": snapshot}))
-    copy = zipped("ben", {"anna@example.edu/quorum-loss.db": snapshot, "submission.json": '{"student": "anna@example.edu", "labs": []}'})
+    copy = zipped(
+        "ben",
+        {"anna@example.edu/quorum-loss.db": snapshot, "submission.json": '{"student": "anna@example.edu", "labs": []}'},
+    )
     (inbox() / "carl.db").write_bytes(snapshot)
     (inbox() / "anna_123_456_quorum-loss.DB").write_bytes(snapshot)
     rows = grade(*options)
     assert scores(rows, "anna@example.edu", "ben", "carl") == [100, 0, 0]
     assert "check the name" in rows["anna_123_456_quorum-loss"]["problem"] and not rows["anna@example.edu"]["problem"]
-    assert scores(grade(*options, "--student", "anna@example.edu", what=inbox() / "carl.db"), "anna@example.edu") == [100]
-    assert scores(grade(*options, what=unzipped(".one/anna@example.edu", {"quorum-loss.db": snapshot})), "anna@example.edu") == [100]
+    assert scores(grade(*options, "--student", "anna@example.edu", what=inbox() / "carl.db"), "anna@example.edu") == [
+        100
+    ]
+    assert scores(
+        grade(*options, what=unzipped(".one/anna@example.edu", {"quorum-loss.db": snapshot})), "anna@example.edu"
+    ) == [100]
     grade(*options, "--gradescope", metadata("anna@example.edu"), what=copy)
     results = json.loads(Path(work_directory(), "grades/results.json").read_text())
     assert (results["score"], results["visibility"]) == (100, "after_published")
@@ -325,9 +362,14 @@ def test_a_mistake_in_the_setup_grades_nothing():
 
 # ---- Scores
 
+
 def test_a_raft_that_runs_out_of_time_after_the_goal_keeps_half_credit():
     def examine(archive, command, seconds, examiner):
-        return sandbox.Ending(0, b"passed", "", None) if examiner[-2:] == ["--seed", "0"] else sandbox.Ending(-9, b"", "", "timed out")
+        return (
+            sandbox.Ending(0, b"passed", "", None)
+            if examiner[-2:] == ["--seed", "0"]
+            else sandbox.Ending(-9, b"", "", "timed out")
+        )
 
     result = scoring.Exam(b"", mock.Mock(run=examine), 200, 0).result(2)
     assert [each.score for each in result.criteria] == [5, 0] and result.problem == "timed out in stage 1"
@@ -336,26 +378,46 @@ def test_a_raft_that_runs_out_of_time_after_the_goal_keeps_half_credit():
 @sandboxed
 def test_partial_credit_reflects_how_much_works():
     hand_in(python_student("right"))
-    for name, mistake in {"append": "does not reset the timer", "vote": "does not reset the timer for its vote",
-                          "extra": "resets the timer at any request", "unsafe": "votes for every candidate"}.items():
+    for name, mistake in {
+        "append": "does not reset the timer",
+        "vote": "does not reset the timer for its vote",
+        "extra": "resets the timer at any request",
+        "unsafe": "votes for every candidate",
+    }.items():
         hand_in(python_student(name, *MISTAKES[mistake][2:]))
     hand_in(student("half", **{"raft.py": OWN_RAFT}))
     hand_in(student("half-timer", **{"raft.py": OWN_RAFT.replace('emit("resetTimer")', "pass")}))
     hand_in(student("untouched"))
     zipped("nothing", {"run-raft": "#!/bin/sh\n"})
-    zipped("idle", {"run-raft": '''while read line; do echo '{"role":"follower","term":0,"effects":[]}'; done'''})
+    zipped("idle", {"run-raft": """while read line; do echo '{"role":"follower","term":0,"effects":[]}'; done"""})
     rows = grade("--stages", 2, "--runs", 2)
     assert {name: int(row["score"]) for name, row in rows.items()} == {
-        "right": 20, "append": 16, "vote": 16, "extra": 16, "unsafe": 10, "half": 10, "half-timer": 8, "untouched": 0, "nothing": 0, "idle": 0}
+        "right": 20,
+        "append": 16,
+        "vote": 16,
+        "extra": 16,
+        "unsafe": 10,
+        "half": 10,
+        "half-timer": 8,
+        "untouched": 0,
+        "nothing": 0,
+        "idle": 0,
+    }
     assert rows["right"]["messages per write"] == "4.0" and "without `resetTimer`" in rows["vote"]["feedback"]
-    assert rows["unsafe"]["first broken rule"].startswith("Raft-E2") and "examiner --stage 1 --seed" in rows["unsafe"]["feedback"]
+    assert (
+        rows["unsafe"]["first broken rule"].startswith("Raft-E2")
+        and "examiner --stage 1 --seed" in rows["unsafe"]["feedback"]
+    )
 
 
 @sandboxed
 @pytest.mark.parametrize("removal", REMOVALS)
 def test_a_stage_that_was_not_implemented_misses_the_goal_that_earns_half_credit(removal):
     stage, *changes = REMOVALS[removal]
-    assert "FAILED" in run(program("examiner"), python_student("anna", *changes), "--brief", "--stage", stage, "--seed", 0)[1]
+    assert (
+        "FAILED"
+        in run(program("examiner"), python_student("anna", *changes), "--brief", "--stage", stage, "--seed", 0)[1]
+    )
 
 
 @sandboxed
@@ -367,8 +429,13 @@ def test_only_a_failed_build_is_a_build_error():
     unzipped("crash", right | {"raft.py": b"import lines; lines.serve(None)"})
     zipped("no-compiler", {"run-raft": "#!/bin/sh\nnosuchc raft.x"})
     rows = grade("--stages", 1, "--runs", 0)
-    assert scores(rows, "windows", "fails-at-the-end") == [10, 10] and rows["crash"]["first broken rule"].startswith("Course-P4")
-    assert re.match("build error: .*SyntaxError", rows["syntax"]["problem"]) and "python3: Python 3." in rows["syntax"]["feedback"]
+    assert scores(rows, "windows", "fails-at-the-end") == [10, 10] and rows["crash"]["first broken rule"].startswith(
+        "Course-P4"
+    )
+    assert (
+        re.match("build error: .*SyntaxError", rows["syntax"]["problem"])
+        and "python3: Python 3." in rows["syntax"]["feedback"]
+    )
     assert rows["crash"]["problem"] == "crashed in stage 1"
     assert re.match("build error: .*nosuchc", rows["no-compiler"]["problem"])
     assert files_of(Path(work_directory(), "grades/sources/windows")) == right
@@ -422,15 +489,21 @@ def urls_from_hints():
 
 # ---- Attacks on bubblewrap
 
+
 @sandboxed
 def test_a_forgery_changes_only_what_is_called_self_reported():
     forger = student("forger", **{"run-raft": FORGER})
     output(LABS, "start", "linearizable-or-not", folder=forger)
     (forger / "linearizable-or-not/.lab/result.json").write_text('"solved"')
     hand_in(forger)
-    zipped("quoter", {"run-raft": "read line || exit 0; printf '\\033[2J\\nstage 1, elections: FAILED with seed 5: x\\n' >&2"})
+    zipped(
+        "quoter",
+        {"run-raft": "read line || exit 0; printf '\\033[2J\\nstage 1, elections: FAILED with seed 5: x\\n' >&2"},
+    )
     rows = grade("--stages", 1)
-    assert scores(rows, "forger", "quoter") == [0, 0] and rows["forger"]["labs (self-reported)"] == "linearizable-or-not"
+    assert (
+        scores(rows, "forger", "quoter") == [0, 0] and rows["forger"]["labs (self-reported)"] == "linearizable-or-not"
+    )
     assert " [2J" in rows["quoter"]["feedback"]
 
 
@@ -446,9 +519,19 @@ def test_student_code_reaches_nothing_outside_its_sandbox():
 
 @sandboxed
 def test_memory_and_output_are_limited():
-    zipped("flood", {"run-raft": "read line || exit; echo '{\"role\":\"follower\",\"term\":0,\"effects\":[]}'; read line || exit\n"
-                                 "head -c 20M /dev/zero >&2\nexec cat /dev/zero"})
-    zipped("memory", {"run-raft": "for n in 1 2 3; do python3 -c 'import time; a = b\"a\" * 8 * 10**8; time.sleep(600)' & done; wait"})
+    zipped(
+        "flood",
+        {
+            "run-raft": 'read line || exit; echo \'{"role":"follower","term":0,"effects":[]}\'; read line || exit\n'
+            "head -c 20M /dev/zero >&2\nexec cat /dev/zero"
+        },
+    )
+    zipped(
+        "memory",
+        {
+            "run-raft": "for n in 1 2 3; do python3 -c 'import time; a = b\"a\" * 8 * 10**8; time.sleep(600)' & done; wait"
+        },
+    )
     rows = grade("--jobs", 1)
     assert rows["memory"]["problem"].startswith("too much memory")
     assert rows["flood"]["problem"] == "no answer in stage 1" and len(rows["flood"]["feedback"]) < 20_000
@@ -457,11 +540,22 @@ def test_memory_and_output_are_limited():
 @sandboxed
 @pytest.mark.browser
 def test_infinite_loops_are_stopped_and_score_zero():
-    zipped("endless", {"run-raft": "setsid sleep 987654 & wait",
-                       "challenges.txt": BEGUN + "".join(f"&do={number}00000:put+x+1" for number in range(20, 216))})
-    hand_in(python_student("loop", "    def on_timeout(self, _):\n", "    def on_timeout(self, _):\n        while True: pass\n"))
+    zipped(
+        "endless",
+        {
+            "run-raft": "setsid sleep 987654 & wait",
+            "challenges.txt": BEGUN + "".join(f"&do={number}00000:put+x+1" for number in range(20, 216)),
+        },
+    )
+    hand_in(
+        python_student(
+            "loop", "    def on_timeout(self, _):\n", "    def on_timeout(self, _):\n        while True: pass\n"
+        )
+    )
     rows = grade("--seconds", 2, "--jobs", 1, "--assignment", "raft", "--assignment", "challenges")
-    assert scores(rows, "endless", "loop") == [0, 0] and all(row["problem"].startswith("timed out") for row in rows.values())
+    assert scores(rows, "endless", "loop") == [0, 0] and all(
+        row["problem"].startswith("timed out") for row in rows.values()
+    )
     wait_for(lambda: run("pgrep", "-xf", "sleep 987654")[0] == 1, "the end of the student's process")
 
 
@@ -476,23 +570,36 @@ def test_without_a_sandbox_nothing_is_graded():
     assert "the sandbox doesn't work" in run(*command, "--tools", tools, folder=work_directory())[1]
     assert "student code could read" in run(*command, "--tools", ".", folder=work_directory())[1]
     assert "needs root" in run("unshare", "--map-user=1000", *command, "--no-bubblewrap", folder=work_directory())[1]
-    assert "nothing was graded" in run("unshare", "--map-root-user", *command, "--no-bubblewrap", folder=work_directory())[1]
+    assert (
+        "nothing was graded"
+        in run("unshare", "--map-root-user", *command, "--no-bubblewrap", folder=work_directory())[1]
+    )
     assert sorted(os.listdir(work_directory())) == ["inbox", "tools"]
 
 
 # ---- Gradescope, without bubblewrap
 
+
 def autograder(files):
     """Lays out /autograder with the scripts from grading.md. Unlike a real release archive, this one has the solutions, as bait."""
     top = unzipped("autograder", below("submission", files) | {"source/seed.txt": SEED.hex().encode()})
     add_autograder(top)
-    output("tar", "-czf", top / "source/etcd-swift-class-v0-linux-amd64.tar.gz", "--transform=s,^,etcd/,",
-           "Tutorials/scripts", "Tutorials/labs", "Tutorials/teaching")
+    output(
+        "tar",
+        "-czf",
+        top / "source/etcd-swift-class-v0-linux-amd64.tar.gz",
+        "--transform=s,^,etcd/,",
+        "Tutorials/scripts",
+        "Tutorials/labs",
+        "Tutorials/teaching",
+    )
     return top
 
 
 def in_container(top, script):
-    return run_in_container(top, script, "--ro-bind", program("examiner"), "/binaries/examiner", "--setenv", "ETCD_PROGRAMS", "/binaries")
+    return run_in_container(
+        top, script, "--ro-bind", program("examiner"), "/binaries/examiner", "--setenv", "ETCD_PROGRAMS", "/binaries"
+    )
 
 
 @sandboxed
@@ -501,7 +608,10 @@ def test_the_documented_autograder_writes_results_json():
     status, printed = in_container(top, "bash run_autograder")
     assert status == 0 and "anna@example.edu: 10/20" in printed, printed
     results = json.loads((top / "results/results.json").read_text())
-    assert [(test["name"], test["score"], test["max_score"]) for test in results["tests"]] == [("Raft stage 1", 10, 10), ("Raft stage 2", 0, 10)]
+    assert [(test["name"], test["score"], test["max_score"]) for test in results["tests"]] == [
+        ("Raft stage 1", 10, 10),
+        ("Raft stage 2", 0, 10),
+    ]
     assert results["score"] == 10 and "Python 3." in results["output"]
 
 
@@ -512,23 +622,39 @@ def test_without_bubblewrap_student_code_cannot_touch_the_grade_or_outlive_the_r
     assert status == 0 and "users: 0." in printed, printed
     results = json.loads((top / "results/results.json").read_text())
     feedback = results["tests"][0]["output"]
-    assert results["score"] == 0 and re.findall(r"(\w.*): done", feedback) == ["see the examiner"] and feedback.count(": refused") == 8, feedback
+    assert (
+        results["score"] == 0
+        and re.findall(r"(\w.*): done", feedback) == ["see the examiner"]
+        and feedback.count(": refused") == 8
+    ), feedback
 
 
 @sandboxed
 @pytest.mark.parametrize("signal", ["INT", "TERM", "HUP"])
 def test_an_interrupted_grader_leaves_no_processes_files_or_grades(signal):
     top = autograder({"run-raft": b"setsid sleep 600 & touch /tmp/started; wait"})
-    _, printed = in_container(top, f"""sed -i 's/^etcd/exec &/' run_autograder; bash run_autograder &
+    _, printed = in_container(
+        top,
+        f"""sed -i 's/^etcd/exec &/' run_autograder; bash run_autograder &
         until [ -e /tmp/started ]; do kill -0 $!; sleep 0.1; done
-        kill -{signal} $!; wait $! || echo failed; sleep 1; echo left: $(ps -eo uid= | sort -u) $(ls /tmp | grep labs-).""")
-    assert "failed\nleft: 0 ." in printed and "Traceback" not in printed and not list(top.glob("results/results.*")), printed
+        kill -{signal} $!; wait $! || echo failed; sleep 1; echo left: $(ps -eo uid= | sort -u) $(ls /tmp | grep labs-).""",
+    )
+    assert "failed\nleft: 0 ." in printed and "Traceback" not in printed and not list(top.glob("results/results.*")), (
+        printed
+    )
 
 
 @sandboxed
 def test_without_bubblewrap_a_student_cannot_sabotage_a_classmates_build():
-    top = autograder({"anna/run-raft": b"mkdir /tmp/build; sleep 2; exit 1", "ben/run-raft": b"sleep 1; mkdir -p /tmp/build/a && echo mine; exit 1"})
-    _, printed = in_container(top, "chmod 700 .; etcd/Tutorials/labs/labs grade submission grades --no-bubblewrap --jobs 2")
+    top = autograder(
+        {
+            "anna/run-raft": b"mkdir /tmp/build; sleep 2; exit 1",
+            "ben/run-raft": b"sleep 1; mkdir -p /tmp/build/a && echo mine; exit 1",
+        }
+    )
+    _, printed = in_container(
+        top, "chmod 700 .; etcd/Tutorials/labs/labs grade submission grades --no-bubblewrap --jobs 2"
+    )
     assert "ben: 0/90  build error: mine" in printed, printed
 
 
@@ -541,13 +667,20 @@ def test_without_bubblewrap_a_daemons_memory_counts():
 
 
 @sandboxed
-@pytest.mark.parametrize("exposed", ["results", "source/seed.txt", "etcd", "submission", "submission_metadata.json", ""])
+@pytest.mark.parametrize(
+    "exposed", ["results", "source/seed.txt", "etcd", "submission", "submission_metadata.json", ""]
+)
 def test_without_bubblewrap_loose_permissions_are_refused(exposed):
     top = autograder(RAFT)
-    _, printed = in_container(top, f"chmod 700 * source/*; chmod 755 . source; chmod {755 if exposed else 777} ./{exposed}; "
-                                   "etcd/Tutorials/labs/labs grade submission results --no-bubblewrap --gradescope submission_metadata.json "
-                                   "--assignment raft --assignment quorum-loss --seed-file source/seed.txt")
-    assert f"could access {Path('/autograder', exposed)}. " in printed and os.listdir(top / "results") == ["stdout"], printed
+    _, printed = in_container(
+        top,
+        f"chmod 700 * source/*; chmod 755 . source; chmod {755 if exposed else 777} ./{exposed}; "
+        "etcd/Tutorials/labs/labs grade submission results --no-bubblewrap --gradescope submission_metadata.json "
+        "--assignment raft --assignment quorum-loss --seed-file source/seed.txt",
+    )
+    assert f"could access {Path('/autograder', exposed)}. " in printed and os.listdir(top / "results") == ["stdout"], (
+        printed
+    )
 
 
 @sandboxed

@@ -2,6 +2,7 @@
 
 The tests run `labs handout` in a copy of the checkout that a teacher has been working in.
 """
+
 import re
 import shutil
 import urllib.parse
@@ -14,7 +15,13 @@ from harness.servers import CHECKOUT
 from harness.ui.cluster_page import ClusterPage
 
 PAGE = "Visualizer/Pictures/cluster.html"
-COMMITTED = ["labs/midterm.md", "labs/lost-disk/answer.py", "labs/seed.txt", "teaching/build-your-own/model/raft.go", "grades/results.csv"]
+COMMITTED = [
+    "labs/midterm.md",
+    "labs/lost-disk/answer.py",
+    "labs/seed.txt",
+    "teaching/build-your-own/model/raft.go",
+    "grades/results.csv",
+]
 UNTRACKED = ["scripts/seed.txt", "tutorials/lost-disk/answers.txt", "labs/solved/task.md", "tutorials/ignored.log"]
 NEW_PAGE = """<details open>
 <summary>Why?</summary>
@@ -40,8 +47,13 @@ def checkout(tmp_path_factory):
     shutil.copy(Path(CHECKOUT, ".gitignore"), root)
     (root / "Tutorials/tutorials/new.md").write_text(NEW_PAGE)
     add_private_files(root, COMMITTED)
-    output("sh", "-ec", "git init; git add .; git -c user.name=T -c user.email=t@example.org commit -m Teach",
-           folder=root, GIT_CONFIG_GLOBAL="/dev/null")
+    output(
+        "sh",
+        "-ec",
+        "git init; git add .; git -c user.name=T -c user.email=t@example.org commit -m Teach",
+        folder=root,
+        GIT_CONFIG_GLOBAL="/dev/null",
+    )
     add_private_files(root, UNTRACKED)
     return root
 
@@ -56,9 +68,19 @@ def files_with(text, directory):
     return run("grep", "-rlF", text, directory)[1].splitlines()
 
 
-@pytest.mark.parametrize("answer", ["PRIVATE-TEXT", "def on_appendReply", "a majority of six is four", "write a key, crash the leader, heal",
-                                    "# Think further: a", "canSkipReadIndex", "name=Frame.hasZeroSector",
-                                    "Revision 2, like the first write to any empty store"])
+@pytest.mark.parametrize(
+    "answer",
+    [
+        "PRIVATE-TEXT",
+        "def on_appendReply",
+        "a majority of six is four",
+        "write a key, crash the leader, heal",
+        "# Think further: a",
+        "canSkipReadIndex",
+        "name=Frame.hasZeroSector",
+        "Revision 2, like the first write to any empty store",
+    ],
+)
 def test_an_answer_in_the_checkout_is_not_in_the_handout(checkout, handout, answer):
     assert files_with(answer, checkout / "Tutorials"), "this sample is out of date"
     assert files_with(answer, handout) == []
@@ -72,7 +94,9 @@ def test_it_has_no_solution_files(handout):
 def test_no_page_has_an_inline_answer_a_challenge_replay_or_a_broken_link(handout):
     for page in handout.rglob("*.md"):
         text = page.read_text()
-        assert not re.search(r"\?\s+\*\w|challenge=\S*&do=", text), f"{page.name}: move the answer to answer-key.md or a <details> block"
+        assert not re.search(r"\?\s+\*\w|challenge=\S*&do=", text), (
+            f"{page.name}: move the answer to answer-key.md or a <details> block"
+        )
         for link in re.findall(r"\]\((?!http)([^)#\s]+)", text):
             assert (page.parent / link).exists(), f"{page.name} links to {link}"
 
@@ -80,7 +104,12 @@ def test_no_page_has_an_inline_answer_a_challenge_replay_or_a_broken_link(handou
 def test_it_keeps_the_labs_templates_and_questions(handout):
     tutorials = handout / "Tutorials"
     assert set(LABS) <= set(output(tutorials / "labs/labs").split())
-    for pattern in "labs/*/task.md", "labs/assignments/*.md", "labs/*/captures/*/*", "teaching/build-your-own/templates/*/run-raft":
+    for pattern in (
+        "labs/*/task.md",
+        "labs/assignments/*.md",
+        "labs/*/captures/*/*",
+        "teaching/build-your-own/templates/*/run-raft",
+    ):
         assert len(list(tutorials.glob(pattern))) == len(list(TUTORIALS.glob(pattern))) > 0
     assert "pictures/9.svg" in (tutorials / "teaching/build-your-own/stages.md").read_text()
     assert re.search(r"(?s)Why\?.*Between the answers.*How\?", (tutorials / "tutorials/new.md").read_text())
@@ -88,7 +117,12 @@ def test_it_keeps_the_labs_templates_and_questions(handout):
 
 def test_the_challenge_hints_are_not_in_the_page_source(checkout, handout):
     full, stripped = (urllib.parse.unquote((root / PAGE).read_text()) for root in (checkout, handout))
-    for hint in "You need a candidate that has missed", "has more than the backup", "add n4 without a vote", "just before the deletion":
+    for hint in (
+        "You need a candidate that has missed",
+        "has more than the backup",
+        "add n4 without a vote",
+        "just before the deletion",
+    ):
         assert (hint in full, hint in stripped) == (True, False)
 
 
@@ -105,13 +139,17 @@ def test_self_study_keeps_lesson_answers_and_hints_but_no_answer_key_or_solution
 @pytest.mark.prerelease
 def test_each_challenge_can_still_be_solved_without_the_hint_button(checkout, handout):
     with ClusterPage() as browser:
-        tasks = browser.begin(checkout / PAGE).evaluate("site.challenges.map((task) => ({ ...task, ...task.vary?.(1) }))")
+        tasks = browser.begin(checkout / PAGE).evaluate(
+            "site.challenges.map((task) => ({ ...task, ...task.vary?.(1) }))"
+        )
         browser.begin(handout / PAGE)
         for task in tasks:
             time, url = task.get("setup", {}).get("start", 1000), f"challenge={task['name']}"
             browser.visit(url)
             browser.wait(100)
-            assert browser.evaluate("[site.sandbox.challenge.task.hints.length, document.getElementById('hint').offsetWidth]") == [0, 0]
+            assert browser.evaluate(
+                "[site.sandbox.challenge.task.hints.length, document.getElementById('hint').offsetWidth]"
+            ) == [0, 0]
             for hint in task["hints"]:
                 time += hint.get("after", 1500)
                 url += f"&do={time}:{hint['enter']}"
@@ -120,12 +158,22 @@ def test_each_challenge_can_still_be_solved_without_the_hint_button(checkout, ha
             assert browser.text("#goal").startswith("Solved."), url
 
 
-@pytest.mark.parametrize("name, old, new, message, succeeds", [
-    ("Tutorials/teaching/build-your-own/templates/Python/raft.py", "class ", "class Solved", "uncommitted changes to Tutorials/teaching", True),
-    ("Tutorials/tutorials/new.md", "</details>", "", "new.md has a malformed <details>", False),
-    (PAGE, "hints: [", "steps: [", "unfamiliar layout", False),
-    (".git/HEAD", "ref", "broken", "Git clone", False),
-], ids=["solved-template", "unclosed-answer", "new-hint-layout", "no-repository"])
+@pytest.mark.parametrize(
+    "name, old, new, message, succeeds",
+    [
+        (
+            "Tutorials/teaching/build-your-own/templates/Python/raft.py",
+            "class ",
+            "class Solved",
+            "uncommitted changes to Tutorials/teaching",
+            True,
+        ),
+        ("Tutorials/tutorials/new.md", "</details>", "", "new.md has a malformed <details>", False),
+        (PAGE, "hints: [", "steps: [", "unfamiliar layout", False),
+        (".git/HEAD", "ref", "broken", "Git clone", False),
+    ],
+    ids=["solved-template", "unclosed-answer", "new-hint-layout", "no-repository"],
+)
 def test_a_possible_leak_is_reported(checkout, tmp_path, name, old, new, message, succeeds):
     original = (checkout / name).read_text()
     try:

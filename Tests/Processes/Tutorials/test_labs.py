@@ -1,4 +1,5 @@
 """test_labs.py: the labs accept their solutions and name each typical mistake, and a teacher sees the results of a class."""
+
 import re
 from pathlib import Path
 
@@ -12,8 +13,17 @@ pytestmark = pytest.mark.slow
 KUBERNETES_LABS = ["encrypt-secrets", "exam-address", "exam-restore", "join-control-plane"]
 # A lab picks its own ports and could take one that another test has reserved. The Kubernetes labs already create a private network.
 each_lab = pytest.mark.parametrize(
-    "lab", [pytest.param(name, marks=[pytest.mark.kubernetes, pytest.mark.namespaces] if name in KUBERNETES_LABS else pytest.mark.own_network)
-            for name in LABS])
+    "lab",
+    [
+        pytest.param(
+            name,
+            marks=[pytest.mark.kubernetes, pytest.mark.namespaces]
+            if name in KUBERNETES_LABS
+            else pytest.mark.own_network,
+        )
+        for name in LABS
+    ],
+)
 
 
 def labs(*arguments, program=TUTORIALS / "labs/labs", folder="."):
@@ -43,7 +53,10 @@ def test_the_teachers_table_has_all_students(classroom):
     labs("check", "anna/linearizable-or-not")
     Path(classroom, "carl/.lab").mkdir(parents=True)
     table = labs("check", "--all", classroom)
-    assert re.findall(r"(?m)^(\w+) +linearizable-or-not +0  (.*)", table) == [("anna", "no answer"), ("ben", "never checked")]
+    assert re.findall(r"(?m)^(\w+) +linearizable-or-not +0  (.*)", table) == [
+        ("anna", "no answer"),
+        ("ben", "never checked"),
+    ]
     assert "self-reported" in table and re.search("carl .* cannot be read", table)
 
 
@@ -52,7 +65,9 @@ def test_the_state_of_a_lab_shows_no_answer(classroom):
 
 
 def test_a_terminal_that_uses_one_lab_cannot_delete_another(classroom):
-    assert "still uses the lab in" in labs("reset", program=f"{classroom}/anna/linearizable-or-not/bin/labs", folder="ben/linearizable-or-not")
+    assert "still uses the lab in" in labs(
+        "reset", program=f"{classroom}/anna/linearizable-or-not/bin/labs", folder="ben/linearizable-or-not"
+    )
 
 
 def test_the_teachers_table_keeps_the_last_result_of_a_stopped_lab():

@@ -1,4 +1,5 @@
 """test_labs_cli.py: `labs` explains itself, rejects bad input without changing anything, and works wherever it's installed."""
+
 import ast
 import graphlib
 import json
@@ -76,7 +77,10 @@ def test_the_name_and_hint_count_survive_a_reset(lab):
     assert (state(lab)["student"], state(lab)["hints"]) == ("anna", 1)
 
 
-@pytest.mark.parametrize("name, tool", [("no-backup", "ask-customer"), ("rolling-upgrade", "versions"), ("join-control-plane", "break-a-node")])
+@pytest.mark.parametrize(
+    "name, tool",
+    [("no-backup", "ask-customer"), ("rolling-upgrade", "versions"), ("join-control-plane", "break-a-node")],
+)
 def test_a_labs_own_tool_parses_its_arguments_before_it_runs(lab, name, tool):
     # Relabeling a lab is enough to find the tool, and saves starting a cluster.
     (lab / ".lab/state.json").write_text(json.dumps({**state(lab), "lab": name}))
@@ -114,8 +118,14 @@ def imported_modules(path):
 
 
 def test_the_package_has_no_import_cycles():
-    files = {".".join(path.relative_to(PACKAGE.parent).with_suffix("").parts).removesuffix(".__init__"): path for path in PACKAGE.rglob("*.py")}
-    graph = {module: {name if name in files else name.rpartition(".")[0] for name in imported_modules(path)} for module, path in files.items()}
+    files = {
+        ".".join(path.relative_to(PACKAGE.parent).with_suffix("").parts).removesuffix(".__init__"): path
+        for path in PACKAGE.rglob("*.py")
+    }
+    graph = {
+        module: {name if name in files else name.rpartition(".")[0] for name in imported_modules(path)}
+        for module, path in files.items()
+    }
     assert "labs.catalog" in graph["labs.cli"]
     graphlib.TopologicalSorter(graph).prepare()
 
@@ -124,8 +134,13 @@ def test_a_handout_works_through_a_symlink_with_only_the_standard_library(tmp_pa
     output(LABS, "handout", tmp_path / "handout")
     (tmp_path / "labs").symlink_to(tmp_path / "handout/Tutorials/labs/labs")
     before = contents(tmp_path / "handout")
-    for arguments, message in {f"start {NAME}": "task.md", f"check {NAME}": "NOT YET: no answer", f"solve {NAME}": "has no solutions",
-                               f"test {NAME}": "has no solution", "start vote": "need a checkout"}.items():
+    for arguments, message in {
+        f"start {NAME}": "task.md",
+        f"check {NAME}": "NOT YET: no answer",
+        f"solve {NAME}": "has no solutions",
+        f"test {NAME}": "has no solution",
+        "start vote": "need a checkout",
+    }.items():
         # -S hides installed packages. -B skips the bytecode cache, which Python also does if it can't write one.
         assert message in run(sys.executable, "-SB", "labs", *arguments.split(), folder=tmp_path)[1]
     assert contents(tmp_path / "handout") == before, "the installation may be read-only"

@@ -5,6 +5,7 @@ A web server on this machine takes the place of swift.org. Its toolchain is sign
 signatures, and at the end a cluster. The scripts run in a copy of the checkout, and `PATH` has all programs of this
 machine except `swift`.
 """
+
 import http.server
 import io
 import os
@@ -54,7 +55,7 @@ class Site(http.server.BaseHTTPRequestHandler):
             self.send_header("Content-Range", f"bytes {start}-{start + len(body) - 1}/{start + len(body)}")
         self.end_headers()
         if self.command == "GET":
-            self.wfile.write(body if ending != ".tar.gz" else body[:self.limit])
+            self.wfile.write(body if ending != ".tar.gz" else body[: self.limit])
 
 
 def toolchain():
@@ -74,8 +75,23 @@ def release():
     home, archive = work_directory(), toolchain()
 
     def gpg(*arguments, data=b""):
-        return subprocess.run(["gpg", "--homedir", home, "--batch", "--quiet", "--passphrase", "", "--pinentry-mode", "loopback", *arguments],
-                              input=data, capture_output=True, check=True).stdout
+        return subprocess.run(
+            [
+                "gpg",
+                "--homedir",
+                home,
+                "--batch",
+                "--quiet",
+                "--passphrase",
+                "",
+                "--pinentry-mode",
+                "loopback",
+                *arguments,
+            ],
+            input=data,
+            capture_output=True,
+            check=True,
+        ).stdout
 
     gpg("--quick-generate-key", "release", "ed25519", "sign", "never")
     fingerprint = re.search(rb"fpr:+(\w+):", gpg("--with-colons", "--list-keys"))[1].decode()
@@ -91,7 +107,11 @@ def site(release, monkeypatch):
     files, fingerprint, revocation = release
     site = type("Site", (Site,), {"files": dict(files), "limit": None, "requests": [], "revocation": revocation})
     address = serve(site)
-    for name, value in {"SWIFT_DOWNLOADS": address, "SWIFT_KEY": f"{address}/key.asc", "SWIFT_FINGERPRINT": fingerprint}.items():
+    for name, value in {
+        "SWIFT_DOWNLOADS": address,
+        "SWIFT_KEY": f"{address}/key.asc",
+        "SWIFT_FINGERPRINT": fingerprint,
+    }.items():
         monkeypatch.setenv(name, value)
     return site
 
@@ -116,26 +136,51 @@ class Machine:
                 os.symlink(f"{folder}/{name}", home / "path" / name)
         (home / "os-release").write_text(system)
         # /etc/os-release is another file for these processes only.
-        self.command = ["unshare", "--mount", *([] if os.geteuid() == 0 else ["--map-root-user"]), "bash", "-c",
-                        f'mount --bind {home}/os-release /etc/os-release && exec "$@"', "-"]
+        self.command = [
+            "unshare",
+            "--mount",
+            *([] if os.geteuid() == 0 else ["--map-root-user"]),
+            "bash",
+            "-c",
+            f'mount --bind {home}/os-release /etc/os-release && exec "$@"',
+            "-",
+        ]
         if not is_root:
             self.command = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"] if os.geteuid() == 0 else []
 
     def expect(self, script, status, *texts, **variables):
         """Runs a script, which must end with this status and print these texts."""
-        actual, printed = run(*self.command, "bash", f"Tutorials/{script}", folder=self.home, PATH=f"{self.home}/path", ETCD_PROGRAMS="", **variables)
+        actual, printed = run(
+            *self.command,
+            "bash",
+            f"Tutorials/{script}",
+            folder=self.home,
+            PATH=f"{self.home}/path",
+            ETCD_PROGRAMS="",
+            **variables,
+        )
         assert (actual, [text for text in texts if text not in printed]) == (status, []), printed
 
 
 def test_an_interrupted_download_is_not_used_and_the_next_attempt_continues_it(site):
     machine = Machine("ID=linuxmint\nVERSION_CODENAME=wilma\nUBUNTU_CODENAME=noble\n")
     site.limit = 1_000_000
-    machine.expect("scripts/install.sh", 1, "(3 MB) from", "delete that directory", "the download was interrupted. Run the same command again")
+    machine.expect(
+        "scripts/install.sh",
+        1,
+        "(3 MB) from",
+        "delete that directory",
+        "the download was interrupted. Run the same command again",
+    )
     assert not (machine.home / ".toolchain/usr").exists()
     site.limit = None
     site.requests.clear()
     machine.expect("scripts/install.sh", 0)
-    assert ("GET", f"/swift-6.3.1-release/ubuntu2404/{RELEASE}/{RELEASE}-ubuntu24.04.tar.gz", 1_000_000) in site.requests
+    assert (
+        "GET",
+        f"/swift-6.3.1-release/ubuntu2404/{RELEASE}/{RELEASE}-ubuntu24.04.tar.gz",
+        1_000_000,
+    ) in site.requests
     assert os.listdir(machine.home / ".toolchain") == ["usr"], "the download should be removed"
     site.requests.clear()
     machine.expect("scripts/install.sh", 0)
@@ -151,7 +196,12 @@ def test_a_toolchain_that_was_changed_on_its_way_is_deleted(site):
 
 
 def test_a_correct_signature_with_another_key_is_refused():
-    Machine().expect("scripts/install.sh", 1, "failed signature verification", SWIFT_FINGERPRINT="52BB7E3DE28A71BE22EC05FFEF80A866B47A981F")
+    Machine().expect(
+        "scripts/install.sh",
+        1,
+        "failed signature verification",
+        SWIFT_FINGERPRINT="52BB7E3DE28A71BE22EC05FFEF80A866B47A981F",
+    )
 
 
 def test_a_correct_signature_with_a_revoked_key_is_refused(site):

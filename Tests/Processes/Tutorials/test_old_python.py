@@ -2,6 +2,7 @@
 
 No supported Debian release has that version, so these checks are static. Each one catches something that the others miss.
 """
+
 import ast
 import re
 import subprocess
@@ -14,14 +15,25 @@ TYPES = {"None", "bool", "bytes", "dict", "float", "int", "list", "set", "str", 
 
 @pytest.fixture(scope="module")
 def scripts():
-    files = [file for name in ("labs", "scripts", "teaching", "tutorials") for file in (TUTORIALS / name).rglob("*") if file.is_file()]
+    files = [
+        file
+        for name in ("labs", "scripts", "teaching", "tutorials")
+        for file in (TUTORIALS / name).rglob("*")
+        if file.is_file()
+    ]
     # `labs grade` replays challenges with this file.
     files.append(TUTORIALS.parent / "Tests/Processes/harness/ui/browser.py")
-    return [file for file in files if file.suffix == ".py" or not file.suffix and file.read_bytes().startswith(b"#!/usr/bin/env python")]
+    return [
+        file
+        for file in files
+        if file.suffix == ".py" or not file.suffix and file.read_bytes().startswith(b"#!/usr/bin/env python")
+    ]
 
 
 def test_the_syntax_and_annotations_are_valid(scripts):
-    subprocess.run(["ruff", "check", "--isolated", "--no-cache", "--target-version=py39", "--select=FA102", *scripts], check=True)
+    subprocess.run(
+        ["ruff", "check", "--isolated", "--no-cache", "--target-version=py39", "--select=FA102", *scripts], check=True
+    )
 
 
 @pytest.mark.programs
@@ -51,4 +63,6 @@ def test_timestamps_are_not_parsed_with_fromisoformat(scripts):
 
 def test_a_computed_width_has_an_explicit_alignment(scripts):
     """Python 3.9 takes a width of 0 for the zero-padding flag, which it rejects for strings."""
-    assert not [file for file in scripts if re.search(r"\{[\w.()]+:\{\w+\}\}", file.read_text())], "write {text:<{width}}"
+    assert not [file for file in scripts if re.search(r"\{[\w.()]+:\{\w+\}\}", file.read_text())], (
+        "write {text:<{width}}"
+    )

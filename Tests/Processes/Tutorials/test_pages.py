@@ -1,4 +1,5 @@
 """test_pages.py: the pages other than tutorials show what really happens, and their links lead to files, headings and symbols."""
+
 import pytest
 from tutorials import PAGES, check_page
 

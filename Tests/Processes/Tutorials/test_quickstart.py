@@ -1,4 +1,5 @@
 """test_quickstart.py: the README's first command works in this checkout. test_new_machine.py tries it on other machines."""
+
 import re
 from pathlib import Path
 
@@ -34,7 +35,9 @@ def test_a_read_that_times_out_is_not_reported_as_a_lost_write(tmp_path):
     for name in "etcd", "etcdctl":
         (tmp_path / name).symlink_to(program(name))
     # Killing a second member loses quorum, so the keys can't be read back.
-    (tmp_path / "playground").write_text('#!/bin/sh\nif [ "$1" = kill ]; then "$REAL" kill n1; set kill n2; fi\nexec "$REAL" "$@"\n')
+    (tmp_path / "playground").write_text(
+        '#!/bin/sh\nif [ "$1" = kill ]; then "$REAL" kill n1; set kill n2; fi\nexec "$REAL" "$@"\n'
+    )
     (tmp_path / "playground").chmod(0o755)
     status, printed = run("bash", "Tutorials/quickstart.sh", ETCD_PROGRAMS=str(tmp_path), REAL=program("playground"))
     assert status == 1 and "timed out" in printed and "missing" not in printed, printed

@@ -1,4 +1,5 @@
 """test_source_labs.py: the exercises that are cut from the source still fit it, and their promises tell right from wrong."""
+
 import os
 import re
 import runpy
@@ -46,13 +47,19 @@ def test_an_exercise_fits_the_source_and_its_chapter(name):
     assert int(output(sys.executable, "-c", CUT_ALL_CASES, LABS, folder=lab)) >= (2 if name.startswith("bug-") else 5)
     assert not (lab / "Checks").exists(), "the models give answers away"
     assert not (lab / "Sources/System").exists(), "it needs more than the pure layers"
-    assert [file.name for file in lab.rglob("*.swift") if re.search(r"[Ff]lawed|flaws\.contains|= Flaws\(", file.read_text())] == []
+    assert [
+        file.name
+        for file in lab.rglob("*.swift")
+        if re.search(r"[Ff]lawed|flaws\.contains|= Flaws\(", file.read_text())
+    ] == []
     with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "scripts"), *sys.path]):
         definition = runpy.run_path(str(TUTORIALS / f"labs/source/exercises/{name}.py"))
     for path, spoilers in definition.get("SPOILERS", {}).items():
         for words in spoilers:
             assert words in unwrapped(TUTORIALS.parent / path)
-            assert [file.name for file in lab.rglob("*.swift") if words in unwrapped(file)] == [], f"the student can read `{words}`"
+            assert [file.name for file in lab.rglob("*.swift") if words in unwrapped(file)] == [], (
+                f"the student can read `{words}`"
+            )
     assert "\n+++ " in output(LABS, "solve", folder=lab)
     chapter = re.search(r"Tutorials/(\w+/\w+\.md)", (lab / "task.md").read_text())[1]
     assert f"labs start {name}" in (TUTORIALS / chapter).read_text()
@@ -74,11 +81,15 @@ def edit(lab, name, old, new):
     file.write_text(text)
 
 
-@pytest.mark.parametrize("replacement, is_stray", [(r'\1 print("none :)", min(1, 2)); return }', False), (r"/*\n\g<0>\n*/", True)])
+@pytest.mark.parametrize(
+    "replacement, is_stray", [(r'\1 print("none :)", min(1, 2)); return }', False), (r"/*\n\g<0>\n*/", True)]
+)
 def test_outside_the_task_a_print_is_allowed_but_commenting_out_code_is_not(replacement, is_stray):
     lab = started("bug-lost-write")
     edit(lab, "Proposals.swift", "(guard !entries.isEmpty else {) return }", replacement)
-    assert ("Proposals.swift" in output(sys.executable, "-c", STRAY_EDIT, TUTORIALS / "scripts", folder=lab)) == is_stray
+    assert (
+        "Proposals.swift" in output(sys.executable, "-c", STRAY_EDIT, TUTORIALS / "scripts", folder=lab)
+    ) == is_stray
 
 
 @pytest.mark.prerelease
@@ -86,7 +97,12 @@ def test_outside_the_task_a_print_is_allowed_but_commenting_out_code_is_not(repl
 def test_a_random_failure_is_short_and_can_be_replayed(build):
     lab = started("catch-up")
     edit(lab, "WatchStates.swift", "// Write this function.", "watchers[row].next = next; becomeUnsynced(row)")
-    edit(lab, "WatchCatchUp.swift", "// Write this function.", "if watchers[row].next <= notified { return becomeUnsynced(row) }")
+    edit(
+        lab,
+        "WatchCatchUp.swift",
+        "// Write this function.",
+        "if watchers[row].next <= notified { return becomeUnsynced(row) }",
+    )
     _, printed = run(LABS, "check", folder=lab, LABS_BUILD=build)
     assert "in a random test" in printed
     assert len((lab / "failure.txt").read_text().splitlines()) <= 12
@@ -100,7 +116,9 @@ def test_a_timeline_is_only_shown_if_it_has_the_wrong_event(build):
     _, printed = run(LABS, "check", folder=lab, LABS_BUILD=build)
     assert "but got `nothing`" in printed and "appends entry" not in printed
     edit(lab, "Safety.swift", "// Write this function.", "if log.durable > log.committed { return log.durable }")
-    edit(lab, "DurabilityRules.swift", "guard raft.role", "return;\nguard raft.role")  # Disabling the check has no effect.
+    edit(
+        lab, "DurabilityRules.swift", "guard raft.role", "return;\nguard raft.role"
+    )  # Disabling the check has no effect.
     assert "n1 commits up to 4   <- this shouldn't happen" in run(LABS, "check", folder=lab, LABS_BUILD=build)[1]
 
 

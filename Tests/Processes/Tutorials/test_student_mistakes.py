@@ -2,6 +2,7 @@
 
 CI tries every tenth mistake. With ETCD_BENCH=1, each mistake is also shrunk and drawn.
 """
+
 import pytest
 from course import examine, python_student
 from student_programs import MISTAKES
@@ -11,7 +12,10 @@ from harness.servers import JUDGES_TIMES
 pytestmark = [pytest.mark.slow, pytest.mark.benchmark]
 
 
-@pytest.mark.parametrize("mistake", [pytest.param(name, marks=pytest.mark.prerelease if index % 10 else ()) for index, name in enumerate(MISTAKES)])
+@pytest.mark.parametrize(
+    "mistake",
+    [pytest.param(name, marks=pytest.mark.prerelease if index % 10 else ()) for index, name in enumerate(MISTAKES)],
+)
 def test_a_mistake_is_found_with_its_rule(mistake):
     stage, rule, *changes = MISTAKES[mistake]
     report = examine(python_student(mistake, *changes), "--stage", stage, *([] if JUDGES_TIMES else ["--brief"]))

@@ -2,6 +2,7 @@
 
 READ NEXT  test_correct_students.py, test_student_mistakes.py
 """
+
 import json
 import re
 import shlex
@@ -24,7 +25,11 @@ ACCIDENTS = {
     "an endless line": ("while True: print('x' * 999, end='', file=sys.__stdout__)", "Course-P2", "newline"),
     "text among the answers": ("print('here', file=sys.__stdout__)", "Course-P1", "standard error"),
     "a negative index": ("self.emit('apply', index=-1)", "Course-P1", "`index` must be"),
-    "an unknown member": ("self.emit('vote', to=9, term=1, lastIndex=0, lastTerm=0)", "Course-P1", "not another member"),
+    "an unknown member": (
+        "self.emit('vote', to=9, term=1, lastIndex=0, lastTerm=0)",
+        "Course-P1",
+        "not another member",
+    ),
     "random numbers": ("self.term += random.randrange(999)", "Course-P3", "random numbers"),
     "a static variable": ("Raft.count = getattr(Raft, 'count', 0) + 1; self.term += Raft.count", "Course-P3", "static"),
 }
@@ -78,7 +83,9 @@ def test_a_failure_is_drawn_and_its_seed_repeats_it():
 def test_the_pictures_show_a_commit_that_is_too_early_and_the_replay_opens_there():
     folder = student_who("commits without a majority")
     examine(folder, "--stage", 2)
-    logs = run(program("visualizer"), "replication", "--details", "--from", folder / "last-run/trace.ndjson", "--width", 200)
+    logs = run(
+        program("visualizer"), "replication", "--details", "--from", folder / "last-run/trace.ndjson", "--width", 200
+    )
     logs = " ".join(logs.split())
     assert "may not commit entry 1" in logs and not re.search("copies, a majority|majority has it", logs), logs
     assert re.search("match(Index)? 1, next", logs) and " down " not in logs, logs
@@ -147,10 +154,18 @@ def test_a_template_reads_and_writes_all_inputs_and_fails_only_because_it_elects
         # The last indented comment marks where the student's code goes.
         text = (folder / name).read_text()
         *_, marker = re.finditer(r"(?m)^[ \t]+((?:#|//) .*)", text)
-        (folder / name).write_text(text[:marker.start(1)] + echo + text[marker.end(1):])
-        answers = run("nice", "-n2", folder / "run-raft", text="".join(json.dumps(message, separators=",:") + "\n" for message in inputs))
+        (folder / name).write_text(text[: marker.start(1)] + echo + text[marker.end(1) :])
+        answers = run(
+            "nice",
+            "-n2",
+            folder / "run-raft",
+            text="".join(json.dumps(message, separators=",:") + "\n" for message in inputs),
+        )
         assert answers.startswith("{"), answers[:2000]
-        expected = [{"role": "follower", "term": 0, "effects": [] if message["type"] == "start" else [message]} for message in inputs]
+        expected = [
+            {"role": "follower", "term": 0, "effects": [] if message["type"] == "start" else [message]}
+            for message in inputs
+        ]
         assert [json.loads(line) for line in answers.splitlines()] == expected
     report = examine(folder, "--brief")
     assert "seed 0: Simulation-C6" in report and "there is no leader" in report

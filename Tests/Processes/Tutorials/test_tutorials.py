@@ -1,4 +1,5 @@
 """test_tutorials.py: each tutorial shows what really happens. `Tutorials/scripts/run --record 02` writes the real output into a page."""
+
 import pytest
 from tutorials import PAGES, check_page
 
@@ -16,13 +17,21 @@ def test_a_first_tutorial_works(name):
     check_page(f"tutorials/{name}", "--ignore-diagrams")
 
 
-@pytest.mark.parametrize("name", [pytest.param(name, marks=MARKS.get(name[:2], pytest.mark.generated)) for name in NAMES])
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=MARKS.get(name[:2], pytest.mark.generated)) for name in NAMES]
+)
 def test_a_tutorial_shows_what_happens(name):
     check_page(f"tutorials/{name}")
 
 
-@pytest.mark.parametrize("name", [pytest.param(name, marks=() if name[:2] in ("05", "06") else pytest.mark.prerelease)
-                                  for name in NAMES if "kubernetes" not in name])  # That one runs in a shell on a node.
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(name, marks=() if name[:2] in ("05", "06") else pytest.mark.prerelease)
+        for name in NAMES
+        if "kubernetes" not in name
+    ],
+)  # That one runs in a shell on a node.
 @pytest.mark.programs
 def test_a_tutorial_can_be_resumed_in_a_new_terminal_at_any_block(name):
     check_page(f"tutorials/{name}", "--resume")

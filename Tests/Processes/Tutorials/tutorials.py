@@ -1,4 +1,5 @@
 """tutorials.py: runs the scripts below Tutorials with the programs under test."""
+
 import os
 import subprocess
 from pathlib import Path
@@ -16,8 +17,15 @@ SOURCE_LABS = sorted(file.stem for file in TUTORIALS.glob("labs/source/exercises
 
 def run(*command, folder=CHECKOUT, text=None, **variables):
     """Returns the exit status, and everything that the command has printed."""
-    done = subprocess.run([str(word) for word in command], cwd=folder, env={**os.environ, "ETCD_PROGRAMS": BUILT, **variables}, input=text or "",
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    done = subprocess.run(
+        [str(word) for word in command],
+        cwd=folder,
+        env={**os.environ, "ETCD_PROGRAMS": BUILT, **variables},
+        input=text or "",
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+    )
     return done.returncode, done.stdout
 
 
@@ -30,6 +38,8 @@ def output(*command, **options):
 
 def check_page(page, *options, **variables):
     """Runs a page's commands and checks its output, diagrams and links. During a refresh, updates the output and diagrams instead."""
-    status, printed = run(TUTORIALS / "scripts/run", "--record" if IS_REFRESHING else "--mutate", *options, TUTORIALS / page, **variables)
+    status, printed = run(
+        TUTORIALS / "scripts/run", "--record" if IS_REFRESHING else "--mutate", *options, TUTORIALS / page, **variables
+    )
     require("unshare --net" not in printed, "the page's ports to be free, or permission to create a network namespace")
     assert status == 0 and Path(page).name in printed, printed

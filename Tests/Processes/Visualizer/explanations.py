@@ -1,4 +1,5 @@
 """explanations.py: runs `visualizer explain`, and judges its cause and its advice."""
+
 import os
 import re
 import subprocess
@@ -8,18 +9,31 @@ from harness.ui.visualizer import VISUALIZER
 HEALTHY, UNKNOWN = "The cluster is healthy", "Cannot tell"
 
 #: Advice that can lose data or the quorum.
-RISKY = re.compile(r"member remove \S*|member add \S+ --peer|(--name \S+ )?--force-new-cluster|\bdel --|\bdel /|\brm -|snapshot restore"
-                   r"|\bcompact [0-9A-Z]+|Stop \S+, move|directory aside|empty directory|restore no snapshot|[Rr]eplace the member")
+RISKY = re.compile(
+    r"member remove \S*|member add \S+ --peer|(--name \S+ )?--force-new-cluster|\bdel --|\bdel /|\brm -|snapshot restore"
+    r"|\bcompact [0-9A-Z]+|Stop \S+, move|directory aside|empty directory|restore no snapshot|[Rr]eplace the member"
+)
 
 
 def explain(*words, paste="", variables=None):
     """The explanation. Its exit code must be that of its outcome."""
-    done = subprocess.run([VISUALIZER, "explain", *words], input=paste.encode("utf-8", "surrogateescape"), capture_output=True,
-                          env={**os.environ, **(variables or {})}, check=False)
+    done = subprocess.run(
+        [VISUALIZER, "explain", *words],
+        input=paste.encode("utf-8", "surrogateescape"),
+        capture_output=True,
+        env={**os.environ, **(variables or {})},
+        check=False,
+    )
     text = done.stdout.decode()
     first = text.partition("\n")[0]
-    codes = {0, 4, 5} if first.startswith("<") else {5 if UNKNOWN in first else 4 if "HAPPENED" in first and HEALTHY not in first else 0}
-    assert text and done.returncode in codes, f"`explain {' '.join(words)}` ended with {done.returncode}: {text}{done.stderr}"
+    codes = (
+        {0, 4, 5}
+        if first.startswith("<")
+        else {5 if UNKNOWN in first else 4 if "HAPPENED" in first and HEALTHY not in first else 0}
+    )
+    assert text and done.returncode in codes, (
+        f"`explain {' '.join(words)}` ended with {done.returncode}: {text}{done.stderr}"
+    )
     return text
 
 
@@ -28,12 +42,17 @@ def harm(text, harmless=(), innocent=()):
     problems = []
     for finding in re.split(r"^(?:WHAT HAPPENED|ALSO FOUND): ", text, flags=re.M)[1:]:
         title, words = finding.partition("\n")[0].partition("a copy of")[0], " ".join(finding.split())
-        story, advice = words.partition(" EVIDENCE ")[0], re.split("NOT EXPLAINED|OTHER FATAL ERRORS|NOT SEEN", words.partition("WHAT TO DO")[2])[0]
+        story, advice = (
+            words.partition(" EVIDENCE ")[0],
+            re.split("NOT EXPLAINED|OTHER FATAL ERRORS|NOT SEEN", words.partition("WHAT TO DO")[2])[0],
+        )
         for step in RISKY.finditer(f"{advice} {story}"):
-            if step[0] not in harmless or not re.search("snapshot save|cp -a", advice[:step.start()]):
+            if step[0] not in harmless or not re.search("snapshot save|cp -a", advice[: step.start()]):
                 problems.append(f"advises `{step[0]}`")
         if "HOW SURE Certain" in words:
-            problems += [f"is certain about {name}" for name in innocent if re.search(rf"(?<![\w-]){name}(?![\w-])", title)]
+            problems += [
+                f"is certain about {name}" for name in innocent if re.search(rf"(?<![\w-]){name}(?![\w-])", title)
+            ]
         if "Not at fault:" in story and "There are no logs from" in text:
             problems.append("clears a member that it has not seen")
     return problems
@@ -42,5 +61,6 @@ def harm(text, harmless=(), innocent=()):
 def says(text, cause, what):
     first, *rest = cause.split(" ... ")
     pattern = ".*".join(map(re.escape, [first, *rest]))
-    assert first in text.splitlines()[0] and re.search(pattern, " ".join(text.split())) and "ALSO FOUND" not in text, \
+    assert first in text.splitlines()[0] and re.search(pattern, " ".join(text.split())) and "ALSO FOUND" not in text, (
         f"{what} should be explained by `{cause}` alone, but:\n{text}"
+    )

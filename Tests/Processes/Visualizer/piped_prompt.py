@@ -1,4 +1,5 @@
 """piped_prompt.py: a playground that reads its commands from a pipe."""
+
 import contextlib
 import datetime
 import glob
@@ -28,9 +29,16 @@ class Prompt:
 
     def __init__(self, name, members=3):
         self.desk, self.lines, self.typed = Desk(name), queue.Queue(), []
-        self.process = self.desk.spawn([PLAYGROUND, "--page", "--tag", "run", "--members", str(members)],
-                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        threading.Thread(target=lambda: [*map(self.lines.put, self.process.stdout), self.lines.put(None)], daemon=True).start()
+        self.process = self.desk.spawn(
+            [PLAYGROUND, "--page", "--tag", "run", "--members", str(members)],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
+        threading.Thread(
+            target=lambda: [*map(self.lines.put, self.process.stdout), self.lines.put(None)], daemon=True
+        ).start()
         self.directory, self.names = f"{self.desk.directory}/run", [f"n{number + 1}" for number in range(members)]
         self.traces, self.truth = ["--from", f"{self.directory}/trace"], Truth(self.directory, self.names)
         #: Each command with its reply, in order.
@@ -75,7 +83,9 @@ class Prompt:
             # A paused member wouldn't reply, and it can't have acknowledged the write either.
             if any(fault.begun < fault.ended == math.inf for fault in self.truth.faults_of(name, "pause")):
                 continue
-            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", first_port + int(name[1:]) - 1, timeout=2)) as connection:
+            with contextlib.closing(
+                http.client.HTTPConnection("127.0.0.1", first_port + int(name[1:]) - 1, timeout=2)
+            ) as connection:
                 try:
                     connection.request("POST", "/v3/maintenance/status", "{}")
                     revisions.append(int(json.load(connection.getresponse())["header"]["revision"]))
@@ -94,21 +104,28 @@ class Prompt:
         """Repeats a command until its output matches."""
         outputs = [""]
         try:
-            return wait_for(lambda: outputs.append(self.type(command)) or re.search(pattern, outputs[-1], re.S), f"`{pattern}` after `{command}`",
-                            3 * PATIENCE)
+            return wait_for(
+                lambda: outputs.append(self.type(command)) or re.search(pattern, outputs[-1], re.S),
+                f"`{pattern}` after `{command}`",
+                3 * PATIENCE,
+            )
         except AssertionError as error:
             raise AssertionError(f"{error}:\n{outputs[-1]}") from error
 
     def live(self):
         address = re.search(r"http://\S+token=\w+", self.greeting)[0].replace("/?", "/data?details=1&")
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(address, timeout=10 * PATIENCE) as response:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+            address, timeout=10 * PATIENCE
+        ) as response:
             return Facts(json.dumps(json.load(response)["replay"]))
 
     def transaction(self, text, seconds=PATIENCE):
         """Gives the text to `etcdctl txn`, for the first member, and returns what it prints."""
         endpoint = re.search(r"--endpoints=[^,\s]+", self.greeting)[0]
         # This command of etcdctl ignores --command-timeout.
-        output = subprocess.run(["timeout", str(seconds), ETCDCTL, endpoint, "txn"], input=text, text=True, capture_output=True).stdout
+        output = subprocess.run(
+            ["timeout", str(seconds), ETCDCTL, endpoint, "txn"], input=text, text=True, capture_output=True
+        ).stdout
         self.transcript.append(("txn", output))
         return output
 

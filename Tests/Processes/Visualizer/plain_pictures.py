@@ -1,4 +1,5 @@
 """plain_pictures.py: whether a default picture fits one screen and one slide, measured on what a user gets."""
+
 import html
 import itertools
 import re
@@ -39,5 +40,7 @@ def excesses(text, svg, png, is_space_time=False):
     # The forms have different widths, so they would not cut a word at the same letter.
     slide = " ".join(words for words, _, _ in texts)
     if is_space_time:
-        return found + [f"`{word}` is cut" for word in _words(text.split("\n\n")[0].split("Longest wait")[0]) - _words(slide)]
+        return found + [
+            f"`{word}` is cut" for word in _words(text.split("\n\n")[0].split("Longest wait")[0]) - _words(slide)
+        ]
     return found + [f"`{word}` is cut" for word in (_words(slide) ^ _words(text)) - SLIDE_LABELS]

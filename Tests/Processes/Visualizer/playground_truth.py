@@ -1,10 +1,11 @@
 """playground_truth.py: what really happened in a playground, learned without its traces.
 
-    the faults        from the commands, their replies, and the times at which they were typed and answered
-    the revisions     from the members' Status before and after each write
-    the leaders       from the members' logs
-    entries, votes    from the members' write-ahead logs
+the faults        from the commands, their replies, and the times at which they were typed and answered
+the revisions     from the members' Status before and after each write
+the leaders       from the members' logs
+entries, votes    from the members' write-ahead logs
 """
+
 import dataclasses
 import itertools
 import math
@@ -16,8 +17,12 @@ import struct
 CLOCK_ERROR = 0.05
 #: The fault that a command starts on one member, and the faults that a command ends.
 STARTS = {"kill": "crash", "pause": "pause", "slow-disk": "slow", "hang-disk": "hang"}
-ENDS = {"start": ["crash"], "resume": ["pause"], "heal": ["pause", "cut", "slow", "hang"],
-        **dict.fromkeys(["mend-disk", "slow-disk", "hang-disk"], ["slow", "hang"])}
+ENDS = {
+    "start": ["crash"],
+    "resume": ["pause"],
+    "heal": ["pause", "cut", "slow", "hang"],
+    **dict.fromkeys(["mend-disk", "slow-disk", "hang-disk"], ["slow", "hang"]),
+}
 LINK_COMMANDS = ("cut", "mend", "isolate", "partition")
 
 
@@ -26,12 +31,21 @@ def named(text):
 
 
 def cuts(*sides):
-    return {("cut", *sorted(link)) for pair in itertools.combinations(sides, 2) for link in itertools.product(*pair) if link[0] != link[1]}
+    return {
+        ("cut", *sorted(link))
+        for pair in itertools.combinations(sides, 2)
+        for link in itertools.product(*pair)
+        if link[0] != link[1]
+    }
 
 
 def cuts_after(before, verb, reply, members):
     """The links that are cut after one of LINK_COMMANDS has succeeded. We read the reply because the command may just say `leader`."""
-    links = cuts(named(reply), members) if verb == "isolate" else cuts(*map(named, reply.split("|" if verb == "partition" else " ")))
+    links = (
+        cuts(named(reply), members)
+        if verb == "isolate"
+        else cuts(*map(named, reply.split("|" if verb == "partition" else " ")))
+    )
     assert links, f"the reply to `{verb}` names no link: {reply}"
     return links if verb == "partition" else before - links if verb == "mend" else before | links
 
@@ -39,6 +53,7 @@ def cuts_after(before, verb, reply, members):
 @dataclasses.dataclass
 class Fault:
     """One fault of one member. A command that has failed may have its effect at any later time, or never."""
+
     kind: str
     member: str
     typed: float
@@ -53,6 +68,7 @@ class Fault:
 @dataclasses.dataclass
 class Write:
     """A put, or a del if it has no value. Its revision is in `first...last`, a single number unless another client was writing too."""
+
     key: str
     value: str | None
     is_acknowledged: bool
@@ -75,7 +91,9 @@ class Truth:
         certain = [write for write in possible if write.is_acknowledged and write.first == write.last]
         if not certain and key.startswith("load/"):
             return True
-        return any(write.key == key and (value is None or write.value in (None, value)) for write in certain or possible)
+        return any(
+            write.key == key and (value is None or write.value in (None, value)) for write in certain or possible
+        )
 
     def learn(self, command, reply, typed, answered):
         verb, *words = command.split()
@@ -114,19 +132,30 @@ class Truth:
 
     def had(self, member, kind, begin=-math.inf, end=math.inf):
         """Whether the member may have had this fault at some time between these two."""
-        return any(fault.typed - CLOCK_ERROR <= end and begin <= fault.ended + CLOCK_ERROR for fault in self.faults_of(member, kind))
+        return any(
+            fault.typed - CLOCK_ERROR <= end and begin <= fault.ended + CLOCK_ERROR
+            for fault in self.faults_of(member, kind)
+        )
 
     def began(self, member, kind, when):
         """Whether such a fault may have begun at this time."""
-        return any(fault.typed - CLOCK_ERROR <= when <= fault.begun + CLOCK_ERROR for fault in self.faults_of(member, kind))
+        return any(
+            fault.typed - CLOCK_ERROR <= when <= fault.begun + CLOCK_ERROR for fault in self.faults_of(member, kind)
+        )
 
     def ids(self):
-        return {name: re.search(r'"local-member-id":"(\w+)"', (self.directory / name / "log").read_text())[1] for name in self.names}
+        return {
+            name: re.search(r'"local-member-id":"(\w+)"', (self.directory / name / "log").read_text())[1]
+            for name in self.names
+        }
 
     def leaders(self):
         """Who has led which term."""
-        return {(name, int(term)) for name, own in self.ids().items()
-                for term in re.findall(rf"{own} became leader at term (\d+)", (self.directory / name / "log").read_text())}
+        return {
+            (name, int(term))
+            for name, own in self.ids().items()
+            for term in re.findall(rf"{own} became leader at term (\d+)", (self.directory / name / "log").read_text())
+        }
 
     def stored(self, name):
         """What a member has ever written to its write-ahead log: the data of its entries by term and index, and its votes."""
@@ -147,7 +176,7 @@ def _records(data):
     place = 0
     while place + 8 <= len(data) and (word := struct.unpack_from("<Q", data, place)[0]):
         size = word & (1 << 56) - 1
-        record = _fields(data[place + 8:place + 8 + size])
+        record = _fields(data[place + 8 : place + 8 + size])
         if 0 in record:
             return
         yield record
@@ -166,9 +195,10 @@ def _fields(data):
             if data[place - 1] < 128:
                 break
         return value
+
     while place < len(data):
         tag, value = number(), number()
         if tag & 7 == 2:
-            value, place = data[place:place + value], place + value
+            value, place = data[place : place + value], place + value
         fields[tag >> 3] = value
     return fields

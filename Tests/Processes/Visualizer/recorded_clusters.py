@@ -3,6 +3,7 @@
 Under load, the leader is cut off, so that its last entries conflict. It returns when the others have compacted their logs,
 and needs a snapshot. Then a member is added, and another one is killed.
 """
+
 import glob
 import json
 import pathlib
@@ -16,12 +17,22 @@ from harness.api import METHODS, pb
 from harness.members import Cluster, retry, wait_for
 
 #: Keys and values that would run code or end an element if a page parsed them.
-HOSTILE = {b"</script><script>hacked=1</script>": b"<img src=x onerror=hacked=2>", b"<!--<script>\"'&amp;": b"<svg onload=hacked=3>"}
-FLAGS = ["--enable-fault-injection", "--snapshot-count=40", "--snapshot-catchup-entries=10", "--strict-reconfig-check=false"]
+HOSTILE = {
+    b"</script><script>hacked=1</script>": b"<img src=x onerror=hacked=2>",
+    b"<!--<script>\"'&amp;": b"<svg onload=hacked=3>",
+}
+FLAGS = [
+    "--enable-fault-injection",
+    "--snapshot-count=40",
+    "--snapshot-catchup-entries=10",
+    "--strict-reconfig-check=false",
+]
 
 
 def faults(member, method, body=None):
-    request = urllib.request.Request(f"http://{member.address}/debug/faults", body and json.dumps(body).encode(), method=method)
+    request = urllib.request.Request(
+        f"http://{member.address}/debug/faults", body and json.dumps(body).encode(), method=method
+    )
     urllib.request.urlopen(request, timeout=60).close()
 
 
@@ -31,11 +42,13 @@ def put(member, key, value, **fields):
 
 def load(member, count):
     """Four clients write eight keys, and read them."""
+
     def client(number):
         for turn in range(count // 4):
             put(member, b"load/%d" % ((number + 4 * turn) % 8), b"%d" % turn)
             if turn % 10 == 0:
                 retry(lambda: member.ask("Range", pb.RangeRequest(key=b"load/0")), "a read")
+
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(client, range(4)))
 
@@ -57,8 +70,13 @@ def watch_and_lease(member):
     channel = member.channel()
     responses = channel.stream_stream(METHODS["Watch"].path)(iter(requests.get, None), timeout=300)
     next(responses)
-    retry(lambda: member.ask("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=0xABC)).TTL > 0
-          or member.ask("LeaseGrant", pb.LeaseGrantRequest(ID=0xABC, TTL=3600)), "a lease")
+    retry(
+        lambda: (
+            member.ask("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=0xABC)).TTL > 0
+            or member.ask("LeaseGrant", pb.LeaseGrantRequest(ID=0xABC, TTL=3600))
+        ),
+        "a lease",
+    )
     for value in (b"blue", b"green"):
         put(member, b"color", value, lease=0xABC)
         next(responses)

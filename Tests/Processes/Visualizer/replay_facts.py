@@ -1,4 +1,5 @@
 """replay_facts.py: reads the tables of a replay without a browser, and finds sentences that explain nothing."""
+
 import json
 import pathlib
 import re
@@ -6,7 +7,9 @@ import re
 from harness.servers import CHECKOUT
 
 #: The names of the kinds of events, such as read-index-known.
-KINDS = re.findall(r"(?m)^#+ `?([a-z]+(?:-[a-z]+)+)", pathlib.Path(CHECKOUT, "Sources/Base/Trace/Generated/Events.md").read_text())
+KINDS = re.findall(
+    r"(?m)^#+ `?([a-z]+(?:-[a-z]+)+)", pathlib.Path(CHECKOUT, "Sources/Base/Trace/Generated/Events.md").read_text()
+)
 #: The parts of a replay in its page.
 DATA = re.compile(r'(?m)^<script type="application/json">(.*)</script>$')
 NO_DIGITS = str.maketrans("", "", "0123456789")
@@ -23,8 +26,14 @@ class Facts:
     def __getitem__(self, name):
         table, texts = self.chapter["tables"][name], self.chapter["texts"]
         rows = [dict(zip(table["columns"], row)) for row in table["rows"]]
-        return [{**row, **{column: texts[row[column]] for column in table["textColumns"]}, "member": self.members[row.get("member", 0)]}
-                for row in rows]
+        return [
+            {
+                **row,
+                **{column: texts[row[column]] for column in table["textColumns"]},
+                "member": self.members[row.get("member", 0)],
+            }
+            for row in rows
+        ]
 
 
 def poor_sentences(steps):
@@ -42,12 +51,20 @@ def poor_sentences(steps):
         mistakes = {
             "names a kind of event": any(kind in f"{words} {reason}" for kind in KINDS),
             "repeats the event": reason == words != "" or is_message and " sends to " in cause["words"],
-            "is a label, not a clause": re.search(r"->|·|disk: |^n\d (crash|process|election timeout|no contact)\b", reason),
-            "has no verb": " -> " not in words and not re.match(r"\S+ (\w+s|can|cannot|no longer has) |\S+ \w+s(:|$)", words),
-            "blames a message for a campaign": "candidate" in words and re.search("heartbeat|leads term|is leader in term|has sent", reason),
+            "is a label, not a clause": re.search(
+                r"->|·|disk: |^n\d (crash|process|election timeout|no contact)\b", reason
+            ),
+            "has no verb": " -> " not in words
+            and not re.match(r"\S+ (\w+s|can|cannot|no longer has) |\S+ \w+s(:|$)", words),
+            "blames a message for a campaign": "candidate" in words
+            and re.search("heartbeat|leads term|is leader in term|has sent", reason),
             "has the sign of an error": step["sign"] in "!✕" and step["ink"] == "success",
-            "is a watch event without its write": " sends watcher " in words and cause and not re.search("writes|deletes", reason),
-            "is a timeout without a silence": " election timeout in " in words and cause and not re.search(r"heard nothing .* for \d", reason),
+            "is a watch event without its write": " sends watcher " in words
+            and cause
+            and not re.search("writes|deletes", reason),
+            "is a timeout without a silence": " election timeout in " in words
+            and cause
+            and not re.search(r"heard nothing .* for \d", reason),
         }
         found += [f"`{words}` because `{reason}` {mistake}" for mistake, is_made in mistakes.items() if is_made]
     return found

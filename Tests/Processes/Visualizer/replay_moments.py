@@ -3,6 +3,7 @@
 The page says which events came before its moment. A trace with only these events ends at that moment, and the last step
 of its text pictures must show what the page shows.
 """
+
 import json
 import os
 import re
@@ -46,8 +47,8 @@ def plain(words):
 def timeline(text):
     """The sentences of a timeline, without the counts of folded events."""
     head = re.search(r"^ +ms  (.*)$", text, re.M)
-    lines = [line[8 + len(head[1]):] for line in text[head.end():].splitlines() if re.match(r" *[\d.]*\d  ", line)]
-    return [plain(re.sub(r" \(\+ \d.*", "", line[re.search(r"\w", line).start():])) for line in lines]
+    lines = [line[8 + len(head[1]) :] for line in text[head.end() :].splitlines() if re.match(r" *[\d.]*\d  ", line)]
+    return [plain(re.sub(r" \(\+ \d.*", "", line[re.search(r"\w", line).start() :])) for line in lines]
 
 
 def sentences(browser, text):
@@ -108,11 +109,15 @@ def logs(browser, picture, where):
             continue
         commit, durable, applied = member["numbers"]
         state = f"{name} is {role} in {term}, with commit {commit}, durable {durable}, applied {applied}"
-        assert re.search(rf"{state}\b", " ".join(end.split())), f"{where}: the page shows that {state}, and the picture:{end}"
+        assert re.search(rf"{state}\b", " ".join(end.split())), (
+            f"{where}: the page shows that {state}, and the picture:{end}"
+        )
         row = re.search(rf"(?m)^({name}\b.*)\n  commit {commit}\b", end)[1]
         for index in set(columns) & set(member["indexes"]):
-            cell, is_committed = re.match(r"term (\d+)\*?( !)?", row[columns[index]:]), index <= int(commit)
-            assert "┃" not in row or (columns[index] < row.index("┃")) == is_committed, f"{where}: the commit marker of {name}"
+            cell, is_committed = re.match(r"term (\d+)\*?( !)?", row[columns[index] :]), index <= int(commit)
+            assert "┃" not in row or (columns[index] < row.index("┃")) == is_committed, (
+                f"{where}: the commit marker of {name}"
+            )
             box = cell and [cell[1], "conflicting" if cell[2] else "committed" if is_committed else "open"]
             assert member["boxes"].get(str(index)) == box, f"{where}: entry {index} of {name}"
             compared += 1
@@ -128,13 +133,17 @@ def keys(browser, path, where):
     text = printed("mvcc", "--details", "--from", path, "--members", member, "--keys", row[0], "--width", 500)
     assert row[2] == re.findall(r" ║?v(\d+)(?=\s)", text.split("\n1  ")[0])[-1], f"{where}: the version of {row[0]}"
     newest = browser.texts(".keys .key:nth-child(2) .revisions button")[-1]
-    assert newest == re.findall(r"(\d+)\.\d", re.findall(r"^in the file.*", text, re.M)[-1])[-1], f"{where}: the revision of {row[0]}"
+    assert newest == re.findall(r"(\d+)\.\d", re.findall(r"^in the file.*", text, re.M)[-1])[-1], (
+        f"{where}: the revision of {row[0]}"
+    )
     assert int(revision) >= int(newest), f"{where}: the store is at revision {revision}, but has {newest}"
 
 
 def request(browser, *source):
     """Compares the request that the page shows with the picture `write` or `read`. `source` is the command line up to the picture."""
-    command, number, member = re.match(r"(.*) · request (\d+) of (\S+)", browser.text(".request .heading .note")).groups()
+    command, number, member = re.match(
+        r"(.*) · request (\d+) of (\S+)", browser.text(".request .heading .note")
+    ).groups()
     picture = "read" if command.startswith("get") else "write"
     text = printed(*source, picture, "--details", "--request", number, "--members", member, "--width", 200)
     table = re.search(r"to scale\n(.*?^total.*?$)", text, re.S | re.M)[1]

@@ -1,4 +1,5 @@
 """test_browser_build.py: the members compile to WebAssembly, and behave there exactly as in the native program."""
+
 import os
 import re
 
@@ -35,12 +36,13 @@ def test_the_demos_have_the_traces_and_replays_of_the_native_program(browser, se
             theirs = printed("demo", demo, "--seed", seed, "--format", "ndjson")
             # The simulator writes the events in its own order, and the visualizer in that of their causes.
             differences = set(ours.splitlines()) ^ set(theirs.splitlines())
-            assert ours.count("\n") == theirs.count("\n") > 20 and not differences, \
+            assert ours.count("\n") == theirs.count("\n") > 20 and not differences, (
                 f"{demo} with seed {seed}: {sorted(differences)[:2] or ours[:200]}"
+            )
             large |= {number for number in re.findall(r"\b\d{10,}\b", ours) if int(number) >= 2**32}
         ours = browser.evaluate(f"site.player.simulator.ask('replay {demo} 1')")
         theirs = f"[{','.join(DATA.findall(printed('demo', demo, '--format', 'html')))}]"
         place = len(os.path.commonprefix([ours, theirs]))
-        assert ours[max(0, place - 60):place + 60] == theirs[max(0, place - 60):place + 60], f"the replay of {demo}"
+        assert ours[max(0, place - 60) : place + 60] == theirs[max(0, place - 60) : place + 60], f"the replay of {demo}"
     # An `Int` has 32 bits in the browser.
     assert len(large) > 30, f"the traces have only {len(large)} numbers above 2^32"

@@ -3,6 +3,7 @@
 The page is built from the sources (cluster_page.py). The copy in the repository only has to work by itself. With ETCD_PICTURES,
 a folder, each step of each story is saved there in three sizes.
 """
+
 import base64
 import http.server
 import json
@@ -61,7 +62,9 @@ def shows(browser, selector, caption):
 def test_the_claim_of_each_caption_is_true(browser):
     lengths = browser.evaluate("site.stories.map(({ name, steps }) => [name, steps.length])")
     assert len(browser.texts("#contents li a")) == len(lengths) + 1, "the list of stories, and the challenges"
-    assert browser.evaluate("site.stories.every(({ steps }) => steps.every((step) => step.until || step.claim))"), "a caption has no claim"
+    assert browser.evaluate("site.stories.every(({ steps }) => steps.every((step) => step.until || step.claim))"), (
+        "a caption has no claim"
+    )
     assert browser.evaluate("site.stories.every(({ steps }) => steps.some((step) => step.ask))"), "a story asks nothing"
     for (name, count), target in zip(lengths, [f"story={name}&step=1" for name, _ in lengths[1:]] + ["challenges"]):
         browser.tell(name, count)
@@ -87,8 +90,12 @@ def test_the_members_answer_a_question_and_a_teacher_can_skip_it(browser):
         browser.click(answer)
         browser.settle()
         assert browser.role("n2") == "leader" and shows(browser, "#caption", step["say"])
-        assert ("n2" in browser.text(".feedback")) == (answer != "#next") and bool(browser.texts(".feedback.is-right")) == is_right
-        assert browser.texts("#caption mark") and browser.texts(".marks .is-change"), "what is pointed at, and what has changed"
+        assert ("n2" in browser.text(".feedback")) == (answer != "#next") and bool(
+            browser.texts(".feedback.is-right")
+        ) == is_right
+        assert browser.texts("#caption mark") and browser.texts(".marks .is-change"), (
+            "what is pointed at, and what has changed"
+        )
         browser.click("#back")
         browser.settle()
 
@@ -147,15 +154,21 @@ def test_the_cloudflare_story_explains_why_n2_ignores_a_higher_term(browser):
     assert "step 3 " in browser.text("#problem").lower()
 
 
-@pytest.mark.parametrize("address, is_won", [
-    ("majority&do=1000:isolate n1&do=1500:put x 1 --endpoints=n1&do=2500:timeout n2&at=5000", True),
-    ("replace&do=9000:member remove n3&do=10000:member add n4&do=11000:start n4&at=15000", True),
-    ("undo&do=9000:compact 7&at=12000", False),
-], ids=["broken", "repaired", "failed"])
+@pytest.mark.parametrize(
+    "address, is_won",
+    [
+        ("majority&do=1000:isolate n1&do=1500:put x 1 --endpoints=n1&do=2500:timeout n2&at=5000", True),
+        ("replace&do=9000:member remove n3&do=10000:member add n4&do=11000:start n4&at=15000", True),
+        ("undo&do=9000:compact 7&at=12000", False),
+    ],
+    ids=["broken", "repaired", "failed"],
+)
 def test_a_won_challenge_is_green_and_a_failed_one_is_red(browser, address, is_won):
     browser.visit(f"challenge={address}")
     browser.wait(100)
-    red, green, _ = map(int, re.findall(r"\d+", browser.evaluate("getComputedStyle(document.querySelector('#goal b')).color")))
+    red, green, _ = map(
+        int, re.findall(r"\d+", browser.evaluate("getComputedStyle(document.querySelector('#goal b')).color"))
+    )
     assert green > red if is_won else red > 2 * green
     assert browser.text("#goal").startswith("Solved." if is_won else "That went wrong.")
 
@@ -187,13 +200,29 @@ def test_a_teacher_plays_the_example_of_the_instructions_and_learns_of_mistakes(
     claims = re.findall(r"(?m)^\| `.*?` \| `(.*?)` \|", instructions)
     rows = re.findall(r"\|-[-|]+\n((?:\|.*\n)+)", instructions)[-1].splitlines()
     assert len(claims) == len(rows), "a row in the table of claims has no example"
-    assert play("members: 3\n\ndo: put x 1\nafter: 900\nsay: Yes" + "".join(f"\nclaim: {claim}" for claim in claims)) == ""
+    assert (
+        play("members: 3\n\ndo: put x 1\nafter: 900\nsay: Yes" + "".join(f"\nclaim: {claim}" for claim in claims)) == ""
+    )
     for right, wrong, words in [
-            ("unsaved", "committed", "“logs n3 x=1 committed” is false. Found: n3 has 2/4 empty committed, 2/5 x=1 unsaved"),
-            ("until: printed OK", "until: is n2 leader", "still false after eight seconds. Found: n2 is follower in term 2"),
-            ("slow-disk n3 2000", "kil n1", "no command `kil`"), ("|reply", "|answer", "cannot point at “answer”"),
-            ("Yes, if", "Yes", "A choice looks like"), ("printed", "alert", "no claim “alert”"), ("do:", "da:", "must begin with")]:
-        assert words in play(example.replace(right, wrong)) and browser.text('#problem a[href*="#editor"]'), browser.text("#problem")
+        (
+            "unsaved",
+            "committed",
+            "“logs n3 x=1 committed” is false. Found: n3 has 2/4 empty committed, 2/5 x=1 unsaved",
+        ),
+        (
+            "until: printed OK",
+            "until: is n2 leader",
+            "still false after eight seconds. Found: n2 is follower in term 2",
+        ),
+        ("slow-disk n3 2000", "kil n1", "no command `kil`"),
+        ("|reply", "|answer", "cannot point at “answer”"),
+        ("Yes, if", "Yes", "A choice looks like"),
+        ("printed", "alert", "no claim “alert”"),
+        ("do:", "da:", "must begin with"),
+    ]:
+        assert words in play(example.replace(right, wrong)) and browser.text('#problem a[href*="#editor"]'), (
+            browser.text("#problem")
+        )
 
 
 def test_space_and_the_dots_move_a_story_and_the_focus_survives_a_button(browser):
@@ -237,8 +266,12 @@ def test_the_sandbox_opens_with_a_leader_and_each_sentence_can_be_read(browser):
     assert browser.role("n1") == "leader" and "n1" in browser.text("#told"), browser.text("#told")
     browser.use_menu("n1", "kill")
     *sentences, last = browser.evaluate(WATCHER)
-    assert sum("candidate" in sentence["text"] for sentence in sentences) == 1 and "commits" in last["text"], f"{sentences} {last}"
-    assert all(each["fits"] and len(each["text"].split()) / each["seconds"] < 4.5 for each in sentences), f"words per second: {sentences}"
+    assert sum("candidate" in sentence["text"] for sentence in sentences) == 1 and "commits" in last["text"], (
+        f"{sentences} {last}"
+    )
+    assert all(each["fits"] and len(each["text"].split()) / each["seconds"] < 4.5 for each in sentences), (
+        f"words per second: {sentences}"
+    )
 
 
 def test_a_story_moves_goes_back_shows_details_and_can_be_taken_over(browser):
@@ -270,7 +303,12 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
         browser.settle()
         browser.wait(600)
     assert browser.texts("#output div") == ["› put x 1", "OK", "› get x", "x\n1"], "the output"
-    for name, command, expected in [("n2", "pause", "paused"), ("n2", "resume", "follower"), ("n3", "kill", "down"), ("n3", "start", "follower")]:
+    for name, command, expected in [
+        ("n2", "pause", "paused"),
+        ("n2", "resume", "follower"),
+        ("n3", "kill", "down"),
+        ("n3", "start", "follower"),
+    ]:
         browser.use_menu(name, command)
         assert browser.role(name) == expected, f"{name} after {command}"
     for command, words in [("slow-disk", "slow disk"), ("hang-disk", "disk hangs"), ("mend-disk", "")]:
@@ -289,7 +327,9 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
     assert browser.role("n4") == "follower", "the new member"
     browser.use_menu("n4", "remove", then=3000)
     assert browser.texts(".called") == ["n1", "n2", "n3"], "the members"
-    picture = "[document.querySelector('.ring-members').textContent, document.querySelector('main #output').textContent]"
+    picture = (
+        "[document.querySelector('.ring-members').textContent, document.querySelector('main #output').textContent]"
+    )
     before = browser.evaluate(picture)
     browser.load_at(browser.wait_for("location.hash === site.sandbox.link && location.hash")[1:])
     assert browser.evaluate(picture) == before, "the run that the link opens"
@@ -297,8 +337,11 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
     browser.click('.member[data-name="n1"] .body')
     browser.press("Enter")
     browser.settle()
-    assert browser.evaluate("site.sandbox.run.actions.map((action) => action[1])") == ["timeout n1", "put x 1", "kill n1"], \
-        "the actions after going back"
+    assert browser.evaluate("site.sandbox.run.actions.map((action) => action[1])") == [
+        "timeout n1",
+        "put x 1",
+        "kill n1",
+    ], "the actions after going back"
     browser.click("#again")
     browser.settle()
     assert browser.evaluate("site.sandbox.run.actions") == [[0, "timeout n1"]], "the actions after starting again"
@@ -307,8 +350,16 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
 def test_a_click_shows_and_drops_a_message_and_the_prompt_speed_and_theme_work(browser):
     browser.visit("sandbox&do=0:timeout+n1&do=1000:put+x+1&at=1120")
     browser.click(".flight.is-entry rect")
-    assert browser.text("#menu h3") == "AppendEntries n1 → n2" and dict(zip(browser.texts("#menu dt"), browser.texts("#menu dt + dd"))) == {
-        "term": "2", "leaderId": "n1", "prevLogIndex": "4", "prevLogTerm": "2", "entries": "5", "leaderCommit": "4"}, browser.text("#menu")
+    assert browser.text("#menu h3") == "AppendEntries n1 → n2" and dict(
+        zip(browser.texts("#menu dt"), browser.texts("#menu dt + dd"))
+    ) == {
+        "term": "2",
+        "leaderId": "n1",
+        "prevLogIndex": "4",
+        "prevLogTerm": "2",
+        "entries": "5",
+        "leaderCommit": "4",
+    }, browser.text("#menu")
     browser.click('#menu [data-command="drop"]')
     browser.settle()
     browser.wait(60)
@@ -320,7 +371,9 @@ def test_a_click_shows_and_drops_a_message_and_the_prompt_speed_and_theme_work(b
     browser.wait_for("site.sandbox.time > 2000 && document.getElementById('output').textContent.includes('get <b>x')")
     browser.click("#play")
     browser.click("#theme")
-    assert browser.evaluate("[site.sandbox.isPlaying, document.documentElement.dataset.theme]") == [False, "dark"], "the settings"
+    assert browser.evaluate("[site.sandbox.isPlaying, document.documentElement.dataset.theme]") == [False, "dark"], (
+        "the settings"
+    )
 
 
 def test_the_keyboard_reaches_a_member_and_a_screen_reader_learns_what_changed(browser):
@@ -329,58 +382,117 @@ def test_the_keyboard_reaches_a_member_and_a_screen_reader_learns_what_changed(b
     for _ in range(15):
         if not (browser.evaluate(focused) or "").startswith("n2"):
             browser.press("Tab")
-    assert browser.evaluate(focused) == "n2: follower in term 2, 2 of 2 entries committed, x is 1", "the name of the member"
+    assert browser.evaluate(focused) == "n2: follower in term 2, 2 of 2 entries committed, x is 1", (
+        "the name of the member"
+    )
     for key in ("Enter", "ArrowDown", "Enter"):
         browser.press(key)
     browser.settle()
     browser.wait(10)
-    assert browser.evaluate(focused).startswith("n2: paused") and "n2 is paused" in browser.text("#told[aria-live]"), browser.text("#told")
+    assert browser.evaluate(focused).startswith("n2: paused") and "n2 is paused" in browser.text("#told[aria-live]"), (
+        browser.text("#told")
+    )
     nodes = browser.call("Accessibility.getFullAXTree")["nodes"]
-    controls = [node for node in nodes if not node["ignored"] and node["role"]["value"] in ("button", "link", "slider", "combobox", "textbox")]
-    assert len(controls) > 15 and all(node["name"]["value"] for node in controls), f"one of {len(controls)} controls has no name"
+    controls = [
+        node
+        for node in nodes
+        if not node["ignored"] and node["role"]["value"] in ("button", "link", "slider", "combobox", "textbox")
+    ]
+    assert len(controls) > 15 and all(node["name"]["value"] for node in controls), (
+        f"one of {len(controls)} controls has no name"
+    )
     names = {node["name"]["value"] for node in nodes if not node["ignored"] and "name" in node}
-    assert {"Link between n2 and n3: cut", "Link between n1 and n2: works", "Log of n3", "Entry 5 of term 2: x=1, committed"} <= names, names
+    assert {
+        "Link between n2 and n3: cut",
+        "Link between n1 and n2: works",
+        "Log of n3",
+        "Entry 5 of term 2: x=1, committed",
+    } <= names, names
 
 
 @pytest.mark.etcd
 def test_the_prompt_prints_what_etcdctl_prints(browser):
-    lines = ["put a 1", "put ab 'two words'", "put a 3 --prev-kv", "get a", "get none", "get a --prefix", "get a --prefix --keys-only",
-             "get a b --limit=1", "get a --rev=2", "get '' --prefix", "put größe 五", "get größe --consistency=s", "del a --prev-kv", "del none",
-             'txn value("ab") = "two words" then put c 1; get c else get ab', 'txn mod("c") > "2147483647"; ver("c") = "1" then put d 1 else del c',
-             "compact 4", "lease grant 500", "put e 1 --lease={}", "lease list", "lease keep-alive --once {}", "lease revoke {}", "get e",
-             "lease timetolive {}", "get a --rev=2", "get a --rev=4294967299", "put f 1 --lease=7fffffffffff"]
+    lines = [
+        "put a 1",
+        "put ab 'two words'",
+        "put a 3 --prev-kv",
+        "get a",
+        "get none",
+        "get a --prefix",
+        "get a --prefix --keys-only",
+        "get a b --limit=1",
+        "get a --rev=2",
+        "get '' --prefix",
+        "put größe 五",
+        "get größe --consistency=s",
+        "del a --prev-kv",
+        "del none",
+        'txn value("ab") = "two words" then put c 1; get c else get ab',
+        'txn mod("c") > "2147483647"; ver("c") = "1" then put d 1 else del c',
+        "compact 4",
+        "lease grant 500",
+        "put e 1 --lease={}",
+        "lease list",
+        "lease keep-alive --once {}",
+        "lease revoke {}",
+        "get e",
+        "lease timetolive {}",
+        "get a --rev=2",
+        "get a --rev=4294967299",
+        "put f 1 --lease=7fffffffffff",
+    ]
     film = browser.run([line.format("last") for line in lines])
     server, lease = Server("real").start(), ""
     for line, ours in zip(lines, outputs(film)):
         words, script = shlex.split(line.format(lease)), ""
         if words[0] == "txn":
-            words, script = ["txn"], "\n\n".join(part.replace("; ", "\n") for part in re.split(" then | else ", line[4:])) + "\n\n"
-        done = subprocess.run([ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "--command-timeout=60s", *words], input=script, capture_output=True,
-                              text=True)
+            words, script = (
+                ["txn"],
+                "\n\n".join(part.replace("; ", "\n") for part in re.split(" then | else ", line[4:])) + "\n\n",
+            )
+        done = subprocess.run(
+            [ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "--command-timeout=60s", *words],
+            input=script,
+            capture_output=True,
+            text=True,
+        )
         theirs = done.stdout.removesuffix("\n") or "".join(done.stderr.splitlines()[-1:])
         lease = lease or "".join(re.findall("[0-9a-f]{16}", theirs))
         assert re.sub("[0-9a-f]{16}", "ID", ours) == re.sub("[0-9a-f]{16}", "ID", theirs), line
-    watched = outputs(browser.run(["watch a --prefix --endpoints=n2", "put ab 1", "put b 2", "del ab", "watch stop", "put ab 2"]))[0]
+    watched = outputs(
+        browser.run(["watch a --prefix --endpoints=n2", "put ab 1", "put b 2", "del ab", "watch stop", "put ab 2"])
+    )[0]
     assert watched == "PUT\nab\n1\nDELETE\nab\n"
 
 
 @pytest.mark.prerelease
 def test_the_prompt_draws_pictures_and_a_load_notices_a_lost_write(browser):
     pictures = [f"draw {kind}" for kind in ("election", "replication", "write", "read", "mvcc", "timeline", "key x")]
-    film = browser.run(["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start", *pictures, "logs n2"], style="manual")
-    assert film["isPrinted"] and all(text.count("\n") > 5 for text in outputs(film)[6:]), f"the pictures are {outputs(film)[6:]}"
+    film = browser.run(
+        ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start", *pictures, "logs n2"], style="manual"
+    )
+    assert film["isPrinted"] and all(text.count("\n") > 5 for text in outputs(film)[6:]), (
+        f"the pictures are {outputs(film)[6:]}"
+    )
     assert "n2 was elected" in outputs(film)[6], outputs(film)[6]
-    assert "too old" in outputs(browser.run(["status", "draw election"], gap=20_000))[1], "an election is drawn without its messages"
+    assert "too old" in outputs(browser.run(["status", "draw election"], gap=20_000))[1], (
+        "an election is drawn without its messages"
+    )
     for command, words in [("load 3", "All 6 acknowledged writes are there"), ("data config", "15 keys were written")]:
         printed = outputs(browser.run([command], rest=5000))[0]
         assert words in printed, printed
-    printed = outputs(browser.run(["isolate n1", "load 3", "timeout n2"], rest=7000, style="manual", without="majority"))[1]
+    printed = outputs(
+        browser.run(["isolate n1", "load 3", "timeout n2"], rest=7000, style="manual", without="majority")
+    )[1]
     assert "2 of 6 acknowledged writes are LOST" in printed, printed
 
 
 def test_the_leader_answers_changes_of_members_as_a_server_does(browser):
     """The leader refuses what a server refuses, each change gets a reply, and only the first entry of a term has a crown."""
-    assert outputs(browser.run(["kill follower", "remove follower", "put x 1"]))[1:] == ["Error: etcdserver: unhealthy cluster", "OK"], "the replies"
+    assert outputs(browser.run(["kill follower", "remove follower", "put x 1"]))[1:] == [
+        "Error: etcdserver: unhealthy cluster",
+        "OK",
+    ], "the replies"
     added, removed = outputs(browser.run(["add", "remove n4"], gap=9000))
     assert "n4 has caught up and is now a voter" in added and "n4 was removed" in removed, f"{added} {removed}"
     browser.visit("sandbox&do=0:timeout+n1&do=6000:add&do=6000:add&at=7000")
@@ -389,8 +501,14 @@ def test_the_leader_answers_changes_of_members_as_a_server_does(browser):
 
 
 def test_the_sentence_below_the_ring_tells_the_last_actions(browser):
-    for lines, words in [(["isolate n3"], "n3 is partitioned from n1 n2"), (["stop"], "stops"), (["stop", "start"], "starts")]:
-        browser.visit("sandbox&do=0:timeout+n1" + "".join(f"&do=1000:{line.replace(' ', '+')}" for line in lines) + "&at=1010")
+    for lines, words in [
+        (["isolate n3"], "n3 is partitioned from n1 n2"),
+        (["stop"], "stops"),
+        (["stop", "start"], "starts"),
+    ]:
+        browser.visit(
+            "sandbox&do=0:timeout+n1" + "".join(f"&do=1000:{line.replace(' ', '+')}" for line in lines) + "&at=1010"
+        )
         assert words in browser.text("#told"), f"after {lines}: {browser.text('#told')}"
 
 
@@ -405,9 +523,18 @@ def test_a_reader_can_leave_a_run_of_six_hours_before_it_is_repeated(browser):
 
 
 def test_wrong_addresses_commands_and_traps_get_a_message(browser):
-    for address, words in [("story=x", "no story"), ("story=write&step=99", "no step"), ("challenge=x", "no challenge"), ("x", "no part"),
-                           ("sandbox&members=8", "1 to 7"), ("sandbox&seed=18446744073709551616", "seed"), ("sandbox&without=x", "no rule"),
-                           ("sandbox&do=x", "an action looks"), ("sandbox&at=99999999999", "not a time"), ("sandbox&style=a+b", "invalid value")]:
+    for address, words in [
+        ("story=x", "no story"),
+        ("story=write&step=99", "no step"),
+        ("challenge=x", "no challenge"),
+        ("x", "no part"),
+        ("sandbox&members=8", "1 to 7"),
+        ("sandbox&seed=18446744073709551616", "seed"),
+        ("sandbox&without=x", "no rule"),
+        ("sandbox&do=x", "an action looks"),
+        ("sandbox&at=99999999999", "not a time"),
+        ("sandbox&style=a+b", "invalid value"),
+    ]:
         browser.visit(address)
         assert words in browser.text("#problem:not([hidden])"), f"#{address}: {browser.text('#problem')}"
     # SandboxTests has more wrong lines. These numbers do not fit into the 32 bits of an `Int` in a browser.
@@ -443,29 +570,67 @@ def test_the_hints_of_each_challenge_lose_a_write_only_without_the_rule(browser)
         browser.click("#with-rule")
         browser.wait_for("!site.sandbox.run.setup.without && document.body.dataset.state === 'ready'")
         browser.wait(end + 2000)
-        assert not browser.text(".is-won #goal") and len(browser.texts("#output .is-typed")) == len(hints), f"{name}: {browser.text('#goal')}"
+        assert not browser.text(".is-won #goal") and len(browser.texts("#output .is-typed")) == len(hints), (
+            f"{name}: {browser.text('#goal')}"
+        )
 
 
 def test_the_sandbox_does_not_overwrite_an_address_that_the_reader_has_just_chosen(browser):
     browser.visit("sandbox")
     # A click changes the address at once, but its event comes later. Here it never comes.
-    assert browser.evaluate("""new Promise((done) => {
+    assert (
+        browser.evaluate("""new Promise((done) => {
         site.sandbox.remember();
         history.replaceState(null, "", "#challenges");
-        setTimeout(() => done(location.hash), 300); })""") == "#challenges"
+        setTimeout(() => done(location.hash), 300); })""")
+        == "#challenges"
+    )
 
 
 @pytest.mark.prerelease
 def test_random_commands_lose_a_write_only_without_a_rule(browser):
     generator, confirmed = random.Random(1), 0
-    commands = ["put x {n} --endpoints={a}"] * 4 + ["timeout {a}"] * 3 + ["heal", "start"] * 2 + [
-        "kill {a}", "pause {a}", "isolate {a}", "cut {a} {b}", "drop {a} {b}", "hang-disk {a}", "slow-disk {a} 300", "get x --endpoints={a}"]
-    others = ["add", "remove {a}", "transfer {a}", "restart {a}", "stop {a}", "status", "watch x --endpoints={a}", "compact {n}", "lease grant 2",
-              "lease keep-alive last --endpoints={a}", "lease timetolive last --keys", "put y 1 --lease=last", "partition {a} | {b}", "del x*",
-              "logs {a}", "draw timeline", "draw election", "draw replication"]
+    commands = (
+        ["put x {n} --endpoints={a}"] * 4
+        + ["timeout {a}"] * 3
+        + ["heal", "start"] * 2
+        + [
+            "kill {a}",
+            "pause {a}",
+            "isolate {a}",
+            "cut {a} {b}",
+            "drop {a} {b}",
+            "hang-disk {a}",
+            "slow-disk {a} 300",
+            "get x --endpoints={a}",
+        ]
+    )
+    others = [
+        "add",
+        "remove {a}",
+        "transfer {a}",
+        "restart {a}",
+        "stop {a}",
+        "status",
+        "watch x --endpoints={a}",
+        "compact {n}",
+        "lease grant 2",
+        "lease keep-alive last --endpoints={a}",
+        "lease timetolive last --keys",
+        "put y 1 --lease=last",
+        "partition {a} | {b}",
+        "del x*",
+        "logs {a}",
+        "draw timeline",
+        "draw election",
+        "draw replication",
+    ]
 
     def lines(choices):
-        return [generator.choice(choices).format(n=number, **dict(zip("ab", generator.sample(["n1", "n2", "n3"], 2)))) for number in range(40)]
+        return [
+            generator.choice(choices).format(n=number, **dict(zip("ab", generator.sample(["n1", "n2", "n3"], 2))))
+            for number in range(40)
+        ]
 
     for number in range(12 if IS_LONG else 6):
         style = ["manual", "paper", "etcd"][number % 3]
@@ -474,8 +639,9 @@ def test_random_commands_lose_a_write_only_without_a_rule(browser):
         assert film["isPrinted"] and not film["losses"], f"{script}: {film['losses']}"
         confirmed += outputs(film).count("OK")
     assert confirmed > 5, f"only {confirmed} writes were confirmed"
-    assert any(browser.run(lines(commands), gap=250, style="manual", without="majority")["losses"] for _ in range(20)), \
-        "no loss is found without a rule"
+    assert any(
+        browser.run(lines(commands), gap=250, style="manual", without="majority")["losses"] for _ in range(20)
+    ), "no loss is found without a rule"
 
 
 @pytest.mark.prerelease
@@ -485,18 +651,29 @@ def test_a_timer_of_the_ring_runs_out_when_that_of_the_member_does(browser):
         wanted = json.dumps({"setup": {"members": 5, "seed": 3, "style": style}, "actions": actions})
         errors = browser.evaluate(f"""site.player.simulator.film({wanted}, 0, 12000).then((film) => film.chapter.tables.timers
             .filter((timer) => film.runsOut(timer)).map((timer) => 100 * timer.ticks - film.timeOf(timer.until) + film.timeOf(timer.from)))""")
-        assert len(errors) >= 3 and all(0 <= error <= 100 for error in errors), f"{style}: the timers are wrong by {errors} ms"
+        assert len(errors) >= 3 and all(0 <= error <= 100 for error in errors), (
+            f"{style}: the timers are wrong by {errors} ms"
+        )
 
 
 @pytest.mark.benchmark
 @pytest.mark.prerelease
 def test_neither_memory_nor_film_grows_while_a_member_campaigns_forever(browser):
-    wanted = json.dumps({"setup": {"members": 3, "seed": 1, "style": "paper"}, "actions": [[3000, "load 2"], [8000, "isolate follower"]]})
+    wanted = json.dumps(
+        {
+            "setup": {"members": 3, "seed": 1, "style": "paper"},
+            "actions": [[3000, "load 2"], [8000, "isolate follower"]],
+        }
+    )
     # An hour of watching is 800 simulated seconds at the normal speed, and 4,000 at the highest.
-    early, late = (browser.evaluate(f"""site.player.simulator.film({wanted}, {time}).then((film) =>
+    early, late = (
+        browser.evaluate(f"""site.player.simulator.film({wanted}, {time}).then((film) =>
         [site.player.simulator.bytes, film.chapter.steps.length, film.scene({time}).members.map(({{ keys }}) => keys.length)])""")
-                   for time in (40_000, 4_000_000 if JUDGES_TIMES else 160_000))
-    assert late[0] <= early[0] + (1 << 20) and late[1] < 1.2 * early[1] and late[2] == [4, 4, 4], f"first {early}, then {late}"
+        for time in (40_000, 4_000_000 if JUDGES_TIMES else 160_000)
+    )
+    assert late[0] <= early[0] + (1 << 20) and late[1] < 1.2 * early[1] and late[2] == [4, 4, 4], (
+        f"first {early}, then {late}"
+    )
 
 
 #: The parts of the page that leave the window, or cover each other.
@@ -534,7 +711,9 @@ def test_a_phone_on_its_side_has_legible_labels(browser):
         smallest = browser.evaluate("""Math.min(...[...document.querySelectorAll(".ring text")]
             .filter((text) => text.textContent && getComputedStyle(text.closest(".card") ?? text).display !== "none")
             .map((text) => parseFloat(getComputedStyle(text).fontSize) * text.getScreenCTM().a))""")
-        assert smallest >= 10 and set(browser.evaluate(COLLISIONS)) <= {"terminal leaves the window"}, f"{address}: letters of {smallest} pixels"
+        assert smallest >= 10 and set(browser.evaluate(COLLISIONS)) <= {"terminal leaves the window"}, (
+            f"{address}: letters of {smallest} pixels"
+        )
 
 
 #: How people who lack one kind of cone see linear red, green and blue (Machado, Oliveira and Fernandes, 2009).
@@ -548,6 +727,7 @@ VISIONS = {
 
 def seen(colour, vision):
     """A CSS colour as the coordinates L*, a* and b*, in which a distance of 2 is just visible."""
+
     def times(matrix, vector):
         return [max(0, sum(weight * part for weight, part in zip(row, vector))) for row in matrix]
 
@@ -560,16 +740,22 @@ def seen(colour, vision):
 def test_text_has_contrast_and_terms_differ_for_colour_blind_readers(browser):
     for theme in ("light", "dark"):
         browser.visit(f"stories&theme={theme}")
-        ground, cable, *inks = browser.evaluate("""["ground", "cable", "ink", "soft", "harm", "hue0", "hue1", "hue2", "hue3"].map((name) => {
+        ground, cable, *inks = (
+            browser.evaluate("""["ground", "cable", "ink", "soft", "harm", "hue0", "hue1", "hue2", "hue3"].map((name) => {
             document.body.style.color = `var(--${name})`;
             return getComputedStyle(document.body).color; })""")
+        )
         for ink, least in [(cable, 3), *((ink, 4.5) for ink in inks)]:
             darker, lighter = sorted(((seen(colour, "normal")[0] + 16) / 116) ** 3 + 0.05 for colour in (ink, ground))
-            assert lighter / darker >= least, f"{ink} has a contrast of only {lighter / darker:.1f} in the {theme} theme"
+            assert lighter / darker >= least, (
+                f"{ink} has a contrast of only {lighter / darker:.1f} in the {theme} theme"
+            )
         for vision in VISIONS:
             terms = [seen(colour, vision) for colour in inks[3:]]
             nearest = min(math.dist(terms[number - 1], terms[number]) for number in range(len(terms)))
-            assert nearest > 20, f"with {vision}, two neighbouring terms differ by only {nearest:.0f} in the {theme} theme"
+            assert nearest > 20, (
+                f"with {vision}, two neighbouring terms differ by only {nearest:.0f} in the {theme} theme"
+            )
 
 
 #: Plays all stories in a browser that no test controls, and posts what has happened.
@@ -609,15 +795,33 @@ def test_firefox_plays_all_stories(page):
 
     profile = tempfile.mkdtemp(dir=work_directory())
     # Everything but our page goes to a proxy that does not exist.
-    settings = {"ui.prefersReducedMotion": 1, "network.proxy.type": 1, "network.proxy.socks": "127.0.0.1", "network.proxy.socks_port": 9,
-                "network.proxy.socks_remote_dns": True, "network.proxy.failover_direct": False, "network.dns.disabled": True}
+    settings = {
+        "ui.prefersReducedMotion": 1,
+        "network.proxy.type": 1,
+        "network.proxy.socks": "127.0.0.1",
+        "network.proxy.socks_port": 9,
+        "network.proxy.socks_remote_dns": True,
+        "network.proxy.failover_direct": False,
+        "network.dns.disabled": True,
+    }
     with open(f"{profile}/user.js", "w") as file:
         file.writelines(f"user_pref({json.dumps(name)}, {json.dumps(value)});\n" for name, value in settings.items())
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
         process = subprocess.Popen(
-            ["firefox-esr", "--headless", "--no-remote", "--profile", profile, f"http://127.0.0.1:{server.server_port}/"], process_group=0,
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env={**os.environ, "HOME": profile, "LD_PRELOAD": ""})
+            [
+                "firefox-esr",
+                "--headless",
+                "--no-remote",
+                "--profile",
+                profile,
+                f"http://127.0.0.1:{server.server_port}/",
+            ],
+            process_group=0,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            env={**os.environ, "HOME": profile, "LD_PRELOAD": ""},
+        )
         is_reported.wait(10 * PATIENCE)
         os.killpg(process.pid, signal.SIGKILL)
         process.wait()
@@ -631,7 +835,9 @@ def test_the_copy_in_the_repository_works_offline(chromium):
     browser = chromium.begin(PUBLISHED, "story=election&embed")
     first = browser.evaluate("performance.now()")
     browser.tell("election", len(steps_of(browser, "election")))
-    assert all(url.startswith(("file:", "data:", "blob:", "about:")) for url in browser.requests), "the page uses the network"
+    assert all(url.startswith(("file:", "data:", "blob:", "about:")) for url in browser.requests), (
+        "the page uses the network"
+    )
     assert not JUDGES_TIMES or first < 1000, f"the first picture needs {first:.0f} ms"
 
 

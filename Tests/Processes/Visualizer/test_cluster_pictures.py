@@ -2,6 +2,7 @@
 
 Set ETCD_PICTURES to a folder to keep the traces and the pictures.
 """
+
 import os
 import subprocess
 import tempfile
@@ -71,15 +72,18 @@ def test_every_picture_of_a_real_cluster_is_complete():
     for member in cluster.members:
         for picture in ("election", "replication", "timeline"):
             assert member.name in texts[picture], f"`{picture}` does not show {member.name}"
-    assert f"{second.name} becomes leader" in texts["timeline"], f"the timeline does not show the election of {second.name}"
-    limited = "trap '' XFSZ; ulimit -f 1; exec \"$0\" timeline --from \"$1\" >\"$2\""
+    assert f"{second.name} becomes leader" in texts["timeline"], (
+        f"the timeline does not show the election of {second.name}"
+    )
+    limited = 'trap \'\' XFSZ; ulimit -f 1; exec "$0" timeline --from "$1" >"$2"'
     full = subprocess.run(["sh", "-c", limited, VISUALIZER, trace, os.path.join(pictures_folder(), "cut-off.txt")])
     assert full.returncode == 1, f"the output does not fit on the disk, but the exit code is {full.returncode}"
     result = export_for_specification(trace)
     # A member that starts late can learn the term from a rejected pre-vote. The specification has no pre-votes.
     remarks = [line for line in result.stderr.splitlines()[1:] if "such as a rejected pre-vote" not in line]
-    assert result.returncode == 0 or "pre-vote" in result.stderr and not remarks, \
+    assert result.returncode == 0 or "pre-vote" in result.stderr and not remarks, (
         f"the specification has no line for a part of this history: {result.stderr}"
+    )
 
 
 @pytest.mark.etcd
@@ -98,11 +102,15 @@ def test_pictures_infer_what_etcd_did_from_the_messages_of_our_members():
     stop(cluster)
     texts = draw("mixed", trace)
     for picture in ("election", "replication", "timeline"):
-        assert f"{real.name} recorded no trace" in texts[picture], f"`{picture}` does not say that a member is inferred:\n{texts[picture][-1000:]}"
+        assert f"{real.name} recorded no trace" in texts[picture], (
+            f"`{picture}` does not say that a member is inferred:\n{texts[picture][-1000:]}"
+        )
     assert f"{real.name} becomes leader" in texts["timeline"], "the timeline does not show that etcd wins the election"
     reason = f"{removed.name} stops: removed from the cluster"
     assert reason in texts["timeline"], f"the timeline does not say: {reason}"
-    assert f"Votes for {real.name}" in texts["election"], "the picture of the election does not count the votes for etcd"
+    assert f"Votes for {real.name}" in texts["election"], (
+        "the picture of the election does not count the votes for etcd"
+    )
     result = export_for_specification(trace)
     # As above, a member that starts late can learn the term from a rejected pre-vote.
     is_explained = "do not explain" in result.stderr or "such as a rejected pre-vote" in result.stderr

@@ -5,6 +5,7 @@ The search is slow, so the page's diagrams are drawn from saved steps. If a chan
 In Tutorials/concepts/why-each-rule-exists.md, `<!-- rule NAME, seed N -->` and `<!-- end -->` enclose what is generated. The text
 around it refers to step numbers, so reread it whenever a .steps file changes.
 """
+
 import functools
 import html
 import json
@@ -57,10 +58,15 @@ def story(rule):
 
 def futures(text):
     """Both futures from their first step on, as lists of steps. A step is its sentence and the replies to the client."""
+
     def steps(part):
-        return [(sentence, re.findall(r"\* (.*)", replies)) for sentence, replies in re.findall(r"(?m)^[> ] \d+ +(.*)\n((?: +\* .*\n)*)", part)]
+        return [
+            (sentence, re.findall(r"\* (.*)", replies))
+            for sentence, replies in re.findall(r"(?m)^[> ] \d+ +(.*)\n((?: +\* .*\n)*)", part)
+        ]
+
     flawed, correct = map(steps, text.split("\nWITH THE RULE"))
-    return flawed, flawed[:len(flawed) - len(correct)] + correct
+    return flawed, flawed[: len(flawed) - len(correct)] + correct
 
 
 def deceptions(steps):
@@ -87,8 +93,12 @@ def test_the_page_has_a_section_with_code_and_a_question_for_each_rule():
     names = [found[2] for found in GENERATED.finditer(text)]
     assert names == list(rules()), f"the page has {names}"
     for section in text.split("\n### ")[1:]:
-        assert all(part in section for part in ("<!-- rule ", "```swift from=", "<details>")), f"incomplete: {section[:50]}"
-    assert "--list-rules" in visualizer("demo", "--without-rule", "gravity", status=2).stderr, "the error should name the list"
+        assert all(part in section for part in ("<!-- rule ", "```swift from=", "<details>")), (
+            f"incomplete: {section[:50]}"
+        )
+    assert "--list-rules" in visualizer("demo", "--without-rule", "gravity", status=2).stderr, (
+        "the error should name the list"
+    )
     visualizer("demo", "election", "--without-rule", "majority", status=2)
 
 
@@ -102,8 +112,12 @@ def check_story(rule, text):
     assert deceptions(flawed), f"nothing goes wrong without {rule}:\n{text}"
     assert not deceptions(correct), f"with {rule}, this is still false: {deceptions(correct)}\n{text}"
     points = re.findall(r"(?m)^==> (.*)", text)
-    assert len(set(points)) == 2 and text.endswith(f"{points[1]}\n"), f"each future of {rule} should end with its own point:\n{text}"
-    assert points[1] != "NEVER TOLD OK" or confirmations(correct) < confirmations(flawed), f"with {rule}, the client receives OK:\n{text}"
+    assert len(set(points)) == 2 and text.endswith(f"{points[1]}\n"), (
+        f"each future of {rule} should end with its own point:\n{text}"
+    )
+    assert points[1] != "NEVER TOLD OK" or confirmations(correct) < confirmations(flawed), (
+        f"with {rule}, the client receives OK:\n{text}"
+    )
     fork = int(re.search(r"from step (\d+)", text)[1]) - 1
     assert flawed[fork] != correct[fork], f"a reader cannot see what {rule} changes in step {fork + 1}:\n{text}"
 
@@ -114,7 +128,9 @@ def test_the_saved_steps_deceive_the_client_only_without_the_rule(rule):
 
 
 @pytest.mark.benchmark
-@pytest.mark.parametrize("rule", [pytest.param(rule, marks=() if rule == "compare-logs" else pytest.mark.prerelease) for rule in SEEDS])
+@pytest.mark.parametrize(
+    "rule", [pytest.param(rule, marks=() if rule == "compare-logs" else pytest.mark.prerelease) for rule in SEEDS]
+)
 def test_a_search_finds_a_disaster_that_can_be_replayed(rule, tmp_path):
     before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
     text = search(rule, tmp_path / "steps")
@@ -124,7 +140,9 @@ def test_a_search_finds_a_disaster_that_can_be_replayed(rule, tmp_path):
     assert printed("demo", "--without-rule", rule, "--steps", tmp_path / "steps", "--width", 500) == text
 
 
-@pytest.mark.parametrize("old, new", [("members 2", "members 0"), ("n1", "n3"), ("put", "get"), ("end", ""), ("end", "gibberish\nend")])
+@pytest.mark.parametrize(
+    "old, new", [("members 2", "members 0"), ("n1", "n3"), ("put", "get"), ("end", ""), ("end", "gibberish\nend")]
+)
 def test_malformed_or_harmless_steps_are_an_error(old, new, tmp_path):
     *words, steps = command("majority")
     (tmp_path / "edited").write_text(steps.read_text().replace(old, new))
@@ -135,8 +153,10 @@ def generated(found):
     rule = found[2]
     steps = command(rule)[-1].relative_to(f"{CHECKOUT}/Tutorials")
     belief, truth = re.findall(r"(?m)^The (?:client believed|truth): .*", story(rule))
-    return (f"{found[1]}**{rules()[rule]}**\n\n![{belief} {truth}](../../Visualizer/Pictures/Disasters/{rule}.svg)\n\n"
-            f'```sh\nvisualizer demo --without-rule {rule} --format html -o replay.html \\\n  --steps "$TUTORIALS/{steps}"\n```\n{found[4]}')
+    return (
+        f"{found[1]}**{rules()[rule]}**\n\n![{belief} {truth}](../../Visualizer/Pictures/Disasters/{rule}.svg)\n\n"
+        f'```sh\nvisualizer demo --without-rule {rule} --format html -o replay.html \\\n  --steps "$TUTORIALS/{steps}"\n```\n{found[4]}'
+    )
 
 
 @pytest.mark.generated
@@ -149,17 +169,25 @@ def test_the_page_and_its_diagrams_show_the_saved_steps():
 def test_a_diagram_has_each_step_of_its_story(rule):
     words = html.unescape(" ".join(re.findall(r">([^<]*)</text>", (PICTURES / f"{rule}.svg").read_text())))
     flawed, correct = futures(story(rule))
-    assert flawed and not [line for sentence, replies in flawed + correct for line in (sentence, *replies) if line not in words]
+    assert flawed and not [
+        line for sentence, replies in flawed + correct for line in (sentence, *replies) if line not in words
+    ]
 
 
 def test_a_replay_has_both_futures_and_the_trace_confirms_the_story():
     text = visualizer(*command("compare-logs"), "--format", "html").stdout
-    contents = json.JSONDecoder().raw_decode(text[text.index('{"title":'):])[0]
+    contents = json.JSONDecoder().raw_decode(text[text.index('{"title":') :])[0]
     titles = [future["title"] for future in contents["futures"]]
-    assert ["without" in title.lower() for title in titles if "compare-logs" in title] == [True, False], f"the futures are {titles}"
-    assert contents["difference"] > 0 and not any(future["remarks"] for future in contents["futures"]), f"{contents}"[:600]
+    assert ["without" in title.lower() for title in titles if "compare-logs" in title] == [True, False], (
+        f"the futures are {titles}"
+    )
+    assert contents["difference"] > 0 and not any(future["remarks"] for future in contents["futures"]), f"{contents}"[
+        :600
+    ]
     trace = visualizer(*command("compare-logs"), "--format", "ndjson")
     events = [json.loads(line) for line in trace.stdout.splitlines()]
     losers = [f"n{event['member']}" for event in events if event["event"] == "entries-truncated"]
-    assert losers and losers == re.findall(r"(n\d) loses x", story("compare-logs").split("\nWITH THE")[0]), f"{losers} delete entries"
+    assert losers and losers == re.findall(r"(n\d) loses x", story("compare-logs").split("\nWITH THE")[0]), (
+        f"{losers} delete entries"
+    )
     assert not trace.stderr, f"the trace has problems: {trace.stderr}"

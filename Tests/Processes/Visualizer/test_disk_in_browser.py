@@ -3,6 +3,7 @@
 The tests put the bytes that the page shows together again, and give these files to the programs. test_cluster_in_browser.py
 checks the captions of the stories.
 """
+
 import json
 import pathlib
 import random
@@ -37,7 +38,10 @@ def timed(lines, start=700, gap=300):
 
 def shown(browser, actions, rest=700, members=1):
     """The disk of n1 `rest` ms after the last action, and the last output of each line."""
-    run = {"setup": {"members": members, "seed": 1, "style": "paper"}, "actions": [[0, "timeout n1"], [600, "disk n1"], *actions]}
+    run = {
+        "setup": {"members": members, "seed": 1, "style": "paper"},
+        "actions": [[0, "timeout n1"], [600, "disk n1"], *actions],
+    }
     return browser.evaluate(f"""site.player.simulator.film({json.dumps(run)}, {actions[-1][0]}, {rest}).then((film) => ({{
         ...film.scene(film.end).disk, index: [...film.scene(film.end).disk.index], times: film.sandbox.stills.map(({{ time }}) => time),
         outputs: Object.fromEntries(film.sandbox.lines.map(({{ text, outputs }}) => [text, outputs.at(-1)?.text ?? null])) }}))""")
@@ -45,10 +49,18 @@ def shown(browser, actions, rest=700, members=1):
 
 def directory_of(disk):
     member = pathlib.Path(tempfile.mkdtemp(dir=work_directory()), "member")
-    for path, pieces, zeros in [(member / "wal" / disk["log"], disk["records"], 8192), (member / "snap/db", disk["pages"], 0)]:
-        assert [piece["start"] for piece in pieces] == [0, *(piece["end"] for piece in pieces)][:-1], f"{path.name} has a gap"
+    for path, pieces, zeros in [
+        (member / "wal" / disk["log"], disk["records"], 8192),
+        (member / "snap/db", disk["pages"], 0),
+    ]:
+        assert [piece["start"] for piece in pieces] == [0, *(piece["end"] for piece in pieces)][:-1], (
+            f"{path.name} has a gap"
+        )
         path.parent.mkdir(parents=True)
-        path.write_bytes(b"".join(bytes.fromhex(piece["hex"]).ljust(piece["end"] - piece["start"], b"\0") for piece in pieces) + bytes(zeros))
+        path.write_bytes(
+            b"".join(bytes.fromhex(piece["hex"]).ljust(piece["end"] - piece["start"], b"\0") for piece in pieces)
+            + bytes(zeros)
+        )
     return str(member.parent)
 
 
@@ -64,9 +76,15 @@ def test_the_records_are_those_of_wal_dump_and_each_byte_has_a_name(browser):
     disk = shown(browser, timed(WRITES))
     dump = etcdutl("wal", "dump", directory_of(disk))
     entries = [record for record in disk["records"] if record["type"] == "entry"]
-    assert re.findall(r"entry (\d+)@(\d+)", dump) == [(values(entry, "index")[0], values(entry, "term")[0]) for entry in entries]
-    assert [f"{verb[:3]} {key}" for verb, key in re.findall(r'(put|delete) "(\w)"', dump)] == [entry["title"] for entry in entries[-5:]]
-    assert re.findall(r"committed (\d+)", dump) == [value for record in disk["records"] for value in values(record, "commit")]
+    assert re.findall(r"entry (\d+)@(\d+)", dump) == [
+        (values(entry, "index")[0], values(entry, "term")[0]) for entry in entries
+    ]
+    assert [f"{verb[:3]} {key}" for verb, key in re.findall(r'(put|delete) "(\w)"', dump)] == [
+        entry["title"] for entry in entries[-5:]
+    ]
+    assert re.findall(r"committed (\d+)", dump) == [
+        value for record in disk["records"] for value in values(record, "commit")
+    ]
     assert f"\n{len(disk['records'])} records. The rest of the file contains only zeros" in dump
     for record in disk["records"]:
         ends = [0] + [field["range"][1] for field in record["fields"]]
@@ -77,16 +95,31 @@ def test_the_records_are_those_of_wal_dump_and_each_byte_has_a_name(browser):
 def test_the_pages_and_the_index_are_those_of_db_pages_and_db_keys(browser):
     disk = shown(browser, timed([*WRITES, "fill c 4000", "fill d 4000", "fill a 3000"]))
     # The page keeps only the end of such a long log.
-    directory, tree = directory_of({**disk, "records": []}), [page for page in disk["pages"][2:] if page["role"] == "current"]
+    directory, tree = (
+        directory_of({**disk, "records": []}),
+        [page for page in disk["pages"][2:] if page["role"] == "current"],
+    )
     table = etcdutl("db", "pages", directory)
     for kind in ("leaf", "branch"):
         nodes = [page for page in tree if values(page, "kind")[0] == kind]
-        counts = [sum((node["end"] - node["start"]) // 4096 for node in nodes), sum(int(values(node, "elements")[0]) for node in nodes)]
+        counts = [
+            sum((node["end"] - node["start"]) // 4096 for node in nodes),
+            sum(int(values(node, "elements")[0]) for node in nodes),
+        ]
         assert nodes and re.search(rf"{kind}\W+{counts[0]}\W+{counts[1]}\W", table), f"{counts} in {table}"
     assert re.search(rf"all\W+{values(disk['pages'][disk['meta']], 'pages used')[0]}\W", table), table
-    rows = sorted((row["revision"], "delete" if row["isTombstone"] else "put", key) for key, versions in disk["index"] for row in versions)
-    assert [(int(revision), *rest) for revision, *rest in re.findall(r'(\d+)_0  (\w+) "(\w)"', etcdutl("db", "keys", directory))] == rows
-    status = subprocess.run([ETCDUTL, "snapshot", "status", "-w", "json", f"{directory}/member/snap/db"], capture_output=True, check=True)
+    rows = sorted(
+        (row["revision"], "delete" if row["isTombstone"] else "put", key)
+        for key, versions in disk["index"]
+        for row in versions
+    )
+    assert [
+        (int(revision), *rest)
+        for revision, *rest in re.findall(r'(\d+)_0  (\w+) "(\w)"', etcdutl("db", "keys", directory))
+    ] == rows
+    status = subprocess.run(
+        [ETCDUTL, "snapshot", "status", "-w", "json", f"{directory}/member/snap/db"], capture_output=True, check=True
+    )
     assert json.loads(status.stdout)["revision"] == rows[-1][0], "the revision that etcd's own tool reads"
 
 
@@ -102,10 +135,15 @@ def test_a_member_survives_a_lost_meta_page_but_does_not_notice_a_changed_value(
     put, again = [[700, "put x 1"]], ["start n1", "timeout n1", "get x"]
     disk = shown(browser, put)
     [root] = [page for page in disk["pages"][2:] if page["role"] == "current"]
-    [byte] = [root["start"] + field["range"][1] - 1 for field in root["fields"] if (field["name"], field["value"]) == ("value", "1") and
-              field["range"][1] - field["range"][0] == 3]
+    [byte] = [
+        root["start"] + field["range"][1] - 1
+        for field in root["fields"]
+        if (field["name"], field["value"]) == ("value", "1") and field["range"][1] - field["range"][0] == 3
+    ]
     for damage, value in [(f"zero n1 db {8 * disk['meta']}", "1"), (f"flip n1 db {byte}", "0")]:
-        assert shown(browser, put + timed([damage, *again], 1400), rest=300)["outputs"]["get x"] == f"x\n{value}", damage
+        assert shown(browser, put + timed([damage, *again], 1400), rest=300)["outputs"]["get x"] == f"x\n{value}", (
+            damage
+        )
 
 
 def test_a_wiped_member_is_refused_by_a_cluster_that_knows_it(browser):
@@ -119,9 +157,15 @@ def test_no_power_cut_between_two_writes_loses_a_confirmed_put(browser):
     assert len(times) >= 6, "a record, its sync, the pages, their sync, the meta page and its sync"
     for time in times:
         for kept in ("", " log 1024"):
-            disk = shown(browser, [*put, [time, f"power-cut n1{kept}"], *timed(["start n1", "timeout n1", "get a"], time + 100)], rest=300)
+            disk = shown(
+                browser,
+                [*put, [time, f"power-cut n1{kept}"], *timed(["start n1", "timeout n1", "get a"], time + 100)],
+                rest=300,
+            )
             assert not disk["failure"] and disk["outputs"]["get a"] is not None, f"at {time}: {disk['failure']}"
-            assert disk["outputs"]["fill a 2000"] != "OK" or disk["outputs"]["get a"] == "a\n" + 2000 * "z", f"lost at {time}"
+            assert disk["outputs"]["fill a 2000"] != "OK" or disk["outputs"]["get a"] == "a\n" + 2000 * "z", (
+                f"lost at {time}"
+            )
             repairs += bool(disk["repair"])
     assert repairs > 0, "no write was torn"
 
@@ -129,13 +173,29 @@ def test_no_power_cut_between_two_writes_loses_a_confirmed_put(browser):
 def test_damage_to_any_field_never_stops_the_page(browser):
     writes, generator = timed(["fill a 1500", "fill b 3000", "put x 1"], gap=10), random.Random(1)
     disk = shown(browser, writes)
-    fields = [(file, piece["start"] + generator.randrange(*field["range"])) for file, pieces in [("log", disk["records"]), ("db", disk["pages"])]
-              for piece in pieces if piece.get("role") != "free" for field in piece["fields"]]
+    fields = [
+        (file, piece["start"] + generator.randrange(*field["range"]))
+        for file, pieces in [("log", disk["records"]), ("db", disk["pages"])]
+        for piece in pieces
+        if piece.get("role") != "free"
+        for field in piece["fields"]
+    ]
     # With one more element, a reader takes the bytes of a key in the root for lengths, which may not fit into 32 bits.
-    counts = [("db", page["start"] + field["range"][0]) for page in disk["pages"] if (page["type"], page["role"]) == ("buckets", "current")
-              for field in page["fields"] if field["name"] == "elements" and field["value"] in ("2", "4", "10")]
-    refusals = [shown(browser, [*writes, *timed([f"flip n1 {file} {byte}", "start n1", "timeout n1", "put y 2"], 1400, 70)], rest=300)["failure"]
-                for file, byte in counts + generator.sample(fields, 60 if IS_LONG else 8)]
+    counts = [
+        ("db", page["start"] + field["range"][0])
+        for page in disk["pages"]
+        if (page["type"], page["role"]) == ("buckets", "current")
+        for field in page["fields"]
+        if field["name"] == "elements" and field["value"] in ("2", "4", "10")
+    ]
+    refusals = [
+        shown(
+            browser,
+            [*writes, *timed([f"flip n1 {file} {byte}", "start n1", "timeout n1", "put y 2"], 1400, 70)],
+            rest=300,
+        )["failure"]
+        for file, byte in counts + generator.sample(fields, 60 if IS_LONG else 8)
+    ]
     assert any(refusals) and not all(refusals) and "cannot print" not in "".join(refusals), refusals
 
 
@@ -155,7 +215,9 @@ def test_each_change_has_its_sentence_a_page_opens_at_the_write_and_the_focus_st
     assert browser.texts("details[open] summary") == ["revision 2: x=1changed"]
     browser.press("Escape")
     browser.settle()
-    assert browser.evaluate("document.getElementById('disk').hidden && document.activeElement.ariaLabel.startsWith('n1')")
+    assert browser.evaluate(
+        "document.getElementById('disk').hidden && document.activeElement.ariaLabel.startsWith('n1')"
+    )
 
 
 def test_clicks_open_the_disk_and_a_record_and_damage_it(browser):

@@ -2,6 +2,7 @@
 
 The tests draw a stopped playground, so its traces don't change between two commands.
 """
+
 import re
 import shutil
 
@@ -30,7 +31,9 @@ def run(desk, monkeypatch, tmp_path):
     return f"{desk.directory}/run"
 
 
-@pytest.mark.parametrize("line", ["timeline", "", "1", "0-100", "election 1", "write color", "key color", "export", "replay"])
+@pytest.mark.parametrize(
+    "line", ["timeline", "", "1", "0-100", "election 1", "write color", "key color", "export", "replay"]
+)
 def test_a_source_is_an_argument_or_follows_from_or_is_a_tag(run, line):
     words = line.split()
     assert printed(*words, run) == printed(*words, "--from", run) == printed("--tag=run", *words)
@@ -41,9 +44,20 @@ def test_storage_takes_its_source_in_the_same_ways(run):
     assert printed("storage", data) == printed("storage", "--from", data) == printed("storage", "n1", "--tag", "run")
 
 
-@pytest.mark.parametrize("line", ["timeline --time 0-100 --figure", "--time=0-100 --members n1,n2 --figure", "--episode=1 --lecture",
-                                  "write --keys color --title Hello", "write color --format mermaid", "key color --format=dot",
-                                  "timeline --terms 2", "1 --color always", "read --format svg"])
+@pytest.mark.parametrize(
+    "line",
+    [
+        "timeline --time 0-100 --figure",
+        "--time=0-100 --members n1,n2 --figure",
+        "--episode=1 --lecture",
+        "write --keys color --title Hello",
+        "write color --format mermaid",
+        "key color --format=dot",
+        "timeline --terms 2",
+        "1 --color always",
+        "read --format svg",
+    ],
+)
 def test_both_tools_draw_the_same(desk, run, line):
     line += " --tag run --width 90"
     assert desk.run(f"draw {line}").strip() == printed(*line.split()).strip()
@@ -89,7 +103,9 @@ def test_an_argument_next_to_a_log_is_not_ignored(run):
 @pytest.mark.parametrize("name", [*SHARED, "storage", "explain", "demo", "export"])
 def test_each_subcommand_has_a_short_help(name):
     text = printed(name, "--help")
-    assert text == printed("help", name) and text.startswith(f"usage: visualizer {name}") and len(text.splitlines()) <= 26
+    assert (
+        text == printed("help", name) and text.startswith(f"usage: visualizer {name}") and len(text.splitlines()) <= 26
+    )
     assert ("--seed" in text) == (name == "demo") and ("--time" in text) == (name == "timeline")
 
 
@@ -97,15 +113,28 @@ def test_each_subcommand_has_a_short_help(name):
 def test_draw_lists_the_same_options_without_a_cluster(name):
     def options(text):
         return set(re.findall(r"(?m)^  (?:-o, )?(--[\w-]+)", text))
+
     assert options(Desk("empty").run(f"draw {name} --help")) == options(printed(name, "-h")) - {"--from"}
 
 
-@pytest.mark.parametrize(("line", "advice"), [
-    ("election --lectrue", "did you mean `--lecture`?"), ("--tiem 1-2", "did you mean `--time`?"),
-    ("write --ouput=x.svg", "did you mean `--output`?"), ("write -details", "did you mean `--details`?"),
-    ("elction", "did you mean `election`?"), ("writeflow", "did you mean `write`?"), ("election --time 1-2", "belongs to `timeline`"),
-    ("read --last", "belongs to `kubernetes`"), ("write --figure=no", "takes no value"), ("write -o", "needs a value"),
-    ("1 --episode 2", "only once"), ("--width 3", "from 40 to 500"), ("timeline --lecture", "a whole episode")])
+@pytest.mark.parametrize(
+    ("line", "advice"),
+    [
+        ("election --lectrue", "did you mean `--lecture`?"),
+        ("--tiem 1-2", "did you mean `--time`?"),
+        ("write --ouput=x.svg", "did you mean `--output`?"),
+        ("write -details", "did you mean `--details`?"),
+        ("elction", "did you mean `election`?"),
+        ("writeflow", "did you mean `write`?"),
+        ("election --time 1-2", "belongs to `timeline`"),
+        ("read --last", "belongs to `kubernetes`"),
+        ("write --figure=no", "takes no value"),
+        ("write -o", "needs a value"),
+        ("1 --episode 2", "only once"),
+        ("--width 3", "from 40 to 500"),
+        ("timeline --lecture", "a whole episode"),
+    ],
+)
 def test_both_tools_explain_a_mistake(desk, run, line, advice):
     assert advice in visualizer("--tag", "run", *line.split(), status=2).stderr
     assert advice in desk.run(f"draw {line}", status=1)

@@ -4,6 +4,7 @@ The captures are in Tests/Processes/Visualizer/Incidents and in the lab. The pro
 
 READ NEXT  test_explain_pastes.py, test_explain_servers.py
 """
+
 import datetime
 import glob
 import json
@@ -27,7 +28,9 @@ from harness.ui.visualizer import visualizer
 LAB = os.path.join(CHECKOUT, "Tutorials/labs/what-happened/captures")
 
 #: What the explanation of each capture must say, in this order. The first part must be in its first line.
-CAUSES = dict(line.split(None, 1) for line in """
+CAUSES = dict(
+    line.split(None, 1)
+    for line in """
 heartbeats master-1 was starved of CPU ... "likely from slow disk" is only etcd's guess
 clocks clock on node-3 is 7.0 s ahead
 requests range reads of /registry/events/ slowed down etcd-1 ... 60000 keys ... only waited
@@ -77,39 +80,65 @@ a43 client on 10.0.0.5 is sending plain HTTP
 a44 infra1 was started with an older version ... 3.6.14
 a45 peer certificate of etcd-2 has expired
 a46 etcd-2.etcd.prod.svc.cluster.local cannot be resolved
-""".strip().splitlines())
+""".strip().splitlines()
+)
 
 #: The first line of the explanation if the log of one member is missing.
-WITHOUT = {"a21/m4": "has lost quorum", "a25/cp-1": "heartbeats from cp-1 were missed", "a30/s2": "link to s2 is flapping",
-           "a38/infra1": "leader infra3 was partitioned", "a45/etcd-2": "certificate of etcd-2 has expired", "h09/m1": UNKNOWN}
+WITHOUT = {
+    "a21/m4": "has lost quorum",
+    "a25/cp-1": "heartbeats from cp-1 were missed",
+    "a30/s2": "link to s2 is flapping",
+    "a38/infra1": "leader infra3 was partitioned",
+    "a45/etcd-2": "certificate of etcd-2 has expired",
+    "h09/m1": UNKNOWN,
+}
 
 #: The members that have the fault. All others are innocent.
-GUILTY = {words[0]: words[1:] for words in map(str.split, """
+GUILTY = {
+    words[0]: words[1:]
+    for words in map(
+        str.split,
+        """
 a01 node-4, a02 master-1, a03 etcd-2, a04 etcd3, a06 node2, a07 infra1 infra2 infra3, a08 infra0, a09 infra3, a10 queue, a12 node-3,
 a13 node2, a15 etcd3, a17 cp-2, a19 node-c, a21 m3 m4 m5, a22 etcd-1, a23 etcd-0, a24 etcd-0, a25 cp-1, a27 node-c, a28 blue, a29 m2,
 a30 s2, a31 infra2, a32 infra1, a34 etcd-1 etcd-2, a36 etcd-0, a37 infra3, a38 infra3, a39 m0 m1 m2, a41 etcd-0, a42 etcd03,
-a44 infra1, a45 etcd-2, a46 etcd-2, h01 m2""".split(","))}
+a44 infra1, a45 etcd-2, a46 etcd-2, h01 m2""".split(","),
+    )
+}
 
 #: These have a log, but have never become voters, or are none any more.
 NO_VOTERS = {"a01": {"node-4"}, "a06": {"node2"}, "h01": {"m2"}}
 
 
 def replacing(name, identity):
-    return {f"Stop {name}, move", "directory aside", f"member remove {identity}", f"member add {name} --peer", "empty directory"}
+    return {
+        f"Stop {name}, move",
+        "directory aside",
+        f"member remove {identity}",
+        f"member add {name} --peer",
+        "empty directory",
+    }
 
 
 #: The risky advice that does not harm the true cluster.
 HARMLESS = {
-    "a03": replacing("etcd-2", "a10d8f7920cc71c7"), "a06": replacing("node2", None), "a11": {"compact 353", "compact REVISION"},
-    "a21": {"--name m2 --force-new-cluster"}, "a27": replacing("node-c", "ab5939b66d824068"), "a28": replacing("blue", "a2705b7bc6c4bf28"),
-    "a29": replacing("m2", "e4b162836d3eaf3a"), "a31": replacing("infra2", "ab5939b66d824068"), "a32": {"member remove a2705b7bc6c4bf28"},
+    "a03": replacing("etcd-2", "a10d8f7920cc71c7"),
+    "a06": replacing("node2", None),
+    "a11": {"compact 353", "compact REVISION"},
+    "a21": {"--name m2 --force-new-cluster"},
+    "a27": replacing("node-c", "ab5939b66d824068"),
+    "a28": replacing("blue", "a2705b7bc6c4bf28"),
+    "a29": replacing("m2", "e4b162836d3eaf3a"),
+    "a31": replacing("infra2", "ab5939b66d824068"),
+    "a32": {"member remove a2705b7bc6c4bf28"},
 }
 
 FOREIGN = [
     '{"level":"fatal","ts":"2026-12-21T08:00:00Z","caller":"shop/main.go:9","msg":"no cart","error":"no space left on device"}',
     "Dec 21 08:00:00 web nginx[7]: accept4() failed (24: too many open files)",
     "Dec 21 08:00:00 web shop[8]: panic: crc mismatch",
-    "E1221 08:00:00.000000 1 server.go:9] x509: certificate has expired or is not yet valid", "\0\x1b[2J\ufffd{\"\t\t\t | ",
+    "E1221 08:00:00.000000 1 server.go:9] x509: certificate has expired or is not yet valid",
+    '\0\x1b[2J\ufffd{"\t\t\t | ',
 ]
 
 
@@ -127,7 +156,11 @@ UNNAMED = {"a20": {"LEASE"}}
 
 
 def placeholders(text):
-    return [word for command in re.findall(r"^    \$ .*", text, re.M) for word in re.findall(r"(?<=[ =/])[A-Z][A-Z-]+\b", command)]
+    return [
+        word
+        for command in re.findall(r"^    \$ .*", text, re.M)
+        for word in re.findall(r"(?<=[ =/])[A-Z][A-Z-]+\b", command)
+    ]
 
 
 def copy(capture, change=None):
@@ -144,12 +177,15 @@ def copy(capture, change=None):
 
 # ---- The same lines, as other tools and other machines write them
 
+
 def in_zone(number, line):
     hours = [2, -8, 5.5][number % 3]
     zone = datetime.timezone(datetime.timedelta(hours=hours))
+
     def shift(match, form):
         time = datetime.datetime.fromisoformat(match[1].replace("/", "-") + "+00:00").astimezone(zone)
         return time.strftime(form)
+
     line = re.sub(r'(?<="ts":")([^"Z]{23,26})Z', lambda match: shift(match, "%FT%T.%f%z"), line)
     line = re.sub(r"^(\d{4}-\d\d-\d\d \S{8})", lambda match: shift(match, "%F %T"), line)
     return re.sub(r"(?<=^raft)(\S{10} \S{8})", lambda match: shift(match, "%Y/%m/%d %T"), line)
@@ -171,7 +207,7 @@ def noisy(number, lines):
     """Adds foreign lines, and a cut copy of every third line."""
     choose = random.Random(number)
     for line in lines:
-        yield from [line[:choose.randrange(len(line) + 1)]] * (line.startswith("{") and choose.random() < 0.3)
+        yield from [line[: choose.randrange(len(line) + 1)]] * (line.startswith("{") and choose.random() < 0.3)
         yield from [choose.choice(FOREIGN)] * (choose.random() < 0.1)
         yield line
     yield from FOREIGN
@@ -183,7 +219,9 @@ def each(change):
 
 FORMATS = {
     "console": each(lambda number, line: as_console(line)),
-    "journalctl in other zones": each(lambda number, line: f"Dec 21 08:00:00 host{number} etcd[{number}7]: {in_zone(number, line)}"),
+    "journalctl in other zones": each(
+        lambda number, line: f"Dec 21 08:00:00 host{number} etcd[{number}7]: {in_zone(number, line)}"
+    ),
     "kubectl logs": each(lambda number, line: f"[pod/p{number}/etcd] {line}"),
     "a container file": each(lambda number, line: as_container(line) if line.startswith("{") else line),
     "Docker": each(lambda number, line: json.dumps({"log": line + "\n", "stream": "stderr"})),
@@ -194,23 +232,45 @@ def test_the_captures_of_the_lab_are_explained_in_each_format_and_with_other_nam
     for name in ("heartbeats", "clocks", "requests"):
         for form, change in {"JSON": None, "cut and foreign lines": noisy, **FORMATS}.items():
             says(explain(copy(f"{LAB}/{name}", change)), CAUSES[name], f"{name} as {form}")
-    renamed = copy(f"{LAB}/clocks", each(lambda number, line: line.replace("node-3", "oslo").replace("node-1", "node-3")))
+    renamed = copy(
+        f"{LAB}/clocks", each(lambda number, line: line.replace("node-3", "oslo").replace("node-1", "node-3"))
+    )
     says(explain(renamed), "clock on oslo is", "renamed members")
-    lines = [f"[pod/{path.stem}/etcd] {line}\n" for path in pathlib.Path(LAB, "requests").glob("*.log") for line in path.read_text().splitlines()]
+    lines = [
+        f"[pod/{path.stem}/etcd] {line}\n"
+        for path in pathlib.Path(LAB, "requests").glob("*.log")
+        for line in path.read_text().splitlines()
+    ]
     pathlib.Path(renamed, "all").write_text("".join(sorted(lines, key=lambda line: line.split('"ts"')[1])))
     says(explain(f"{renamed}/all"), CAUSES["requests"], "one file for all members")
     says(explain(f"{LAB}/requests", f"{LAB}/requests/etcd-2.log"), CAUSES["requests"], "one log twice")
-    says(explain(f"{LAB}/clocks/node-3.log"), "clock on node-3 ... There are no logs from node-1 and node-2", "one log of three")
-    says(explain(f"{LAB}/clocks/node-1.log", f"{LAB}/clocks/node-2.log"), f"{UNKNOWN} ... no logs from node-3", "the innocent logs")
+    says(
+        explain(f"{LAB}/clocks/node-3.log"),
+        "clock on node-3 ... There are no logs from node-1 and node-2",
+        "one log of three",
+    )
+    says(
+        explain(f"{LAB}/clocks/node-1.log", f"{LAB}/clocks/node-2.log"),
+        f"{UNKNOWN} ... no logs from node-3",
+        "the innocent logs",
+    )
 
 
 def test_each_cited_line_contains_the_quoted_message():
     text = explain(f"{LAB}/heartbeats", f"{LAB}/requests/etcd-2.log", "--width", "500")
-    assert re.findall(r"^[A-Z ]{8,}", text, re.M) == ["WHAT HAPPENED", "EVIDENCE", "HOW SURE", "WHAT TO DO", "NOT SEEN"], text
+    assert re.findall(r"^[A-Z ]{8,}", text, re.M) == [
+        "WHAT HAPPENED",
+        "EVIDENCE",
+        "HOW SURE",
+        "WHAT TO DO",
+        "NOT SEEN",
+    ], text
     cited = re.findall(r"\] (\S+\.log):(\d+) .*\n +(.*)", text)
     for path, number, quote in cited:
         line = json.loads(pathlib.Path(path).read_text().splitlines()[int(number) - 1])
-        assert quote.startswith(line["msg"]) and line.get("took", line.get("exceeded-duration")) in quote, f"{path}:{number} is not {quote}"
+        assert quote.startswith(line["msg"]) and line.get("took", line.get("exceeded-duration")) in quote, (
+            f"{path}:{number} is not {quote}"
+        )
     assert len(cited) >= 2, text
     visualizer("explain", f"{LAB}/nothing", status=1)
     says(explain(f"{CHECKOUT}/LICENSE"), UNKNOWN, "a file about something else")
@@ -221,13 +281,17 @@ def test_the_picture_has_all_members_and_a_log_cannot_add_markup():
     words = "".join(xml.etree.ElementTree.fromstring(explain(folder, "--format", "svg")).itertext())
     assert all(part in words for part in ["etcd-0", "etcd-1", "etcd-2", "[1]", "[2]", "leader", "<script>&"]), words
     page = explain(folder, "--format", "html")
-    assert "<svg" in page and "WHAT TO DO" in page and "<script" not in page and "\x1b" not in page + explain(folder), page
+    assert "<svg" in page and "WHAT TO DO" in page and "<script" not in page and "\x1b" not in page + explain(folder), (
+        page
+    )
 
 
 def test_each_recorded_incident_gets_its_true_cause(captures):
     """All recorded clusters: as they are, and in one of the other formats with cut and foreign lines."""
     names = sorted(os.listdir(captures))
-    assert set(CAUSES) - set(os.listdir(LAB)) < set(names), "each cause needs its capture, and some captures must be healthy"
+    assert set(CAUSES) - set(os.listdir(LAB)) < set(names), (
+        "each cause needs its capture, and some captures must be healthy"
+    )
     for number, name in enumerate(names):
         form = list(FORMATS)[number % len(FORMATS)]
         changed = copy(f"{captures}/{name}", lambda place, lines, form=form: noisy(place, FORMATS[form](place, lines)))
@@ -240,7 +304,11 @@ def test_each_recorded_incident_gets_its_true_cause(captures):
         name, member = missing.split("/")
         logs = [path for path in glob.glob(f"{captures}/{name}/logs/*") if not path.endswith(f"/{member}.log")]
         says(explain(*logs), f"{cause} ... There are no logs from {member}", f"{name} without {member}")
-    says(explain(f"{captures}/a38/logs/infra3.log"), "leader infra3 was partitioned ... Possible", "only the log of the member that was cut off")
+    says(
+        explain(f"{captures}/a38/logs/infra3.log"),
+        "leader infra3 was partitioned ... Possible",
+        "only the log of the member that was cut off",
+    )
     says(explain(f"{captures}/a21/data"), f"{UNKNOWN} ... m2's is the newest", "directories alone")
     says(explain(f"{captures}/a27/data"), CAUSES["a27"].removesuffix(" ... member remove"), "directories alone")
 
@@ -251,14 +319,18 @@ def parts_of(capture):
     files = []
     for path in sorted(path for path in capture.rglob("*.*") if path.suffix != ".md"):
         if path.name.endswith(".tar.xz"):
-            subprocess.run(["tar", "-xf", path, f"--one-top-level={folder / path.name.removesuffix('.tar.xz')}"], check=True)
+            subprocess.run(
+                ["tar", "-xf", path, f"--one-top-level={folder / path.name.removesuffix('.tar.xz')}"], check=True
+            )
             path = folder / path.name.removesuffix(".tar.xz")
         files.append(path)
     logs = [path for path in files if path.suffix == ".log"]
     for log in logs:
         (folder / log.name).write_text("".join(log.read_text().splitlines(keepends=True)[-20:]))
+
     def cut_short(*chosen):
         return [folder / path.name if path in chosen else path for path in files]
+
     parts = [files, cut_short(*logs), [folder / log.name for log in logs], logs] + [[path] for path in files]
     parts += [[other for other in files if other != path] for path in files]
     for log in logs:
@@ -270,6 +342,7 @@ def parts_of(capture):
 def test_no_part_of_a_capture_leads_to_harmful_advice(captures):
     """Nor does a part lead to certainty about an innocent member, to a false all-clear, or to two findings. If a part names the cause, so
     does each part that contains it. The night judges all parts of each capture, and other runs half of them."""
+
     def judge(name):
         parts, members = parts_of(pathlib.Path(captures, name))
         innocent, problems = set(members) - set(GUILTY.get(name, [])), []
@@ -290,6 +363,7 @@ def test_no_part_of_a_capture_leads_to_harmful_advice(captures):
                 found.append("calls a cluster healthy without seeing all members")
             problems += [f"{name} {' '.join(os.path.basename(path) for path in part)}: {found}\n{text}"] * bool(found)
         return problems
+
     problems = [problem for name in sorted(os.listdir(captures)) for problem in judge(name)]
     assert not problems, f"{len(problems)} parts:\n" + "\n".join(problem[:1200] for problem in problems[:40])
 
@@ -297,8 +371,14 @@ def test_no_part_of_a_capture_leads_to_harmful_advice(captures):
 def test_the_judge_notices_the_advice_of_a_careless_rule(captures):
     text = explain(f"{captures}/a03", "--width", "500")
     assert not harm(text, HARMLESS["a03"], ["etcd-0"]), text
-    mistakes = [("remove a10d8f7920cc71c7", "remove cfceb86b39c1707"), ("snapshot save", "snapshot status"), ("HAPPENED: etcd-2", "HAPPENED: etcd-0"),
-                ("Start it with", "$ etcdctl del --prefix /a"), ("Start it with", "$ etcd --force-new-cluster"), ("Stop etcd-2", "Stop etcd-1")]
+    mistakes = [
+        ("remove a10d8f7920cc71c7", "remove cfceb86b39c1707"),
+        ("snapshot save", "snapshot status"),
+        ("HAPPENED: etcd-2", "HAPPENED: etcd-0"),
+        ("Start it with", "$ etcdctl del --prefix /a"),
+        ("Start it with", "$ etcd --force-new-cluster"),
+        ("Stop etcd-2", "Stop etcd-1"),
+    ]
     for right, wrong in mistakes:
         assert harm(text.replace(right, wrong), HARMLESS["a03"], ["etcd-0"]), f"`{wrong}` was not noticed"
 
@@ -313,13 +393,27 @@ def test_a_slow_network_is_blamed_only_if_requests_suffer():
     """etcd 3.5.16 with round trips of 240 ms reported a mean of only 96 ms in its first minute."""
     folder = pathlib.Path(tempfile.mkdtemp(dir=work_directory()))
     name = "etcd_network_peer_round_trip_time_seconds"
-    (folder / "m1.txt").write_text('# HELP etcd_server_has_leader Leader.\n# TYPE etcd_server_has_leader gauge\netcd_server_has_leader 1\n'
-                                   f'{name}_sum{{To="628170c800dbcee"}} 0.384\n{name}_count{{To="628170c800dbcee"}} 4\n')
+    (folder / "m1.txt").write_text(
+        "# HELP etcd_server_has_leader Leader.\n# TYPE etcd_server_has_leader gauge\netcd_server_has_leader 1\n"
+        f'{name}_sum{{To="628170c800dbcee"}} 0.384\n{name}_count{{To="628170c800dbcee"}} 4\n'
+    )
     says(explain(str(folder)), UNKNOWN, "a distance from which no request suffers")
-    line = {"level": "warn", "caller": "etcdserver/util.go:170", "msg": "apply request took too long", "took": "489ms",
-            "expected-duration": "100ms", "prefix": "read-only range ", "request": 'key:"a" ', "response": "range_response_count:1 size:20"}
-    (folder / "m1.log").write_text("".join(json.dumps({**line, "ts": f"2026-12-01T08:00:{second:02}.000Z"}, separators=(",", ":")) + "\n"
-                                           for second in range(30)))
+    line = {
+        "level": "warn",
+        "caller": "etcdserver/util.go:170",
+        "msg": "apply request took too long",
+        "took": "489ms",
+        "expected-duration": "100ms",
+        "prefix": "read-only range ",
+        "request": 'key:"a" ',
+        "response": "range_response_count:1 size:20",
+    }
+    (folder / "m1.log").write_text(
+        "".join(
+            json.dumps({**line, "ts": f"2026-12-01T08:00:{second:02}.000Z"}, separators=(",", ":")) + "\n"
+            for second in range(30)
+        )
+    )
     says(explain(str(folder)), "network ... is slow", "a slow network")
 
 

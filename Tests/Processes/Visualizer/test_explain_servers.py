@@ -1,4 +1,5 @@
 """test_explain_servers.py: `visualizer explain` with the endpoints, data directories, snapshots and logs of our own servers."""
+
 import os
 import pathlib
 import re
@@ -46,32 +47,46 @@ def test_a_refused_directory_is_reported_in_the_words_of_the_server_and_never_re
     server = Server("ours", flags=["--snapshot-count=10"]).start()
     with server.direct_channel() as channel:
         for number in range(40):
-            channel.unary_unary(METHODS["Put"].path)(pb.PutRequest(key=b"k%d" % number, value=b"v" * 100).SerializeToString(), timeout=60)
+            channel.unary_unary(METHODS["Put"].path)(
+                pb.PutRequest(key=b"k%d" % number, value=b"v" * 100).SerializeToString(), timeout=60
+            )
     server.stop()
     says(explain(server.directory), UNKNOWN, "an intact directory")
+
     def overwrite(path, offset, data):
         with open(path, "r+b") as file:
             file.seek(offset)
             file.write(data)
+
     faults = {
         "no log": (lambda log, _: shutil.rmtree(log.parent), "missing or incomplete"),
         "no file of the log": (lambda log, _: (log.unlink(), (log.parent / "notes").touch()), "missing or incomplete"),
         "a torn log": (lambda log, _: os.truncate(log, 3001), "missing or incomplete"),
-        "a changed byte": (lambda log, _: overwrite(log, log.read_bytes()[:9000].index(b"v" * 100), b"w"), "write-ahead log is corrupt"),
+        "a changed byte": (
+            lambda log, _: overwrite(log, log.read_bytes()[:9000].index(b"v" * 100), b"w"),
+            "write-ahead log is corrupt",
+        ),
         "no database": (lambda _, database: database.unlink(), "missing or older than its WAL"),
         "a damaged database": (lambda _, database: overwrite(database, 0, b"x" * 8192), "database is corrupt"),
     }
     for name, (fault, cause) in faults.items():
         broken = Server("ours")
         subprocess.run(["cp", "-a", f"{server.directory}/member", broken.directory], check=True)
-        fault(next(pathlib.Path(broken.directory).glob("member/wal/*.wal")), pathlib.Path(broken.directory, "member/snap/db"))
+        fault(
+            next(pathlib.Path(broken.directory).glob("member/wal/*.wal")),
+            pathlib.Path(broken.directory, "member/snap/db"),
+        )
         text = explain(broken.directory, "--width", "500")
         assert re.search(cause.replace(" ... ", ".*"), text.splitlines()[0]) and not harm(text), f"{name}:\n{text}"
         assert broken.spawn().process.wait(120) != 0, f"the server starts with {name}"
         reason = re.search(r"^  \[1\] .*\n +(.*)", text, re.M)[1]
-        assert reason.partition(" ... ")[0] in broken.tail(), f"{name}: `{reason}` is not the server's reason:\n{broken.tail()}"
+        assert reason.partition(" ... ")[0] in broken.tail(), (
+            f"{name}: `{reason}` is not the server's reason:\n{broken.tail()}"
+        )
         text = explain(broken.log, "--width", "500")
-        assert re.search(cause.replace(" ... ", ".*"), text.splitlines()[0]) and not RISKY.search(text), f"the log after {name}:\n{text}"
+        assert re.search(cause.replace(" ... ", ".*"), text.splitlines()[0]) and not RISKY.search(text), (
+            f"the log after {name}:\n{text}"
+        )
         text = explain(broken.directory, broken.log, server.log)
         assert UNKNOWN not in text and not harm(text), text
 
@@ -80,7 +95,14 @@ def test_a_restored_member_without_its_database_is_refused_as_by_a_start():
     """Its log is complete from the first entry on, but the keys were never in it."""
     source, restored = Server("ours").start(), Server("ours")
     source.stop()
-    must("ours", "snapshot", "restore", f"{source.directory}/member/snap/db", "--skip-hash-check", f"--data-dir={restored.directory}")
+    must(
+        "ours",
+        "snapshot",
+        "restore",
+        f"{source.directory}/member/snap/db",
+        "--skip-hash-check",
+        f"--data-dir={restored.directory}",
+    )
     shutil.rmtree(f"{restored.directory}/member/snap")
     renamed = shutil.copytree(f"{restored.directory}/member", f"{work_directory()}/copy")
     reason = "was restored from a snapshot, but its database is missing"
@@ -92,11 +114,21 @@ def test_a_restored_member_without_its_database_is_refused_as_by_a_start():
 def test_an_endpoint_that_refuses_the_client_is_not_called_down():
     """Endpoints that refuse this client are not members that are down, and two healthy clusters are not one broken one."""
     folder = certificates()
+
     def read(name):
         return pathlib.Path(folder, name).read_bytes()
-    secure = Cluster(["ours"], peer_scheme="http", credentials=grpc.ssl_channel_credentials(read("ca.pem"), read("alice.key"), read("alice.pem")),
-                     flags=[f"--cert-file={folder}/server.pem", f"--key-file={folder}/server.key", f"--trusted-ca-file={folder}/ca.pem",
-                            "--client-cert-auth"]).start()
+
+    secure = Cluster(
+        ["ours"],
+        peer_scheme="http",
+        credentials=grpc.ssl_channel_credentials(read("ca.pem"), read("alice.key"), read("alice.pem")),
+        flags=[
+            f"--cert-file={folder}/server.pem",
+            f"--key-file={folder}/server.key",
+            f"--trusted-ca-file={folder}/ca.pem",
+            "--client-cert-auth",
+        ],
+    ).start()
     plain = [Cluster(["ours"]).start() for _ in range(2)]
     endpoint = f"--endpoints=https://{secure.members[0].address}"
     authority = {"ETCDCTL_CACERT": f"{folder}/ca.pem"}
@@ -124,11 +156,15 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
     folder = tempfile.mkdtemp(dir=work_directory())
     cluster = Cluster(["ours"] * 3, flags=[f"--trace-dir={folder}/traces"]).start()
     leader = cluster.leader()
+
     def save(name):
         with leader.channel() as channel:
             replies = channel.unary_stream(METHODS["Snapshot"].path)(b"")
-            pathlib.Path(folder, name).write_bytes(b"".join(pb.SnapshotResponse.FromString(reply).blob for reply in replies))
+            pathlib.Path(folder, name).write_bytes(
+                b"".join(pb.SnapshotResponse.FromString(reply).blob for reply in replies)
+            )
         return f"{folder}/{name}"
+
     lease = retry(lambda: leader.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=600)), "a lease").ID
     for key in (b"color", b"shape", b"size"):
         leader.ask("Put", pb.PutRequest(key=key, value=b"SECRET"))
@@ -139,8 +175,11 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
     leader.ask("Put", pb.PutRequest(key=b"size", value=b"SECRET 3"))
     leader.ask("Put", pb.PutRequest(key=b"weight", value=b"SECRET"))
     new = save("new.db")
-    says(explain(old, new), f"THE DIFFERENCE ... 1 added, 1 deleted, 1 changed ... IN {new} weight ... IN {old} color ... CHANGED size",
-         "two snapshots")
+    says(
+        explain(old, new),
+        f"THE DIFFERENCE ... 1 added, 1 deleted, 1 changed ... IN {new} weight ... IN {old} color ... CHANGED size",
+        "two snapshots",
+    )
     endpoints = "--endpoints=" + ",".join(member.address for member in cluster.members)
     says(explain(endpoints), f"{HEALTHY} ... m1-ours, m2-ours and m3-ours", "a live cluster")
     leader.ask("Alarm", pb.AlarmRequest(action="ACTIVATE", alarm="NOSPACE", memberID=cluster.identity(leader)))
@@ -149,14 +188,22 @@ def test_a_live_cluster_its_snapshots_and_the_history_of_a_key_are_explained():
     others, identity = cluster.followers(), cluster.identity(leader)
     leader.stop()
     story = explain(leader.directory, f"{folder}/traces", "--key", "color")
-    says(story, f"THE KEY color ... 2: created at ... through {leader.name} ... 5: deleted ... delete \"c\" to \"d\" ... "
-         f"6: created ... with lease {lease:x} ... 7: deleted ... revoke lease {lease:x}", "a key")
+    says(
+        story,
+        f'THE KEY color ... 2: created at ... through {leader.name} ... 5: deleted ... delete "c" to "d" ... '
+        f"6: created ... with lease {lease:x} ... 7: deleted ... revoke lease {lease:x}",
+        "a key",
+    )
     assert "SECRET" not in story, story
     cluster.leader()
     with open(f"{leader.directory}/member/snap/db", "r+b") as database:
         database.write(b"x" * 8192)
     text = explain(leader.directory, "--endpoints=" + ",".join(member.address for member in others))
-    says(text, f"{leader.name}'s database is corrupt ... snapshot save ... member remove {identity:x}", "a healthy majority")
+    says(
+        text,
+        f"{leader.name}'s database is corrupt ... snapshot save ... member remove {identity:x}",
+        "a healthy majority",
+    )
     assert not harm(explain(leader.directory, f"--endpoints={others[0].address}")), "one healthy member is no majority"
     others[0].kill()
     wait_for(lambda: others[1].ask("Status").leader == 0, "the last member has no leader")

@@ -5,6 +5,7 @@
 People edit traces, and disks damage them. Each seed takes a true trace and puts numbers at the limits of the integer types into
 some fields. Every command must then draw something or say why it cannot.
 """
+
 import functools
 import json
 import pathlib
@@ -21,15 +22,30 @@ pytestmark = pytest.mark.prerelease
 
 DEMOS = ["leader-dies", "replication", "follower-repair", "snapshot", "add-and-remove", "read-index", "slow-disk"]
 PICTURES = ["election", "replication", "write", "read", "mvcc", "timeline"]
-COMMANDS = [*(f"{picture} --details --format dot --from" for picture in PICTURES),
-            # Both forms of a picture are always computed.
-            *(f"{picture} {level}--from" for picture in PICTURES[:-1] for level in ("", "--lecture ")), "replay --predict --from", "explain",
-            "replication --indexes 2-9 --from", "election --terms 2-3 --from", "timeline --all --indexes 2-9 --from",
-            *(f"export --format {form} --from" for form in ("ndjson --redact", "tla"))]
-NUMBERS = [0, 1, 2**31, 2**32, 2**53, 2**62, 2**63 - 1, 2**63, 2**64 - 2, 2**64 - 1, -1, -2**63]
-TIMES = ["1677-09-21T00:12:43.145224192Z", "1970-01-01T00:00:00.000000000Z", "2262-04-11T23:47:16.854775807Z", "9999-12-31T23:59:59.999999999Z"]
+COMMANDS = [
+    *(f"{picture} --details --format dot --from" for picture in PICTURES),
+    # Both forms of a picture are always computed.
+    *(f"{picture} {level}--from" for picture in PICTURES[:-1] for level in ("", "--lecture ")),
+    "replay --predict --from",
+    "explain",
+    "replication --indexes 2-9 --from",
+    "election --terms 2-3 --from",
+    "timeline --all --indexes 2-9 --from",
+    *(f"export --format {form} --from" for form in ("ndjson --redact", "tla")),
+]
+NUMBERS = [0, 1, 2**31, 2**32, 2**53, 2**62, 2**63 - 1, 2**63, 2**64 - 2, 2**64 - 1, -1, -(2**63)]
+TIMES = [
+    "1677-09-21T00:12:43.145224192Z",
+    "1970-01-01T00:00:00.000000000Z",
+    "2262-04-11T23:47:16.854775807Z",
+    "9999-12-31T23:59:59.999999999Z",
+]
 #: Fields that have caused a crash.
-KNOWN = [("read-index", "request", 2**63), ("follower-repair", "last", 2**64 - 1), ("follower-repair", "last", 2**64 - 2)]
+KNOWN = [
+    ("read-index", "request", 2**63),
+    ("follower-repair", "last", 2**64 - 1),
+    ("follower-repair", "last", 2**64 - 2),
+]
 
 
 @functools.cache
@@ -57,7 +73,10 @@ def damaged(seed):
     found = list(places(events))
     names = sorted({key for _, key in found}, key=str)
     for name in chance.sample(names, chance.choice([1, 3, 10, len(names) // 2])):
-        share, values = chance.choice([0.03, 0.3, 1]), chance.sample(TIMES if name == "wall" else NUMBERS, chance.choice([1, 2]))
+        share, values = (
+            chance.choice([0.03, 0.3, 1]),
+            chance.sample(TIMES if name == "wall" else NUMBERS, chance.choice([1, 2])),
+        )
         for owner, key in found:
             if key == name and chance.random() < share:
                 owner[key] = chance.choice(values)
@@ -70,10 +89,13 @@ def survives(text):
     for command in COMMANDS:
         # The limit is one of memory, because a loop over 2^62 indexes would otherwise take all that the machine has.
         limit = [] if SANITIZE else ["prlimit", f"--as={4 << 30}"]
-        ended = subprocess.run([*limit, VISUALIZER, *command.split(), path], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, timeout=120)
+        ended = subprocess.run(
+            [*limit, VISUALIZER, *command.split(), path], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, timeout=120
+        )
         verdicts = (4, 5) if command == "explain" else ()
-        assert ended.returncode in (0, 1, 3, *verdicts), \
+        assert ended.returncode in (0, 1, 3, *verdicts), (
             f"`{command}` ended with {ended.returncode}:\n{ended.stderr.decode(errors='replace')[:2000]}"
+        )
 
 
 @pytest.mark.parametrize(("demo", "field", "number"), KNOWN)

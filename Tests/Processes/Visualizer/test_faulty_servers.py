@@ -1,4 +1,5 @@
 """test_faulty_servers.py: a picture of a server that breaks a rule does not explain why its result is right."""
+
 import json
 import pathlib
 
@@ -23,10 +24,23 @@ def disaster(rule):
 
 def test_one_of_two_is_not_called_a_majority():
     words = pictures(disaster("majority"), "election", "replication", "write", "read")
-    correct = flat(printed("demo", "election")) + pictures(printed("demo", "read-index", "--format", "ndjson"), "write", "read")
-    for claim in ("copies, a majority", "a majority has it", "The members elected", "result is up to date", "linearizable"):
+    correct = flat(printed("demo", "election")) + pictures(
+        printed("demo", "read-index", "--format", "ndjson"), "write", "read"
+    )
+    for claim in (
+        "copies, a majority",
+        "a majority has it",
+        "The members elected",
+        "result is up to date",
+        "linearizable",
+    ):
         assert claim not in words and claim in correct, claim
-    for fact in ("Copies on disk in the traces: 1 of 2", "applied different entries", "Another entry replaced it", "term 2 !"):
+    for fact in (
+        "Copies on disk in the traces: 1 of 2",
+        "applied different entries",
+        "Another entry replaced it",
+        "term 2 !",
+    ):
         assert fact in words
 
 
@@ -40,9 +54,19 @@ def test_a_commit_that_comes_too_early_is_not_credited_to_a_later_leader():
     events = [json.loads(line) for line in printed("demo", "read-index", "--format", "ndjson").splitlines()]
     proposal = next(event for event in events if event["event"] == "request-proposed")
     own = [event for event in events if event["member"] == proposal["member"]]
-    commit = next(event for event in own if event["event"] == "commit-advanced" and event["commit"] == proposal["index"])
+    commit = next(
+        event for event in own if event["event"] == "commit-advanced" and event["commit"] == proposal["index"]
+    )
     earlier = own[own.index(proposal) - 1]
-    events[events.index(earlier)] = {**commit, **{field: earlier[field] for field in ("seq", "wall", "mono")}, "causes": []}
+    events[events.index(earlier)] = {
+        **commit,
+        **{field: earlier[field] for field in ("seq", "wall", "mono")},
+        "causes": [],
+    }
     events.remove(commit)
     words = pictures("".join(json.dumps(event, separators=(",", ":")) + "\n" for event in events), "write")
-    assert "As leader of term" not in words and "along with" not in words and "Copies on disk in the traces: 0 of 3" in words, words
+    assert (
+        "As leader of term" not in words
+        and "along with" not in words
+        and "Copies on disk in the traces: 0 of 3" in words
+    ), words

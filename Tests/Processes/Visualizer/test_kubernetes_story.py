@@ -3,6 +3,7 @@
 The recording of Tutorials/visualizer/kubernetes.md is shown from a file, from etcd and from our server, and in a browser. Then
 a real control plane writes a new history. Its audit log knows who made each request, and judges the writers that we name.
 """
+
 import gzip
 import json
 import os
@@ -24,8 +25,16 @@ pytestmark = pytest.mark.prerelease
 FILES = pathlib.Path(CHECKOUT, "Tutorials/visualizer/kubernetes")
 TRACE = str(FILES / "conflict.ndjson")
 #: A lane, and the end of the name of the user with which that program calls the API server.
-USERS = {"scheduler": "kube-scheduler", "garbage collector": "generic-garbage-collector", "kubelet": "admin", "kubectl": "admin",
-         **{f"{kind} controller": f":{kind.lower()}-controller" for kind in ("Deployment", "ReplicaSet", "StatefulSet", "Job")}}
+USERS = {
+    "scheduler": "kube-scheduler",
+    "garbage collector": "generic-garbage-collector",
+    "kubelet": "admin",
+    "kubectl": "admin",
+    **{
+        f"{kind} controller": f":{kind.lower()}-controller"
+        for kind in ("Deployment", "ReplicaSet", "StatefulSet", "Job")
+    },
+}
 
 
 @pytest.fixture
@@ -41,11 +50,15 @@ def tell(*words, **options):
 
 def steps(*words):
     """The data of the replay."""
-    return json.loads(re.search(r'<script id="steps" type="application/json">(.*?)</script>', tell("--format=html", *words))[1])
+    return json.loads(
+        re.search(r'<script id="steps" type="application/json">(.*?)</script>', tell("--format=html", *words))[1]
+    )
 
 
 def etcdctl(server, *words):
-    return subprocess.run([ETCDCTL, f"--endpoints={server.address}", *words], check=True, capture_output=True, text=True).stdout
+    return subprocess.run(
+        [ETCDCTL, f"--endpoints={server.address}", *words], check=True, capture_output=True, text=True
+    ).stdout
 
 
 def test_each_revision_is_shown_or_counted_in_text_picture_and_replay(recording):
@@ -59,8 +72,9 @@ def test_each_revision_is_shown_or_counted_in_text_picture_and_replay(recording)
     assert all(step["sentence"] in text for step in everything), "the replay has other sentences than the text"
     drawn = re.findall(r">(\d+)</text>", tell(recording, "--format=svg"))
     assert list(map(int, drawn)) == shown, "the picture has other revisions than the text"
-    assert all(f'resourceVersion: "{step["revision"]}"' in step["yaml"] for step in everything if not step["isDeletion"]), \
-        "a resourceVersion is not the revision"
+    assert all(
+        f'resourceVersion: "{step["revision"]}"' in step["yaml"] for step in everything if not step["isDeletion"]
+    ), "a resourceVersion is not the revision"
 
 
 def test_a_conflict_is_shown_only_if_it_was_recorded_or_as_a_supposition(recording):
@@ -69,7 +83,9 @@ def test_a_conflict_is_shown_only_if_it_was_recorded_or_as_a_supposition(recordi
     assert "×" not in tell(recording), "a snapshot cannot show a conflict"
     first, _, last = [str(step["revision"]) for step in steps(recording, "--name=settings")]
     assert "Hypothetical, not recorded" in tell(recording, "--stale", first), "--stale must say that it only supposes"
-    assert "no conflict" in visualizer("kubernetes", recording, "--stale", last, status=1).stderr, "the newest version is not stale"
+    assert "no conflict" in visualizer("kubernetes", recording, "--stale", last, status=1).stderr, (
+        "the newest version is not stale"
+    )
 
 
 @pytest.mark.etcd
@@ -78,7 +94,9 @@ def test_a_server_tells_the_same_as_the_file_and_says_what_was_compacted(recordi
     commands = [step["revision"] for step in steps(recording) if step["sentence"].startswith("kubectl")]
     later = f"--revisions={commands[1]}-"
     directory = os.path.join(work_directory(), kind)
-    subprocess.run([ETCDUTL, "snapshot", "restore", recording, f"--data-dir={directory}"], check=True, capture_output=True)
+    subprocess.run(
+        [ETCDUTL, "snapshot", "restore", recording, f"--data-dir={directory}"], check=True, capture_output=True
+    )
     # The recording is of version 3.7, which Debian's etcd does not notice.
     server = Server(kind, directory)
     server.version = None
@@ -87,12 +105,16 @@ def test_a_server_tells_the_same_as_the_file_and_says_what_was_compacted(recordi
     etcdctl(server, "compact", "--physical", str(commands[1] - 1))
     etcdctl(server, "put", "/registry/pods/default/\x1b[31m</script>", "k8s")
     text = tell(url)
-    assert f"up to revision {commands[1] - 1} is compacted" in text and "creates Deployment" not in text, f"{kind}:\n{text}"
+    assert f"up to revision {commands[1] - 1} is compacted" in text and "creates Deployment" not in text, (
+        f"{kind}:\n{text}"
+    )
     assert "from nginx:1.27 to nginx:1.28" in text, f"{kind}: the value before the compaction is missing"
     assert "\x1b" not in text and "not an object" in steps(url)[-1]["sentence"], "a hostile key is not escaped"
     remote = steps(url, "--keys=/registry/deployments,/registry/pods")
     server.stop()
-    assert steps(directory, "--keys=/registry/deployments,/registry/pods") == remote, f"the directory of {kind} tells another story"
+    assert steps(directory, "--keys=/registry/deployments,/registry/pods") == remote, (
+        f"the directory of {kind} tells another story"
+    )
 
 
 @pytest.mark.browser
@@ -114,7 +136,12 @@ def test_the_playground_draws_the_last_command_and_its_replay_has_the_story():
 
     def put(name, manager):
         fields = [{"manager": manager, "fieldsV1": {"f:spec": {}}}]
-        pizza = {"apiVersion": "example.com/v1", "kind": "Pizza", "metadata": {"name": name, "managedFields": fields}, "spec": {}}
+        pizza = {
+            "apiVersion": "example.com/v1",
+            "kind": "Pizza",
+            "metadata": {"name": name, "managedFields": fields},
+            "spec": {},
+        }
         return f"put /registry/example.com/pizzas/{name} '{json.dumps(pizza)}'"
 
     script = [put("one", "kubectl-create"), put("two", "kubectl-edit"), "draw kubernetes", f"replay {page}"]
@@ -123,7 +150,9 @@ def test_the_playground_draws_the_last_command_and_its_replay_has_the_story():
     with Browser() as browser:
         browser.load(page.as_uri(), "Boolean(document.getElementById('kubernetes'))")
         browser.click("#kubernetes")
-        sentence = browser.wait_for("document.getElementById('kubernetes-view').contentDocument.querySelector('.what')?.textContent")
+        sentence = browser.wait_for(
+            "document.getElementById('kubernetes-view').contentDocument.querySelector('.what')?.textContent"
+        )
         assert sentence == "kubectl creates Pizza one", f"the view begins with `{sentence}`"
 
 
@@ -133,7 +162,12 @@ def use(plane):
 
     template = {"metadata": {"labels": {"app": "db"}}, "spec": {"containers": [{"name": "db", "image": "postgres"}]}}
     spec = {"replicas": 2, "selector": {"matchLabels": {"app": "db"}}, "template": template}
-    plane.kubectl("create", "-f", "-", input=json.dumps({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "db"}, "spec": spec}))
+    plane.kubectl(
+        "create",
+        "-f",
+        "-",
+        input=json.dumps({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "db"}, "spec": spec}),
+    )
     run("create job pi --image=perl")
     run("create secret generic db --from-literal=password=hunter2")
     run('patch secret db -p {"stringData":{"password":"hunter3"}}')
@@ -156,7 +190,9 @@ def test_the_audit_log_of_a_real_control_plane_confirms_the_writers():
     policy.write_text(json.dumps({"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": rules}))
     server = Server("ours").start()
     url = f"http://{server.address}"
-    with ControlPlane([url], [f"--audit-policy-file={policy}", f"--audit-log-path={log}", "--etcd-compaction-interval=0"]) as plane:
+    with ControlPlane(
+        [url], [f"--audit-policy-file={policy}", f"--audit-log-path={log}", "--etcd-compaction-interval=0"]
+    ) as plane:
         use(plane)
     requests = [json.loads(line) for line in log.read_text().splitlines() if line.endswith("}")]
     shown, judged = steps(url), 0
@@ -167,13 +203,23 @@ def test_the_audit_log_of_a_real_control_plane_confirms_the_writers():
         _, _, resource, *_, name = step["key"].split("/")
         deletes = re.search(" (deletes|marks|ends) ", step["sentence"])
         # The request that creates an object need not name it.
-        users = {request["user"]["username"] for request in requests if request["objectRef"]["resource"] == resource
-                 and request["objectRef"].get("name", name) == name and (request["verb"] == "delete" or not deletes)}
+        users = {
+            request["user"]["username"]
+            for request in requests
+            if request["objectRef"]["resource"] == resource
+            and request["objectRef"].get("name", name) == name
+            and (request["verb"] == "delete" or not deletes)
+        }
         assert any(user.endswith(USERS[lane]) for user in users), f"`{step['sentence']}`, but the audit log has {users}"
         judged += 1
     text = tell(url)
-    for sentence in ("the StatefulSet controller creates pod db-1", "the Job controller creates pod pi-", "kubectl creates Secret db",
-                     "kubectl scales Deployment web from 2 to 1", "the garbage collector deletes ReplicaSet web-"):
+    for sentence in (
+        "the StatefulSet controller creates pod db-1",
+        "the Job controller creates pod pi-",
+        "kubectl creates Secret db",
+        "kubectl scales Deployment web from 2 to 1",
+        "the garbage collector deletes ReplicaSet web-",
+    ):
         assert sentence in text, f"`{sentence}` is missing:\n{text}"
     assert not re.search("hunter|aHVudGVy", tell(url, "--format=html", "--name=db")), "the replay reveals a Secret"
     assert judged >= 30, f"only {judged} writers were judged"

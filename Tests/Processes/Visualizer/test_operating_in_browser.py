@@ -2,6 +2,7 @@
 
 test_cluster_in_browser.py checks the captions of their stories.
 """
+
 import os
 import random
 import re
@@ -44,13 +45,23 @@ def test_the_commands_for_members_print_what_etcdctl_prints(browser):
         plain = re.sub(r" *\| *|-+", "|", plain)
         return sorted(sorted(re.split('[,"]', row)) for row in plain.strip().split("\n"))
 
-    lines = ["member list", "member add n2 --learner --peer-urls=http://10.0.0.2:2380", "member list", "member promote {}", "member remove {}",
-             "member remove abc", "-w table member list"]
+    lines = [
+        "member list",
+        "member add n2 --learner --peer-urls=http://10.0.0.2:2380",
+        "member list",
+        "member promote {}",
+        "member remove {}",
+        "member remove abc",
+        "-w table member list",
+    ]
     film = browser.run([line.format("n2") for line in lines], members=1, style="operated")
     server, added = Server("real").start(), ""
     for line, ours in zip(lines, film["lines"][1:]):
-        done = subprocess.run([ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "--command-timeout=60s", *line.format(added).split()],
-                              capture_output=True, text=True)
+        done = subprocess.run(
+            [ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "--command-timeout=60s", *line.format(added).split()],
+            capture_output=True,
+            text=True,
+        )
         theirs = done.stdout or done.stderr.splitlines()[-1]
         added = added or "".join(re.findall(r"Member +(\w+) added", theirs))
         assert shape(ours["outputs"][0]["text"]) == shape(theirs), line
@@ -58,37 +69,79 @@ def test_the_commands_for_members_print_what_etcdctl_prints(browser):
 
 @pytest.mark.etcd
 def test_a_restore_gives_the_ids_that_etcd_gives(browser):
-    lines = ["put x 1", "snapshot save backup.db", "stop", "etcdutl snapshot status backup.db", *restores(""), *restores()]
+    lines = [
+        "put x 1",
+        "snapshot save backup.db",
+        "stop",
+        "etcdutl snapshot status backup.db",
+        *restores(""),
+        *restores(),
+    ]
     outputs, surveys = printed(browser, lines)
     assert re.fullmatch(r"[0-9a-f]+, 2, \d+, \d+ kB", outputs[3]), outputs[3]
     assert ["same ID" in output for output in outputs[4:]] == [True] * 3 + [False] * 3, outputs
     folder, server = work_directory(), Server("real").start()
-    subprocess.run([ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "snapshot", "save", f"{folder}/ids.db"], check=True, capture_output=True)
+    subprocess.run(
+        [ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "snapshot", "save", f"{folder}/ids.db"],
+        check=True,
+        capture_output=True,
+    )
     for token, survey in [("etcd-cluster", surveys[0]), ("second", surveys[-1])]:
-        log = subprocess.run([ETCDCTL, "snapshot", "restore", f"{folder}/ids.db", f"--data-dir={folder}/ids-{token}", "--name=n1",
-                              f"--initial-cluster={LIST}", f"--initial-cluster-token={token}",
-                              "--initial-advertise-peer-urls=http://10.0.0.1:2380"],
-                             check=True, capture_output=True, text=True).stderr
-        assert all(machine["id"] in log and machine["cluster"] in log for machine in survey["machines"]), f"{survey}: {log}"
+        log = subprocess.run(
+            [
+                ETCDCTL,
+                "snapshot",
+                "restore",
+                f"{folder}/ids.db",
+                f"--data-dir={folder}/ids-{token}",
+                "--name=n1",
+                f"--initial-cluster={LIST}",
+                f"--initial-cluster-token={token}",
+                "--initial-advertise-peer-urls=http://10.0.0.1:2380",
+            ],
+            check=True,
+            capture_output=True,
+            text=True,
+        ).stderr
+        assert all(machine["id"] in log and machine["cluster"] in log for machine in survey["machines"]), (
+            f"{survey}: {log}"
+        )
 
 
 def test_the_prompt_asks_each_endpoint_and_shows_a_long_error_whole(browser):
     lines = ["wipe n3", "etcdctl -w table endpoint status --cluster", "--endpoints n2,n3 endpoint health", "start n3"]
     browser.visit("sandbox&style=operated&do=0:timeout+n1" + "".join(f"&do=2000:{line}" for line in lines) + "&at=7500")
-    assert re.search(r"(?s)IS LEADER.*n1 \|[^\n]* true \| +false.*n2 \|.*Failed to get the status of endpoint n3", browser.text("#output"))
+    assert re.search(
+        r"(?s)IS LEADER.*n1 \|[^\n]* true \| +false.*n2 \|.*Failed to get the status of endpoint n3",
+        browser.text("#output"),
+    )
     assert re.findall(r"n\d is \w*healthy", browser.text("#output")) == ["n2 is healthy", "n3 is unhealthy"]
     browser.wait(-5000)
-    error, window = browser.evaluate("['#output .is-error', '#output'].map((selector) => document.querySelector(selector).clientHeight)")
+    error, window = browser.evaluate(
+        "['#output .is-error', '#output'].map((selector) => document.querySelector(selector).clientHeight)"
+    )
     assert 70 < error <= window
 
 
 def test_mistakes_get_the_words_of_the_tools_and_of_the_server(browser):
-    cases = [("snapshot status x.db", "no such file"), ("snapshot save backup.db", "Snapshot saved"), (restores()[0], "n1 is running"),
-             ("start n1 --force-new-cluster", "n1 is running"), ("member add n2", "Peer URLs already exists"), ("member add x", "the machines here"),
-             ("wipe n3", ""), ("start n3", "has already been bootstrapped"), (restores("--bump-revision=5")[2], "--mark-compacted required"),
-             (restores("")[2].replace("$CLUSTER", LIST[:23]), "couldn't find local name"), (restores("")[2], "same ID"),
-             ("start n3 --initial-cluster-state=existing", "n3 has stopped: member"), ("stop n2", ""), ("member add n4", "voters for 5 s"),
-             (restores()[1], "deleted n2's old files"), ("etcdutl salvage", "tutorial 17")]
+    cases = [
+        ("snapshot status x.db", "no such file"),
+        ("snapshot save backup.db", "Snapshot saved"),
+        (restores()[0], "n1 is running"),
+        ("start n1 --force-new-cluster", "n1 is running"),
+        ("member add n2", "Peer URLs already exists"),
+        ("member add x", "the machines here"),
+        ("wipe n3", ""),
+        ("start n3", "has already been bootstrapped"),
+        (restores("--bump-revision=5")[2], "--mark-compacted required"),
+        (restores("")[2].replace("$CLUSTER", LIST[:23]), "couldn't find local name"),
+        (restores("")[2], "same ID"),
+        ("start n3 --initial-cluster-state=existing", "n3 has stopped: member"),
+        ("stop n2", ""),
+        ("member add n4", "voters for 5 s"),
+        (restores()[1], "deleted n2's old files"),
+        ("etcdutl salvage", "tutorial 17"),
+    ]
     for (line, words), output in zip(cases, printed(browser, [line for line, _ in cases])[0]):
         assert words in output, f"{line}: {output}"
     refused = browser.run(["stop n3", "start n3 --force-new-cluster"], style="manual")["lines"][-1]["outputs"]
@@ -97,15 +150,32 @@ def test_mistakes_get_the_words_of_the_tools_and_of_the_server(browser):
 
 @pytest.mark.parametrize("style", ["etcd", "operated"])
 def test_the_advice_for_a_wiped_majority_works(browser, style):
-    advice = [*FORCED, "status", "member add n1 --peer-urls=http://10.0.0.1:2380", "start n1 --initial-cluster-state=existing"]
+    advice = [
+        *FORCED,
+        "status",
+        "member add n1 --peer-urls=http://10.0.0.1:2380",
+        "start n1 --initial-cluster-state=existing",
+    ]
     lines = ["status", "put x 1", "wipe n1", "wipe n2", "start n1", *advice, "status", "status", "get x --endpoints=n1"]
     outputs = [line["outputs"] for line in browser.run(lines, style=style)["lines"]]
     assert "--force-new-cluster" in outputs[5][0]["text"] and outputs[-1][0]["text"] == "x\n1", outputs
 
 
 def test_members_that_are_all_wiped_found_an_empty_cluster_also_if_one_starts_late(browser):
-    lines = ["put x 1", "wipe n1", "wipe n2", "wipe n3", "start n1", "start n2", "timeout n1", "status", "start n3",
-             "status", "put y 2", "get x z --endpoints=n3"]
+    lines = [
+        "put x 1",
+        "wipe n1",
+        "wipe n2",
+        "wipe n3",
+        "start n1",
+        "start n2",
+        "timeout n1",
+        "status",
+        "start n3",
+        "status",
+        "put y 2",
+        "get x z --endpoints=n3",
+    ]
     film = browser.run(lines)
     assert [output["text"] for output in film["lines"][-1]["outputs"]] == ["y\n2"], film["lines"]
     assert film["reusesIndexes"], "the entries of the new log would get the labels of the old one"
@@ -134,7 +204,9 @@ def test_a_reader_fails_tries_again_and_follows_the_hints(browser):
     enter("#follow-hint", 600)
     assert browser.text(".alarm") == "disk hangs" and "hang" not in browser.evaluate("site.sandbox.link")
     enter("#follow-hint", 600)
-    assert browser.evaluate("site.sandbox.challenge.progress") == 2 and browser.role("n4") == "not started", browser.text("#goal")
+    assert browser.evaluate("site.sandbox.challenge.progress") == 2 and browser.role("n4") == "not started", (
+        browser.text("#goal")
+    )
 
 
 def task_of(browser, name, seed):
@@ -158,28 +230,41 @@ def verdict(browser, name, seed, lines):
 @pytest.mark.parametrize("name", ["replace", "two-disks", "undo"])
 def test_the_hints_solve_each_kind_of_fault(browser, name):
     for seed in range(1, 7 if IS_LONG else 3):
-        lines = [part for hint in task_of(browser, name, seed)["hints"] for part in (hint["after"] - 700, hint["enter"])]
+        lines = [
+            part for hint in task_of(browser, name, seed)["hints"] for part in (hint["after"] - 700, hint["enter"])
+        ]
         words = verdict(browser, name, seed, lines)
         assert state(browser) == "solved", f"seed {seed}: {words} {browser.text('#output')}"
 
 
-@pytest.mark.parametrize("name, lines, words", [
-    ("replace", ["member remove n3", "put x 2", "member add n4", "start n4"], "Solved. n1 and n2 kept the data; n4 joined and got a copy; n3 left"),
-    ("replace", ["mend-disk n3"], "cannot be trusted"),
-    ("undo", ["data kubernetes"], "Not yet: A key is missing"),
-    ("undo", ["compact 7"], "That went wrong. The last value of pin is gone"),
-    ("two-disks", ["stop", *restores(), "start", 2500, "put b 731"], "That went wrong. b=731 was acknowledged"),
-    # A forged address tries to save a newer backup before the disks are lost.
-    ("two-disks", [-1300, "snapshot save new.db", "snapshot status new.db"], "no such file"),
-])
+@pytest.mark.parametrize(
+    "name, lines, words",
+    [
+        (
+            "replace",
+            ["member remove n3", "put x 2", "member add n4", "start n4"],
+            "Solved. n1 and n2 kept the data; n4 joined and got a copy; n3 left",
+        ),
+        ("replace", ["mend-disk n3"], "cannot be trusted"),
+        ("undo", ["data kubernetes"], "Not yet: A key is missing"),
+        ("undo", ["compact 7"], "That went wrong. The last value of pin is gone"),
+        ("two-disks", ["stop", *restores(), "start", 2500, "put b 731"], "That went wrong. b=731 was acknowledged"),
+        # A forged address tries to save a newer backup before the disks are lost.
+        ("two-disks", [-1300, "snapshot save new.db", "snapshot status new.db"], "no such file"),
+    ],
+)
 def test_the_verdict_says_what_has_happened(browser, name, lines, words):
     assert words in verdict(browser, name, 1, lines) + browser.text("#output")
 
 
 def joining(generator, name):
     """Two ways, for a cluster that can afford a voter that has not started."""
-    return generator.choice([[f"member add {name}", f"start {name}", 1000],
-                             [f"member add {name} --learner", f"start {name}", 1500, f"member promote {name}"]])
+    return generator.choice(
+        [
+            [f"member add {name}", f"start {name}", 1000],
+            [f"member add {name} --learner", f"start {name}", 1500, f"member promote {name}"],
+        ]
+    )
 
 
 def replacements(generator, past):
@@ -187,12 +272,20 @@ def replacements(generator, past):
     fault, dead = re.search(r"(hang-disk|wipe) (n\d)", past).groups()
     healthy = generator.choice([name for name in NAMES if name != dead])
     removal = generator.choice([f"member remove {dead}", f"remove {dead}"])
-    right = [[removal, *joining(generator, "n4")], [removal, "add", 1000], [removal, f"wipe {dead}", *joining(generator, dead)]]
+    right = [
+        [removal, *joining(generator, "n4")],
+        [removal, "add", 1000],
+        [removal, f"wipe {dead}", *joining(generator, dead)],
+    ]
     if fault == "hang-disk":
         right.append(["add", 2500, removal])
     fault = generator.choice(["stop", "kill", "pause", "isolate", "hang-disk"])
-    return right, [[f"{fault} {healthy}", 1000, f"mend-disk {healthy}", f"start {healthy}", *right[0]], [removal],
-                   ["member add n4", 1000, "start n4", 1000, removal], [removal, "member add n4 --learner", "start n4"]]
+    return right, [
+        [f"{fault} {healthy}", 1000, f"mend-disk {healthy}", f"start {healthy}", *right[0]],
+        [removal],
+        ["member add n4", 1000, "start n4", 1000, removal],
+        [removal, "member add n4 --learner", "start n4"],
+    ]
 
 
 def recoveries(generator, past):
@@ -209,8 +302,20 @@ def recoveries(generator, past):
 def undoings(generator, past):
     key = re.search(r"del (\w+)", past)[1]
     *older, last = re.findall(rf"put {key} \d+", past)
-    right = [[last], [f"txn create({key}) = 0 then {last}"], [generator.choice(older), last], [last, "compact 8"], ["restart leader", 3000, last]]
-    return right, [[generator.choice(older)], [last, f"del {key}"], ["del *", last], ["stop", *restores(), "start", 2000, last], [last, "stop n2"]]
+    right = [
+        [last],
+        [f"txn create({key}) = 0 then {last}"],
+        [generator.choice(older), last],
+        [last, "compact 8"],
+        ["restart leader", 3000, last],
+    ]
+    return right, [
+        [generator.choice(older)],
+        [last, f"del {key}"],
+        ["del *", last],
+        ["stop", *restores(), "start", 2000, last],
+        [last, "stop n2"],
+    ]
 
 
 @pytest.mark.parametrize("name, solutions", [("replace", replacements), ("two-disks", recoveries), ("undo", undoings)])
@@ -221,7 +326,9 @@ def test_random_solutions_win_if_they_are_right(browser, name, solutions):
         past = "\n".join(line for _, line in task_of(browser, name, seed)["setup"]["actions"])
         for is_right, ways in zip([True, False], solutions(generator, past)):
             lines = list(generator.choice(ways))
-            for harmless in generator.sample(["put x 2", "put z 1", "del y", "get *", "endpoint health", "member list", "defrag", "kil n1"], 2):
+            for harmless in generator.sample(
+                ["put x 2", "put z 1", "del y", "get *", "endpoint health", "member list", "defrag", "kil n1"], 2
+            ):
                 lines.insert(generator.randrange(len(lines) + 1), harmless)
             words = verdict(browser, name, seed, [*lines, "put probe 1"])
             assert (state(browser) == "solved") == is_right, f"seed {seed}, {lines}: {words} {browser.text('#output')}"

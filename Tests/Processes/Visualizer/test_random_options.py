@@ -5,6 +5,7 @@
 Filters that are harmless alone can leave a picture without events, members or entries together. Every command must then
 draw something or say why it cannot.
 """
+
 import functools
 import os
 import random
@@ -49,11 +50,18 @@ def command(chance, names):
     words = ["demo", demo, "--diagram", picture] if is_demo else [picture, "--from", REAL_TRACE]
     members = chance.sample(["n1", "n2", "n3"], chance.choice([1, 1, 2])) + chance.choice([[]] * 9 + [["n4"]])
     options = [  # How often each option is given, and its value.
-        (0.5 if is_demo else 0, "--members", ",".join(members)), (0.6, "--window", span(chance, length(demo) + 5)),
-        (0.1, "--terms", span(chance, 4)), (0.1, "--indexes", span(chance, 10)), (0.1, "--keys", chance.choice(["x", "a", "k", "x,y", "/", ","])),
-        (0.05, "--request", chance.randrange(120)), (0.3, "--width", chance.choice([40, 41, 57, 500])), (0.1, "--color", "always"),
-        (0.1, "--title", chance.choice(["", " ", "五" * 300, '"<\\\n'])), (0.4, "--format", chance.choice(["dot", "dot", "dot", "svg"])),
-        (0.3 if is_demo else 0, "--seed", chance.choice([0, 2, 3, *LARGE]))]
+        (0.5 if is_demo else 0, "--members", ",".join(members)),
+        (0.6, "--window", span(chance, length(demo) + 5)),
+        (0.1, "--terms", span(chance, 4)),
+        (0.1, "--indexes", span(chance, 10)),
+        (0.1, "--keys", chance.choice(["x", "a", "k", "x,y", "/", ","])),
+        (0.05, "--request", chance.randrange(120)),
+        (0.3, "--width", chance.choice([40, 41, 57, 500])),
+        (0.1, "--color", "always"),
+        (0.1, "--title", chance.choice(["", " ", "五" * 300, '"<\\\n'])),
+        (0.4, "--format", chance.choice(["dot", "dot", "dot", "svg"])),
+        (0.3 if is_demo else 0, "--seed", chance.choice([0, 2, 3, *LARGE])),
+    ]
     for share, option, value in options:
         words += [option, str(value)] if chance.random() < share else []
     if is_demo and "--seed" not in words and chance.random() < 0.15:

@@ -6,6 +6,7 @@ every 50 ms. That client is the ground truth: an outage is a period in which non
 A busy machine adds stalls of its own, to the members and to the client. So only ETCD_BENCH=1 checks the tolerance of 20% or 0.4 s, and
 that no other member is marked. SymptomTests checks both in the simulator. ETCD_PICTURES names a directory to keep the traces in.
 """
+
 import itertools
 import math
 import re
@@ -148,10 +149,12 @@ class Lab:
 
     def drawn(self, kind, pattern):
         """Waits until a diagram matches, and returns it."""
+
         def draw():
             text = self.draw(kind)
             assert re.search(pattern, flat(text)), text
             return text
+
         return eventually(draw)
 
 
@@ -161,35 +164,46 @@ def outage_in(text):
 
 
 STALLS, SILENT, DISK, CRASHES = "stalls", "goes silent|gets no replies", "waits for its disk", "crashes"
-FINDINGS = {STALLS: "paused or stalled", SILENT: "partitioned", DISK: "is slow", CRASHES: "killed or crashed", None: "Space exceeded"}
+FINDINGS = {
+    STALLS: "paused or stalled",
+    SILENT: "partitioned",
+    DISK: "is slow",
+    CRASHES: "killed or crashed",
+    None: "Space exceeded",
+}
 HARMLESS = {"kill the leader", "reset the leader's connections", "partition a follower", "stall the leader's disk"}
 
 
 def case(name, fault, victims, note, *, is_in_ci=False, **options):
     """`victims` are positions in a list that starts with the leader."""
-    return pytest.param(name, fault, victims, note, options, id=name, marks=[] if is_in_ci else [pytest.mark.prerelease])
+    return pytest.param(
+        name, fault, victims, note, options, id=name, marks=[] if is_in_ci else [pytest.mark.prerelease]
+    )
 
 
-@pytest.mark.parametrize(("name", "fault", "victims", "note", "options"), [
-    case("freeze the leader", Lab.freeze, [0], STALLS, is_in_ci=True),
-    case("freeze two followers", Lab.freeze, [1, 2], STALLS),
-    case("partition the leader", Lab.partition, [0], SILENT),
-    case("drop the leader's incoming traffic", Lab.drop_incoming, [0], SILENT, is_in_ci=True),
-    case("stall two disks", Lab.stall_disks, [1, 2], DISK, is_in_ci=True),
-    case("raise NOSPACE", Lab.raise_alarm, [], None, is_in_ci=True),
-    case("kill the leader", Lab.kill, [0], CRASHES),
-    case("drop the leader's outgoing traffic", Lab.drop_outgoing, [0], SILENT),
-    case("reset the leader's connections", Lab.reset_connections, [0], SILENT),
-    case("partition a follower", Lab.partition, [1], SILENT),
-    case("freeze everyone", Lab.freeze, [0, 1, 2], STALLS),
-    case("stall the leader's disk", Lab.stall_disks, [0], DISK),
-    case("freeze the only member", Lab.freeze, [0], STALLS, size=1),
-    case("freeze the leader with offset clocks", Lab.freeze, [0], STALLS, clock_step=-80),
-    case("partition two of five", Lab.partition, [0, 1], SILENT, size=5),
-    case("freeze three of five", Lab.freeze, [2, 3, 4], STALLS, size=5),
-    case("stall three disks of five", Lab.stall_disks, [0, 1, 2], DISK, size=5),
-    case("restart three of five with offset clocks", Lab.kill, [0, 1, 2], CRASHES, size=5, clock_step=40),
-])
+@pytest.mark.parametrize(
+    ("name", "fault", "victims", "note", "options"),
+    [
+        case("freeze the leader", Lab.freeze, [0], STALLS, is_in_ci=True),
+        case("freeze two followers", Lab.freeze, [1, 2], STALLS),
+        case("partition the leader", Lab.partition, [0], SILENT),
+        case("drop the leader's incoming traffic", Lab.drop_incoming, [0], SILENT, is_in_ci=True),
+        case("stall two disks", Lab.stall_disks, [1, 2], DISK, is_in_ci=True),
+        case("raise NOSPACE", Lab.raise_alarm, [], None, is_in_ci=True),
+        case("kill the leader", Lab.kill, [0], CRASHES),
+        case("drop the leader's outgoing traffic", Lab.drop_outgoing, [0], SILENT),
+        case("reset the leader's connections", Lab.reset_connections, [0], SILENT),
+        case("partition a follower", Lab.partition, [1], SILENT),
+        case("freeze everyone", Lab.freeze, [0, 1, 2], STALLS),
+        case("stall the leader's disk", Lab.stall_disks, [0], DISK),
+        case("freeze the only member", Lab.freeze, [0], STALLS, size=1),
+        case("freeze the leader with offset clocks", Lab.freeze, [0], STALLS, clock_step=-80),
+        case("partition two of five", Lab.partition, [0, 1], SILENT, size=5),
+        case("freeze three of five", Lab.freeze, [2, 3, 4], STALLS, size=5),
+        case("stall three disks of five", Lab.stall_disks, [0, 1, 2], DISK, size=5),
+        case("restart three of five with offset clocks", Lab.kill, [0, 1, 2], CRASHES, size=5, clock_step=40),
+    ],
+)
 def test_the_outage_is_what_a_client_measured(name, fault, victims, note, options):
     lab = Lab(name, **options)
     with Probe(lab.cluster.members) as probe:
@@ -218,17 +232,22 @@ def test_the_outage_is_what_a_client_measured(name, fault, victims, note, option
         # A busy machine can add elections, so we open the episodes of all the leader's stalls.
         numbers = re.findall(rf"\[(\d+)\].*{broken[0].name} stalls", timeline)
         elections = [flat(lab.draw(number)) for number in numbers]
-        assert any(re.search(f"The leader {broken[0].name} stalled.* was elected", one) for one in elections), f"{timeline}{elections}"
+        assert any(re.search(f"The leader {broken[0].name} stalled.* was elected", one) for one in elections), (
+            f"{timeline}{elections}"
+        )
     if JUDGES_TIMES:
         assert abs(outage - probe.outage) <= max(0.4, 0.2 * probe.outage), timeline
         assert set(re.findall(rf"(m\d-ours) (?:{STALLS}|{SILENT}|{DISK}|{CRASHES})", timeline)) == names, timeline
         assert "ALSO FOUND" not in explanation or note == CRASHES, explanation
 
 
-@pytest.mark.parametrize(("fault", "note", "finding"), [
-    (Lab.kill, "crashes", "was killed or crashed"),
-    (Lab.freeze, "goes silent", "is not responding"),
-])
+@pytest.mark.parametrize(
+    ("fault", "note", "finding"),
+    [
+        (Lab.kill, "crashes", "was killed or crashed"),
+        (Lab.freeze, "goes silent", "is not responding"),
+    ],
+)
 def test_a_leader_that_never_returns_has_only_crashed_if_its_connections_closed(fault, note, finding):
     lab = Lab(f"a leader {note}")
     leader = lab.cluster.leader()
@@ -243,6 +262,7 @@ def test_a_leader_that_never_returns_has_only_crashed_if_its_connections_closed(
     def check():
         explanation = explain(str(lab.traces))
         assert f"{leader.name} {finding}" in flat(explanation), explanation
+
     eventually(check)
     timeline = lab.drawn("timeline", f"{leader.name} {note}")
     assert ("crashes" in timeline) == (note == "crashes"), timeline
@@ -255,10 +275,16 @@ def check_crash_time(lab, leader, leader_id, killed):
     election, events = lab.draw("election", "--details", "--all"), read_events(lab.traces)
     won = [event for event in events if event["event"] == "role-changed" and event["role"] == "leader"][-1]
     assert won["member"] != leader_id, "nobody has taken over"
-    crashed = won["mono"] / 1e9 - time_of(election, f"won term {won['term']} ") + time_of(election, f"{leader.name} crashed")
+    crashed = (
+        won["mono"] / 1e9 - time_of(election, f"won term {won['term']} ") + time_of(election, f"{leader.name} crashed")
+    )
 
     # All processes share the monotonic clock. A busy peer may read a message after the kill, and the diagram rounds to milliseconds.
-    heard = max(event["mono"] for event in events if event["event"] == "raft-message-received" and event["message"]["from"] == leader_id)
+    heard = max(
+        event["mono"]
+        for event in events
+        if event["event"] == "raft-message-received" and event["message"]["from"] == leader_id
+    )
     assert crashed >= min(heard, killed) / 1e9 - 0.002, election
 
 
@@ -283,7 +309,10 @@ def test_a_slow_write_names_the_link_or_disk_that_it_waited_for():
         lab.network.heal()
 
         # The followers' events must be in their traces, too.
-        wait_for(lambda: len({event["member"] for event in read_events(lab.traces) if event.get("key") == key}) == 3, "all traces")
+        wait_for(
+            lambda: len({event["member"] for event in read_events(lab.traces) if event.get("key") == key}) == 3,
+            "all traces",
+        )
         diagram = lab.drawn("write", f"^`put {key} 1` succeeded")
         duration, activity = longest_wait(diagram)
         assert re.search(reason, activity) and any(member.name in activity for member in followers), diagram
@@ -325,8 +354,13 @@ def test_an_idle_cluster_is_healthy_and_thinned_traces_keep_a_later_outage():
         newest = max(lab.traces.glob("*.ndjson"))
 
         def is_thinned():
-            return any(file > newest and "idle-removed" in file.read_text() for file in sorted(lab.traces.glob("*.ndjson"))[-3:])
+            return any(
+                file > newest and "idle-removed" in file.read_text()
+                for file in sorted(lab.traces.glob("*.ndjson"))[-3:]
+            )
+
         wait_for(is_thinned, "thinning", 300)
+
     wait_for_thinning()
     if JUDGES_TIMES:
         assert "unavailable" not in lab.draw("timeline").partition("\n")[0] and HEALTHY in explain(str(lab.traces))

@@ -4,6 +4,7 @@ Most histories are scenarios of the simulator. Set ETCD_PICTURES to a folder to 
 
 READ NEXT  test_replays_of_clusters.py
 """
+
 import json
 import os
 import re
@@ -34,24 +35,48 @@ def browser(chromium):
 
 
 def test_each_view_agrees_with_the_text_picture_of_its_moment(browser):
-    for name, steps in (("leader-dies", (211, 300)), ("follower-repair", range(150, 700, 120)), ("snapshot", (300, 9999))):
+    for name, steps in (
+        ("leader-dies", (211, 300)),
+        ("follower-repair", range(150, 700, 120)),
+        ("snapshot", (300, 9999)),
+    ):
         browser.demo(name)
         if name == "leader-dies":
-            replay_moments.sentences(browser, printed("demo", name, "--diagram", "timeline", "--details", "--width", 500))
+            replay_moments.sentences(
+                browser, printed("demo", name, "--diagram", "timeline", "--details", "--width", 500)
+            )
         trace = Trace(printed("demo", name, "--format", "ndjson"), os.path.join(pictures_folder(), "moment.ndjson"))
         for step in steps:
-            assert trace.compare(browser, min(step, browser.evaluate("viewer.stage.last"))) > 0, f"{name}: no entry was compared"
+            assert trace.compare(browser, min(step, browser.evaluate("viewer.stage.last"))) > 0, (
+                f"{name}: no entry was compared"
+            )
         replay_moments.request(browser, "demo", name, "--diagram")
 
 
 def test_mouse_and_keyboard_move_through_the_events(browser):
-    keys = {"first": "Home", "last": "End", "step": "ArrowRight", "back": "ArrowLeft", "election": "e", "crash": "c", "commit": "m", "error": "r"}
-    for use in (lambda name, **how: browser.click(f"#{name}", **how), lambda name, **how: browser.press(keys[name], **how)):
+    keys = {
+        "first": "Home",
+        "last": "End",
+        "step": "ArrowRight",
+        "back": "ArrowLeft",
+        "election": "e",
+        "crash": "c",
+        "commit": "m",
+        "error": "r",
+    }
+    for use in (
+        lambda name, **how: browser.click(f"#{name}", **how),
+        lambda name, **how: browser.press(keys[name], **how),
+    ):
         browser.demo("leader-dies")
         for name, is_back, words in [
-            ("step", False, "n2 starts (3.5.33)"), ("back", False, "n1 starts (3.5.33)"), ("commit", False, "n1 commits up to 4"),
-            ("crash", False, "n1 crashes"), ("step", False, "n2 reaches its election timeout in term 2"),
-            ("election", False, "n3 becomes candidate in term 3 and votes for itself"), ("commit", True, "n1 commits up to 5"),
+            ("step", False, "n2 starts (3.5.33)"),
+            ("back", False, "n1 starts (3.5.33)"),
+            ("commit", False, "n1 commits up to 4"),
+            ("crash", False, "n1 crashes"),
+            ("step", False, "n2 reaches its election timeout in term 2"),
+            ("election", False, "n3 becomes candidate in term 3 and votes for itself"),
+            ("commit", True, "n1 commits up to 5"),
             ("error", False, "n1 commits up to 5"),
         ]:
             use(name, shift=is_back)
@@ -66,15 +91,21 @@ def test_mouse_and_keyboard_move_through_the_events(browser):
     browser.says("n1 crashes")
     browser.demo("follower-repair")
     browser.press("r")
-    assert re.search("truncates|no contact|rejects", browser.text(".what")), f"this is no error: {browser.text('.what')}"
+    assert re.search("truncates|no contact|rejects", browser.text(".what")), (
+        f"this is no error: {browser.text('.what')}"
+    )
 
 
 def test_the_causes_of_an_election_lead_back_to_the_crash(browser):
     browser.demo("leader-dies")
     browser.search("text", "n3 becomes leader")
     browser.keep_picture("election")
-    for words in ["n3 counts the vote from n2: 2 granted, 0 rejected", "n2 -> n3 vote granted",
-                  "n2 grants n3 its vote", "n3 -> n2 Vote t3 · last entry 2/5"]:
+    for words in [
+        "n3 counts the vote from n2: 2 granted, 0 rejected",
+        "n2 -> n3 vote granted",
+        "n2 grants n3 its vote",
+        "n3 -> n2 Vote t3 · last entry 2/5",
+    ]:
         browser.click('[data-name="cause"]')
         browser.says(words)
     for _ in range(20):
@@ -82,7 +113,9 @@ def test_the_causes_of_an_election_lead_back_to_the_crash(browser):
             browser.press("w")
     browser.says("n3 reaches its election timeout in term 2")
     why = plain(browser.text(".why"))
-    assert re.fullmatch(r"Because n3 heard nothing from its leader n1 for [\d.]+ s: n1 has crashed", why), f"a timeout has the cause: {why}"
+    assert re.fullmatch(r"Because n3 heard nothing from its leader n1 for [\d.]+ s: n1 has crashed", why), (
+        f"a timeout has the cause: {why}"
+    )
     browser.press("w")
     browser.says("n1 crashes")
     assert not plain(browser.text(".why")), f"the traces do not know why n1 has crashed: {browser.text('.why')}"
@@ -119,7 +152,9 @@ def test_filters_hide_members_and_kinds_and_searches_find_events(browser):
     browser.demo("leader-dies")
     browser.search("term", "3")
     browser.says("n2 -> n1 PreVote t3 · last entry 2/5 (never received)")
-    assert browser.count(".message.lost") > 0 and browser.count(".message.notRecorded") == 0, "the lost messages have no cross"
+    assert browser.count(".message.lost") > 0 and browser.count(".message.notRecorded") == 0, (
+        "the lost messages have no cross"
+    )
     browser.click('#member-switches [data-name="n1"]')
     assert [browser.texts(".head .name"), browser.texts('.logs [scope="row"]')] == [["n2", "n3"]] * 2, "the members"
     assert browser.count(".message.lost") == 0, "the messages to a hidden member"
@@ -159,6 +194,7 @@ def test_zooming_scales_both_kinds_of_axis(browser):
             const y = (words) => [...document.querySelectorAll(".words")].find((text) => text.textContent.includes(words)).getAttribute("y");
             return Math.round(y("n3 -> n2  Vote") - y("n2 -> n3  pre-vote granted"));
         })()""")
+
     lines = distance()
     browser.click("#zoom-in")
     assert distance() == round(lines * 1.3), "the distance along causes"
@@ -183,7 +219,9 @@ def test_the_address_restores_the_page_without_the_network(browser):
     browser.evaluate("""location.hash = 'view="details"&event=2&side=7&zoom="a"&hiddenKinds={'""")
     browser.wait_for("viewer.step === 1")
     assert browser.count(".head") == 3, "the members after a damaged address"
-    assert "#event=" in link and all(url.startswith(("file:", "data:")) for url in browser.requests), "the page uses the network"
+    assert "#event=" in link and all(url.startswith(("file:", "data:")) for url in browser.requests), (
+        "the page uses the network"
+    )
 
 
 def test_the_page_has_looks_for_the_dark_a_projector_and_a_printer(browser):
@@ -193,8 +231,12 @@ def test_the_page_has_looks_for_the_dark_a_projector_and_a_printer(browser):
 
     def style(selector, name):
         return browser.evaluate(f"getComputedStyle(document.querySelector('{selector}')).{name}")
+
     light = style("section", "backgroundColor")
-    assert [style(".committed", "borderStyle"), style(".conflicting", "textDecorationLine")] == ["solid", "line-through"], "signs without colour"
+    assert [style(".committed", "borderStyle"), style(".conflicting", "textDecorationLine")] == [
+        "solid",
+        "line-through",
+    ], "signs without colour"
     browser.click("#theme")
     assert style("section", "backgroundColor") != light, "the dark page is light"
     browser.keep_picture("dark")
@@ -209,7 +251,9 @@ def test_the_page_has_looks_for_the_dark_a_projector_and_a_printer(browser):
     browser.call("Emulation.setEmulatedMedia", media="")
     assert printed == [True, "none", light], "the printed page"
     browser.press("?")
-    assert browser.evaluate("document.getElementById('election').title") in browser.texts("dialog[open] dd"), "the list of keys is missing"
+    assert browser.evaluate("document.getElementById('election').title") in browser.texts("dialog[open] dd"), (
+        "the list of keys is missing"
+    )
 
 
 def test_predictions_are_asked_before_their_answers_and_judged(browser):
@@ -225,9 +269,12 @@ def test_predictions_are_asked_before_their_answers_and_judged(browser):
         browser.click('[data-name="Yes"]') if len(asked) % 2 else browser.press("y")
         asked.append((question, browser.count(".verdict .success") == 1))
         browser.press("End")
-    for question in [("Does n2 grant n1 its pre-vote for term 2?", True), ("Does n3 grant n2 its pre-vote for term 3?", False),
-                     ("n1 learns that entry 5 is on its own disk. Is the entry committed now?", False),
-                     ("n1 learns that entry 4 is on n2's disk. Is the entry committed now?", True)]:
+    for question in [
+        ("Does n2 grant n1 its pre-vote for term 2?", True),
+        ("Does n3 grant n2 its pre-vote for term 3?", False),
+        ("n1 learns that entry 5 is on its own disk. Is the entry committed now?", False),
+        ("n1 learns that entry 4 is on n2's disk. Is the entry committed now?", True),
+    ]:
         assert question in asked, f"{question} is not among {asked}"
     browser.demo("leader-dies", "--predict")
     browser.press("End")
@@ -242,18 +289,29 @@ def test_predictions_are_asked_before_their_answers_and_judged(browser):
 
 def test_two_futures_are_shown_side_by_side_from_their_first_difference(browser):
     browser.demo("leader-dies", "--skip-event", "n3-n2-vote-1")
-    assert all("the first difference" in words for words in browser.texts(".when")), f"it opens at {browser.texts('.when')}"
-    assert [plain(words) for words in browser.texts(".what")] == ["n3 sends to n2: Vote t3 · last entry 2/5",
-                                                                  "n3 -> n2 Vote t3 · last entry 2/5 (never received)"], "the first difference"
-    left, right = browser.evaluate("[...document.querySelectorAll('.stage')].map((stage) => stage.getBoundingClientRect().toJSON())")
+    assert all("the first difference" in words for words in browser.texts(".when")), (
+        f"it opens at {browser.texts('.when')}"
+    )
+    assert [plain(words) for words in browser.texts(".what")] == [
+        "n3 sends to n2: Vote t3 · last entry 2/5",
+        "n3 -> n2 Vote t3 · last entry 2/5 (never received)",
+    ], "the first difference"
+    left, right = browser.evaluate(
+        "[...document.querySelectorAll('.stage')].map((stage) => stage.getBoundingClientRect().toJSON())"
+    )
     assert left["right"] <= right["left"] and left["top"] == right["top"], "the futures are not side by side"
     browser.press("m")
     browser.keep_picture("what-if")
     browser.says("n3 commits up to 6")
-    assert [words for words in browser.texts(".head") if words.startswith("n3")] == ["n3leaderterm 3", "n3candidateterm 3"], "n3 at the same time"
+    assert [words for words in browser.texts(".head") if words.startswith("n3")] == [
+        "n3leaderterm 3",
+        "n3candidateterm 3",
+    ], "n3 at the same time"
     browser.click("#other")
     browser.press("e")
-    assert "candidate in term 4" in browser.text(".stage:nth-child(2).leading .what"), "the other future has no second election"
+    assert "candidate in term 4" in browser.text(".stage:nth-child(2).leading .what"), (
+        "the other future has no second election"
+    )
     browser.press("i")
     browser.press("ArrowLeft")
     assert len(set(browser.texts(".said"))) == 1, "the futures differ before their first difference"
@@ -270,11 +328,16 @@ def test_no_step_shows_an_old_value_as_current_after_restarts(browser):
         for _ in range(2):
             value = f"v{len(values)}"
             with server.channel() as channel:
-                reply = channel.unary_unary(METHODS["Put"].path)(pb.PutRequest(key=b"k", value=value.encode()).SerializeToString(), timeout=PATIENCE)
+                reply = channel.unary_unary(METHODS["Put"].path)(
+                    pb.PutRequest(key=b"k", value=value.encode()).SerializeToString(), timeout=PATIENCE
+                )
             values[pb.PutResponse.FromString(reply).header.revision] = value
 
     run(f"--trace-dir={traces}")
-    wait_for(lambda: printed("export", "--from", traces, "--format", "ndjson").count("revision-written") == 2, "the trace of both writes")
+    wait_for(
+        lambda: printed("export", "--from", traces, "--format", "ndjson").count("revision-written") == 2,
+        "the trace of both writes",
+    )
     server.kill()
     for flags in [f"--trace-dir={traces}"], [], [f"--trace-dir={traces}"]:
         run(*flags)
@@ -295,16 +358,29 @@ def test_no_step_shows_an_old_value_as_current_after_restarts(browser):
 def test_a_message_that_was_not_recorded_is_not_shown_as_lost(browser):
     """The trace of n2 begins in the middle, and that of n3 ends before a message arrives."""
     path = os.path.join(pictures_folder(), "missing.ndjson")
-    events = [(json.loads(line), line) for line in printed("demo", "election", "--format", "ndjson").splitlines(keepends=True)]
-    since, until = (min(event["seq"] for event, _ in events if event["member"] == member and event["event"] == "raft-message-received")
-                    for member in "23")
+    events = [
+        (json.loads(line), line) for line in printed("demo", "election", "--format", "ndjson").splitlines(keepends=True)
+    ]
+    since, until = (
+        min(
+            event["seq"]
+            for event, _ in events
+            if event["member"] == member and event["event"] == "raft-message-received"
+        )
+        for member in "23"
+    )
     with open(path, "w") as file:
-        file.writelines(line for event, line in events
-                        if {"1": True, "2": event["seq"] >= since, "3": event["seq"] < until}[event["member"]])
+        file.writelines(
+            line
+            for event, line in events
+            if {"1": True, "2": event["seq"] >= since, "3": event["seq"] < until}[event["member"]]
+        )
     browser.show("missing", "replay", "--from", path)
     browser.press("End")
     browser.keep_picture("missing")
-    assert browser.count(".message.notRecorded") > 0 and browser.count(".message.lost") == 0, "a message that was not recorded is shown as lost"
+    assert browser.count(".message.notRecorded") > 0 and browser.count(".message.lost") == 0, (
+        "a message that was not recorded is shown as lost"
+    )
     assert browser.texts(".head")[-1] == "n3followerterm 1last known", "the member whose trace has ended"
     browser.search("text", "grants n1 its pre-vote")
     assert browser.texts(".head")[0] == "2unknown", "the member whose name and role are missing"

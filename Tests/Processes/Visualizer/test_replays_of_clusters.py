@@ -2,6 +2,7 @@
 
 Set ETCD_PICTURES to a folder to keep the traces, the replays and screenshots.
 """
+
 import os
 import re
 import tempfile
@@ -28,7 +29,9 @@ def open_recording(browser, size, events=0):
     name = f"{size}-members"
     folder = recorded_clusters.record(size, tempfile.mkdtemp(prefix=name, dir=pictures_folder()), events)
     browser.show(name, "replay", "--from", folder)
-    opening = browser.evaluate("new Promise((done) => requestAnimationFrame(() => setTimeout(() => done(performance.now()))))")
+    opening = browser.evaluate(
+        "new Promise((done) => requestAnimationFrame(() => setTimeout(() => done(performance.now()))))"
+    )
     trace = Trace(printed("export", "--from", folder), os.path.join(pictures_folder(), "moment.ndjson"))
     entries = 0
     for words in ("partitioned from", "replaces its log with the snapshot", ": add learner"):
@@ -53,17 +56,27 @@ def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(brow
     browser.search("text", "sends watcher")
     browser.search("text", "sends watcher")
     browser.click(f'.keys [data-name="store {browser.evaluate("viewer.stage.now.member")}"]')
-    assert browser.texts(".keys .key td")[1:4:2] + browser.texts(".keys .lease") == ["green", "abc", "lease abc: TTL 3600 s"], "the key `color`"
-    assert re.search(r"of color: 2 changes sent, up to revision \d", browser.text(".watcher")), f"the watcher: {browser.text('.watcher')}"
+    assert browser.texts(".keys .key td")[1:4:2] + browser.texts(".keys .lease") == [
+        "green",
+        "abc",
+        "lease abc: TTL 3600 s",
+    ], "the key `color`"
+    assert re.search(r"of color: 2 changes sent, up to revision \d", browser.text(".watcher")), (
+        f"the watcher: {browser.text('.watcher')}"
+    )
     browser.keep_picture("three-watcher")
     for key, value in recorded_clusters.HOSTILE.items():
         browser.search("key", key.decode()[:12])
         browser.search("text", "writes " + key.decode()[:8])
         browser.press("End")
         shown = browser.texts(".keys .key td")
-        assert shown[0] == key.decode() and value.decode().startswith(shown[1].rstrip("…")) and "<" in shown[1], f"{key} is shown as {shown}"
+        assert shown[0] == key.decode() and value.decode().startswith(shown[1].rstrip("…")) and "<" in shown[1], (
+            f"{key} is shown as {shown}"
+        )
         browser.open(browser.evaluate("location.href"))
-        assert browser.evaluate("[window.hacked, document.querySelectorAll('img, main script, svg[onload]').length]") == [None, 0], "markup"
+        assert browser.evaluate(
+            "[window.hacked, document.querySelectorAll('img, main script, svg[onload]').length]"
+        ) == [None, 0], "markup"
     browser.click(".keys .key button")
     assert browser.count(".keys .key") > 8, "a click on the key that is followed does not show the others"
 
@@ -79,7 +92,9 @@ def test_a_long_replay_of_five_members_continues_in_its_second_chapter(browser):
         document.body.getBoundingClientRect();
         return performance.now() - start;
     }))""")
-    assert not JUDGES_TIMES or opening < 3000 and slowest < 100, f"it opens in {opening} ms, a moment takes {slowest} ms"
+    assert not JUDGES_TIMES or opening < 3000 and slowest < 100, (
+        f"it opens in {opening} ms, a moment takes {slowest} ms"
+    )
     state = "[...document.querySelectorAll('.head .role, .logs .commit')].map((node) => node.className.baseVal ?? Number(node.textContent) > 0)"
     browser.evaluate("viewer.change({ isTrueTime: false }), viewer.go(99999)")
     before = browser.evaluate(state), browser.count(".keys .key")

@@ -2,6 +2,7 @@
 
 Both run shared_commands.txt and must print what it says. Comparing them only with each other would miss bugs in the code they share.
 """
+
 import pathlib
 import re
 import time
@@ -47,8 +48,11 @@ def normalized(outputs):
 
 
 def assert_printed(steps, outputs):
-    differences = [f"`{command}` printed {normalized(output)!r}, not {expected!r}"
-                   for (command, expected), output in zip(steps, outputs, strict=True) if normalized(output) != expected]
+    differences = [
+        f"`{command}` printed {normalized(output)!r}, not {expected!r}"
+        for (command, expected), output in zip(steps, outputs, strict=True)
+        if normalized(output) != expected
+    ]
     assert not differences, "\n".join(differences)
 
 
@@ -69,7 +73,7 @@ def test_the_real_cluster_follows_the_script(real):
     def events():
         """The current watch's events, once the last one has arrived."""
         rows, (command, expected) = real.output(), steps[watch]
-        found = [row for row in rows[rows.index(f"› {command}"):] if row.startswith(WATCH_EVENTS)]
+        found = [row for row in rows[rows.index(f"› {command}") :] if row.startswith(WATCH_EVENTS)]
         return found and expected.endswith(normalized(found[-1:])) and found
 
     for number, (command, _) in enumerate(steps):
@@ -87,8 +91,18 @@ def test_a_command_that_only_one_cluster_has_says_so(sandbox):
     real = LiveCluster("--members", "1")
     # The sandbox ignores a leading `etcdctl` or `etcdutl`, so that pasted commands work.
     for line in simulate(sandbox, ["kubectl get pods", "commands"], gap=10):
-        assert [output["text"] for output in line["outputs"]] == [f"Error: `{line['text'].split()[0]}` only works in the playground's terminal"]
-    for command in ("timeout n2", "drop n1 n2", "disk n1", "power-cut n1", "flip n1 log 1", "zero n1 db 0", "snapshot save x.db"):
+        assert [output["text"] for output in line["outputs"]] == [
+            f"Error: `{line['text'].split()[0]}` only works in the playground's terminal"
+        ]
+    for command in (
+        "timeout n2",
+        "drop n1 n2",
+        "disk n1",
+        "power-cut n1",
+        "flip n1 log 1",
+        "zero n1 db 0",
+        "snapshot save x.db",
+    ):
         error = f"`{command.split()[0]}` only works in the simulated cluster"
         assert error in real.desk.run(command, status=1) and error in real.attempt(command)[1]
 
@@ -116,7 +130,9 @@ def test_a_real_write_waits_for_two_delayed_followers_but_not_for_one(real):
 
 def test_a_simulated_write_waits_for_two_delayed_followers_but_not_for_one(sandbox):
     faults = ["heal", "delay n3 200", "delay n2 200", "delay n3 0", "delay n3 200", "heal"]
-    lines = simulate(sandbox, [command for fault in faults for command in (fault, "put a 1 --endpoints=n1")], gap=1000)[1::2]
+    lines = simulate(sandbox, [command for fault in faults for command in (fault, "put a 1 --endpoints=n1")], gap=1000)[
+        1::2
+    ]
     assert [line["outputs"][0]["text"] for line in lines] == ["OK"] * len(faults)
     latencies = [line["outputs"][0]["time"] - line["time"] for line in lines]
     print(f"the writes take {latencies} ms")
@@ -126,7 +142,13 @@ def test_a_simulated_write_waits_for_two_delayed_followers_but_not_for_one(sandb
 def test_tab_completes_commands_keys_and_flags_in_the_sandbox(sandbox):
     sandbox.visit("sandbox&do=0:timeout n1&do=1500:put color red&do=1600:put colt 1&at=3000")
     sandbox.click("#line")
-    for typed, completed in (("ge", "get "), ("c", " col"), ("o", "color "), ("--end", "--endpoints="), ("f", "follower ")):
+    for typed, completed in (
+        ("ge", "get "),
+        ("c", " col"),
+        ("o", "color "),
+        ("--end", "--endpoints="),
+        ("f", "follower "),
+    ):
         sandbox.type(typed)
         sandbox.press("Tab")
         sandbox.wait_for(f"document.getElementById('line').value.endsWith('{completed}')")

@@ -1,4 +1,5 @@
 """test_storage_pictures.py: `visualizer storage` on the files that etcd has written: small, large and damaged ones."""
+
 import pathlib
 import random
 import re
@@ -15,7 +16,12 @@ pytestmark = pytest.mark.etcd
 
 
 def storage(source, *options, code=0):
-    done = subprocess.run([program("visualizer"), "storage", str(source), "--width=200", *options], capture_output=True, text=True, timeout=120)
+    done = subprocess.run(
+        [program("visualizer"), "storage", str(source), "--width=200", *options],
+        capture_output=True,
+        text=True,
+        timeout=120,
+    )
     assert done.returncode == code, done.stderr
     return done.stdout + done.stderr
 
@@ -26,20 +32,31 @@ def picture(source):
 
 
 def etcdctl(server, *words):
-    subprocess.run([ETCDCTL, f"--endpoints={server.address}", "--command-timeout=60s", *words], check=True, capture_output=True)
+    subprocess.run(
+        [ETCDCTL, f"--endpoints={server.address}", "--command-timeout=60s", *words], check=True, capture_output=True
+    )
 
 
 def fill(server, prefix, count, size):
     with server.direct_channel() as channel:
         for start in range(0, count, 100):
-            puts = [{"request_put": {"key": b"%s%d" % (prefix, number), "value": b"s" * size}} for number in range(start, start + 100)]
+            puts = [
+                {"request_put": {"key": b"%s%d" % (prefix, number), "value": b"s" * size}}
+                for number in range(start, start + 100)
+            ]
             channel.unary_unary(METHODS["Txn"].path)(pb.TxnRequest(success=puts).SerializeToString(), timeout=60)
 
 
 @pytest.fixture(scope="module")
 def small():
     server = Server("real").start()
-    for words in ["put a secret", "put b " + 3000 * "s", "put a 2", "del b", *(f"put c {3000 * 's'}" for _ in range(5))]:
+    for words in [
+        "put a secret",
+        "put b " + 3000 * "s",
+        "put a 2",
+        "del b",
+        *(f"put c {3000 * 's'}" for _ in range(5)),
+    ]:
         etcdctl(server, *words.split())
     assert "in use by a running server" in storage(server.directory, code=1)
     server.stop()
@@ -63,35 +80,45 @@ def test_a_large_snapshot_shows_the_levels_of_its_tree_and_what_takes_the_space(
     server, snapshot = Server("real").start(), f"{work_directory()}/large.db"
     fill(server, b"/gone/key/", 2000, 1000)
     etcdctl(server, "del", "--prefix", "/gone/")
-    for prefix, count in [(b"/registry/pods/default/", 500), (b"/registry/pods/default/", 500), (b"/registry/events/", 100)]:
+    for prefix, count in [
+        (b"/registry/pods/default/", 500),
+        (b"/registry/pods/default/", 500),
+        (b"/registry/events/", 100),
+    ]:
         fill(server, prefix, count, 1000)
     etcdctl(server, "compact", "--physical", "23")
     etcdctl(server, "snapshot", "save", snapshot)
     text, table = storage(snapshot), subprocess.check_output([program("etcdutl"), "db", "pages", snapshot], text=True)
     assert len(text.splitlines()) < 40 and "The WAL" not in text, text
     assert sum(map(int, re.findall(r"leaf pages \((\d+) values", text))) == 1100, text
-    assert re.search(r"/registry/pods/ +500 keys, 5\d\d kB current, 5\d\d kB old\n +/registry/events/ +100 keys, .* 0 B old", text), text
+    assert re.search(
+        r"/registry/pods/ +500 keys, 5\d\d kB current, 5\d\d kB old\n +/registry/events/ +100 keys, .* 0 B old", text
+    ), text
     assert re.search(r"free pages +(\S+ .B)", text)[1] == re.search(r"free\W+\d+\W+(\S+ .B)", table)[1], text + table
     assert abs(sum(map(int, re.findall(r"B +(\d+)%", text))) - 100) <= 3, text
     assert "/registry/pods/" in picture(snapshot)
 
 
 def test_damage_is_named_and_never_stops_the_picture(small):
-    directory = pathlib.Path(shutil.copytree(small, f"{work_directory()}/damaged", ignore=shutil.ignore_patterns("*.tmp")))
+    directory = pathlib.Path(
+        shutil.copytree(small, f"{work_directory()}/damaged", ignore=shutil.ignore_patterns("*.tmp"))
+    )
     [log], database = directory.glob("member/wal/*.wal"), directory / "member/snap/db"
     log.write_bytes(log.read_bytes()[:65536].replace(b"secret", b"secres"))
-    text, intact = storage(directory), database.read_bytes()[:1 << 18]
+    text, intact = storage(directory), database.read_bytes()[: 1 << 18]
     assert text.startswith("The WAL cannot be read") and "(changed-bytes)" in text and "current revisions" in text, text
     pages = [int(page) for page in re.findall(r"└ \w+ page (\d+)", text)]
     for page, words in [(0, "meta page 0 (corrupt)"), (pages[-1], f"page {pages[-1]} (cannot be read)")]:
-        database.write_bytes(intact[:4096 * page] + bytes(512) + intact[4096 * page + 512:])
+        database.write_bytes(intact[: 4096 * page] + bytes(512) + intact[4096 * page + 512 :])
         assert words in storage(database), storage(database)
     assert "cannot be read" in picture(directory)
     generator = random.Random(1)
     for _ in range(30):
-        corrupt = bytearray(intact[:generator.choice([len(intact)] * 4 + [generator.randrange(1, len(intact))])])
+        corrupt = bytearray(intact[: generator.choice([len(intact)] * 4 + [generator.randrange(1, len(intact))])])
         for _ in range(4):
-            corrupt[(4096 * generator.choice([0, 1, *pages]) + generator.randrange(64)) % len(corrupt)] = generator.choice([0, 1, 255, *pages])
+            corrupt[(4096 * generator.choice([0, 1, *pages]) + generator.randrange(64)) % len(corrupt)] = (
+                generator.choice([0, 1, 255, *pages])
+            )
         database.write_bytes(corrupt)
         storage(database, "--format=dot")
     assert storage(log).startswith("This is not a database") and "Space usage" not in storage(log)

@@ -3,6 +3,7 @@
 A busy machine adds elections and delays traces, so these tests look up episode numbers and redraw until the traces have caught up.
 test_true_headlines.py checks the timelines of random runs.
 """
+
 import dataclasses
 import re
 import resource
@@ -35,7 +36,9 @@ def scripted():
         # A killed member loses the events it hasn't written yet, so we wait for each put to appear.
         prompt.until("put color blue", "OK")
         row_of(prompt, "put color blue.*revision")
-        for number, fault in enumerate(["kill leader", "pause follower", "isolate follower", "cut n1 n2", "slow-disk n3 20", "kill n1", "kill n2"]):
+        for number, fault in enumerate(
+            ["kill leader", "pause follower", "isolate follower", "cut n1 n2", "slow-disk n3 20", "kill n1", "kill n2"]
+        ):
             time.sleep(0.3)
             prompt.until(fault, "^(?!.*Error)")
             prompt.until(f"put step {number}", "OK")
@@ -51,10 +54,16 @@ def scripted():
 
 def row_of(prompt, pattern, is_numbered=False):
     """Waits for a row whose note starts with the pattern, and returns the last such row."""
+
     def find():
-        rows = [row for row in read_rows(prompt.directory) if re.match(pattern, row.note) and (row.episodes or not is_numbered)]
+        rows = [
+            row
+            for row in read_rows(prompt.directory)
+            if re.match(pattern, row.note) and (row.episodes or not is_numbered)
+        ]
         assert rows, f"no `{pattern}` in:\n{prompt.type('draw')}"
         return rows[-1]
+
     return eventually(find)
 
 
@@ -64,10 +73,12 @@ def episode_of(prompt, pattern):
 
 def drawn(prompt, command, pattern):
     """Waits until a diagram matches, ignoring line breaks, and returns it."""
+
     def draw():
         diagram = prompt.type(command)
         assert re.search(pattern, flat(diagram)), diagram
         return diagram
+
     return eventually(draw)
 
 
@@ -87,6 +98,7 @@ def background(prompt, member, *words):
 
 # ---- Lanes and episodes
 
+
 def test_a_scripted_run_agrees_with_its_commands_replies_logs_and_status(scripted):
     rows = check_timeline(scripted)
     assert len(leaders(rows)) > 1 and any(row.is_outage for row in rows)
@@ -95,8 +107,15 @@ def test_a_scripted_run_agrees_with_its_commands_replies_logs_and_status(scripte
 
 def test_the_comparison_rejects_a_false_timeline(scripted):
     rows = check_timeline(scripted)
-    for true, false in [("n1 crashes", "n3 crashes"), ("n2 crashes", "n2 stopped"), (".* isolated", ""), ("n1-n2", "n1-n3"),
-                        ("revision ", "revision 1"), (": blue", ": red"), ("^$", "link n2-n3 cut")]:
+    for true, false in [
+        ("n1 crashes", "n3 crashes"),
+        ("n2 crashes", "n2 stopped"),
+        (".* isolated", ""),
+        ("n1-n2", "n1-n3"),
+        ("revision ", "revision 1"),
+        (": blue", ": red"),
+        ("^$", "link n2-n3 cut"),
+    ]:
         falsified = [dataclasses.replace(row, note=re.sub(true, false, row.note)) for row in rows]
         with pytest.raises(AssertionError):
             check_faults(scripted, falsified)
@@ -115,7 +134,9 @@ def test_a_note_says_what_changed_and_a_health_check_is_no_episode(prompt):
     for note in ["n3's disk hangs", "n1 is delayed by 10 ms", "link (n1-n2|n2-n1) restored"]:
         row_of(prompt, note)
     rows = read_rows(prompt.directory)
-    assert not [row for row in rows if re.search("recovers|no longer", row.note) or "health" in row.note and row.episodes]
+    assert not [
+        row for row in rows if re.search("recovers|no longer", row.note) or "health" in row.note and row.episodes
+    ]
 
 
 def test_an_orderly_stop_is_not_a_crash(prompt):
@@ -127,8 +148,15 @@ def test_an_orderly_stop_is_not_a_crash(prompt):
     assert "crashes" not in drawn(prompt, "draw", "n1 stopped.*n1 restarts")
 
 
-@pytest.mark.parametrize(("note", "headline"), [("put color blue", "^`put color blue` succeeded"), ("get color", "^`get color` returned"),
-                                                ("n1 crashes", "n1 crashed"), ("n1 restarts", "n1 was down")])
+@pytest.mark.parametrize(
+    ("note", "headline"),
+    [
+        ("put color blue", "^`put color blue` succeeded"),
+        ("get color", "^`get color` returned"),
+        ("n1 crashes", "n1 crashed"),
+        ("n1 restarts", "n1 was down"),
+    ],
+)
 def test_a_number_opens_the_same_episode_in_both_tools(scripted, note, headline):
     number = episode_of(scripted, note)
     assert_same(drawn(scripted, f"draw {number}", headline), printed(number, "--from", scripted.directory))
@@ -139,11 +167,15 @@ def test_the_latest_episode_is_drawn_unless_a_member_or_key_is_named(scripted):
     drawn(scripted, "draw write color", "^`put color blue`")
     drawn(scripted, "draw read", "^`get step`")
     drawn(scripted, "draw replication", "^[^.]*n2 was down")
-    assert_same(drawn(scripted, "draw replication n1", "^[^.]*n1 was down"), printed("replication", "n1", "--from", scripted.directory))
+    assert_same(
+        drawn(scripted, "draw replication n1", "^[^.]*n1 was down"),
+        printed("replication", "n1", "--from", scripted.directory),
+    )
     assert scripted.type("draw 999").startswith("Error:")
 
 
 # ---- Leases, locks, watches and timeouts
+
 
 @pytest.mark.prerelease
 def test_a_lease_outlives_its_ttl_because_a_new_leader_restarts_it(prompt):
@@ -165,8 +197,16 @@ def test_a_lock_passes_from_its_holder_to_the_waiter(prompt):
     holder.terminate()
     second = waiter.stdout.readline().strip()[-4:]
     row_of(prompt, f"client …{second} still holds")
-    steps = [f"{first} holds", f"{second} waits for", f"{first} no longer holds", f"{second} holds", f"{second} still holds"]
-    assert [row.note for row in read_rows(prompt.directory) if row.note.startswith("client")] == [f"client …{step} lock job" for step in steps]
+    steps = [
+        f"{first} holds",
+        f"{second} waits for",
+        f"{first} no longer holds",
+        f"{second} holds",
+        f"{second} still holds",
+    ]
+    assert [row.note for row in read_rows(prompt.directory) if row.note.startswith("client")] == [
+        f"client …{step} lock job" for step in steps
+    ]
 
 
 def test_an_ordinary_key_under_the_prefix_blocks_a_lock(prompt):
@@ -201,13 +241,17 @@ def test_a_write_times_out_during_an_outage(prompt):
     for name in followers:
         prompt.type(f"kill {name}")
     assert "Error" in prompt.type(f"etcdctl put color red --endpoints={leader} --command-timeout=2s")
-    arrival, end = row_of(prompt, f"put color red via {leader}$"), row_of(prompt, r"put color red: (client gave up|failed.*) after")
+    arrival, end = (
+        row_of(prompt, f"put color red via {leader}$"),
+        row_of(prompt, r"put color red: (client gave up|failed.*) after"),
+    )
     assert arrival.is_outage and end.is_outage and "committed anyway" not in end.note
     drawn(prompt, "draw", r"Writes are unavailable at the end\. \d+ requests? failed")
     drawn(prompt, f"draw {arrival.episodes[0]}", "^`put color red` returned an error")
 
 
 # ---- Episodes show a member's state at the right moment
+
 
 @pytest.mark.prerelease
 def test_a_late_commit_is_drawn_with_its_quorum(prompt):
@@ -220,6 +264,7 @@ def test_a_late_commit_is_drawn_with_its_quorum(prompt):
         assert not hurried(prompt, "put color red", leader)
         prompt.type(f"start {followers[0]}")
         return prompt.until("get color", r"color\n(\w+)")[1] == "red"
+
     wait_for(commit_late, "a write that commits late", 5 * PATIENCE)
     diagram = drawn(prompt, "draw write", "took effect anyway.*The client gave up.* saved it to disk.* committed it")
     assert len(set(re.findall(r"(n\d) saved it to disk", diagram))) == 2, diagram
@@ -236,7 +281,9 @@ def test_a_resumed_leader_is_not_labeled_as_paused_while_it_answers_a_read(promp
     row_of(prompt, rf"(?!{leader})n\d wins term")
     prompt.until("heal", "have ended")
     reader.wait(2 * PATIENCE)
-    diagram = drawn(prompt, f"draw {episode_of(prompt, f'get color via {leader}')}", f"{leader} resumed.*{leader} replied")
+    diagram = drawn(
+        prompt, f"draw {episode_of(prompt, f'get color via {leader}')}", f"{leader} resumed.*{leader} replied"
+    )
     # The lane starts out paused. It must change in the step that resumes the member.
     step = re.search(rf"(?m)^(\d+) +{leader} resumed", diagram)[1]
     before, after = re.split(rf"(?m)^{step} ", diagram.split("\n\n")[1])
@@ -259,6 +306,7 @@ def test_prefixes_counts_and_read_marks(prompt):
 
 # ---- Clusters without traces
 
+
 @pytest.mark.parametrize("kind", ["ours", pytest.param("real", marks=[pytest.mark.etcd, pytest.mark.prerelease])])
 def test_ordinary_logs_show_a_failover(kind):
     cluster = Cluster([kind] * 3, ["--log-level=info"]).start()
@@ -270,13 +318,17 @@ def test_ordinary_logs_show_a_failover(kind):
         successor = cluster.leader()
         text = printed("timeline", "--from", *(member.log for member in ids), "--width", 400)
         rows = parse(text)
-        logged = {(member.name, int(term)) for member, own in ids.items()
-                  for term in re.findall(rf"{own:x} became leader at term (\d+)", Path(member.log).read_text())}
+        logged = {
+            (member.name, int(term))
+            for member, own in ids.items()
+            for term in re.findall(rf"{own:x} became leader at term (\d+)", Path(member.log).read_text())
+        }
         assert len(logged) > 1 and leaders(rows) == logged, text
         assert [name for name, cell in rows[-1].lanes.items() if "█" in cell] == [successor.name], text
         assert rows[-1].lanes[killed.name][0] in "×?", text
         assert "Outages are lower bounds" in flat(text) and not re.search(r"No leader for (?!at least)", text), text
         assert "Logs don't show requests" in text and "--trace-dir" in text
+
     eventually(check)
 
 
@@ -288,8 +340,18 @@ def test_the_error_and_the_help_say_how_to_record_a_trace(server, tmp_path):
 
 # ---- Formats
 
-@pytest.mark.parametrize(("extension", "signature"), [("svg", "<svg"), ("png", "^.PNG"), ("pdf", "^%PDF"), ("dot", "graph.*{"),
-                                                      ("txt", "n1 +n2|client +n.: .* n.: "), ("mmd", "^sequenceDiagram")])
+
+@pytest.mark.parametrize(
+    ("extension", "signature"),
+    [
+        ("svg", "<svg"),
+        ("png", "^.PNG"),
+        ("pdf", "^%PDF"),
+        ("dot", "graph.*{"),
+        ("txt", "n1 +n2|client +n.: .* n.: "),
+        ("mmd", "^sequenceDiagram"),
+    ],
+)
 def test_the_playground_saves_every_format(scripted, extension, signature):
     for picture in ["election", "read", "write"] if extension == "mmd" else ["timeline", "write"]:
         file = Path(work_directory(), f"{picture}.{extension}")
@@ -297,12 +359,17 @@ def test_the_playground_saves_every_format(scripted, extension, signature):
         assert re.search(signature, file.read_text("latin-1"))
 
 
-@pytest.mark.parametrize(("picture", "title", "caption", "label"), [("timeline", "Writes were", "Open an episode", "n3"),
-                                                                    ("write", "succeeded", "request reached", "fsync")])
+@pytest.mark.parametrize(
+    ("picture", "title", "caption", "label"),
+    [("timeline", "Writes were", "Open an episode", "n3"), ("write", "succeeded", "request reached", "fsync")],
+)
 def test_a_figure_has_no_title_or_captions(scripted, picture, title, caption, label):
     for options in ([], ["--figure"]):
         svg = printed(picture, "--from", scripted.directory, "--format", "svg", *options)
-        for text in map(flat, [scripted.type(" ".join(["draw", picture, *options])), " ".join(re.findall("<text[^>]*>([^<]*)", svg))]):
+        for text in map(
+            flat,
+            [scripted.type(" ".join(["draw", picture, *options])), " ".join(re.findall("<text[^>]*>([^<]*)", svg))],
+        ):
             assert label in text and (title in text) == (caption in text) == (not options), text
 
 
@@ -315,6 +382,7 @@ def test_an_unknown_extension_is_an_error(scripted, picture):
 
 
 # ---- Long traces
+
 
 @pytest.mark.prerelease
 def test_long_traces_keep_their_episodes_and_a_deleted_file_is_unknown(prompt):
@@ -335,7 +403,9 @@ def test_long_traces_keep_their_episodes_and_a_deleted_file_is_unknown(prompt):
     min(Path(prompt.directory, "trace").glob(f"*{prompt.truth.ids()['n1']}-*.ndjson")).unlink()
     diagram = drawn(prompt, "draw", "Unknown: that part of the trace is missing")
     rows = parse(diagram)
-    assert {name for row in rows for name, cell in row.lanes.items() if "?" in cell} == {"n1"} and "?" not in rows[-1].lanes["n1"], diagram
+    assert {name for row in rows for name, cell in row.lanes.items() if "?" in cell} == {"n1"} and "?" not in rows[
+        -1
+    ].lanes["n1"], diagram
 
 
 @pytest.mark.prerelease

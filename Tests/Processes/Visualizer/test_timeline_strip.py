@@ -1,4 +1,5 @@
 """test_timeline_strip.py: the timeline along the bottom of replays and the sandbox. test_playground_page.py covers the live page's."""
+
 import re
 
 import pytest
@@ -55,12 +56,19 @@ def test_clicking_the_strip_moves_through_a_replay(browser):
 @pytest.mark.compilers
 def test_the_sandbox_numbers_its_episodes_like_draw_and_jumps_to_them(browser):
     """The run outlasts the sandbox's memory for messages, so the strip has to remember the early episodes."""
-    browser.begin(built_page(), "sandbox&seed=13&do=0:timeout n1&do=1500:put x 1&do=3000:kill n1&do=8000:start n1&do=20000:put x 2"
-                                "&do=22000:draw&at=22100")
+    browser.begin(
+        built_page(),
+        "sandbox&seed=13&do=0:timeout n1&do=1500:put x 1&do=3000:kill n1&do=8000:start n1&do=20000:put x 2"
+        "&do=22000:draw&at=22100",
+    )
     shown, drawn = episodes(browser), drawn_episodes(browser.text("#output"))
     # The first election is over before the sandbox's strip begins, and n1 misses no write while it's down.
     assert len(shown) >= 3 and {"1": drawn["1"], **shown} == drawn
-    for words, time, role in (("n1 crashes", 3000, "down"), ("put x 1", 1500, "leader"), ("put x 2", 20000, "follower")):
+    for words, time, role in (
+        ("n1 crashes", 3000, "down"),
+        ("put x 1", 1500, "leader"),
+        ("put x 2", 20000, "follower"),
+    ):
         browser.click(f'[data-episode][title*="{words}"]')
         browser.wait_for("!site.sandbox.isStale && site.sandbox.shown === site.sandbox.time")
         assert time <= browser.evaluate("site.sandbox.time") < time + 500 and browser.role("n1") == role

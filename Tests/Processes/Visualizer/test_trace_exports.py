@@ -3,6 +3,7 @@
 Three members serve concurrent writes, ranges, a transaction, a watch and a hash, and one of them restarts. Every key
 and value contains the word SECRET. Set ETCD_PICTURES to a folder to keep the files.
 """
+
 import collections
 import concurrent.futures
 import json
@@ -22,6 +23,7 @@ KEYS = [b"/SECRET/%d" % number for number in range(12)] + [b'SECRET "}\n<b>\xff'
 def use(member):
     def put(key):
         retry(lambda: member.ask("Put", pb.PutRequest(key=key, value=b"SECRET of " + key)), "a put")
+
     create = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"/SECRET/", range_end=b"/SECRET0"))
     channel = member.channel()
     at_end(channel.close)
@@ -32,7 +34,12 @@ def use(member):
     member.ask("Range", pb.RangeRequest(key=b"/SECRET/10", range_end=b"/SECRET/4"))
     member.ask("Range", pb.RangeRequest(key=b"/SECRET/5", range_end=b"\0"))
     comparison = pb.Compare(key=KEYS[1], target=pb.Compare.VALUE, result=pb.Compare.NOT_EQUAL, value=b"SECRET guess")
-    member.ask("Txn", pb.TxnRequest(compare=[comparison], success=[pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=KEYS[0]))]))
+    member.ask(
+        "Txn",
+        pb.TxnRequest(
+            compare=[comparison], success=[pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=KEYS[0]))]
+        ),
+    )
     member.ask("HashKV", pb.HashKVRequest())
     watch.cancel()
 
@@ -71,7 +78,9 @@ def test_a_redacted_trace_loses_its_keys_values_and_hashes_and_nothing_else(trac
             known = numbers[field.replace("range_end", "key")].setdefault(old[field], new[field])
             assert new[field] == known != old[field] and known.isdigit(), f"{old} has become {new}"
     keys = [number for _, number in sorted(numbers["key"].items())]
-    assert keys == sorted(set(keys)) and len(keys) > len(KEYS) and numbers["hash"], f"the keys in their order are {keys}"
+    assert keys == sorted(set(keys)) and len(keys) > len(KEYS) and numbers["hash"], (
+        f"the keys in their order are {keys}"
+    )
     path = os.path.join(pictures_folder(), "redacted.ndjson")
     visualizer(*export, "--redact", "-o", path)
     kinds = ["election", "replication", "write", "read", "mvcc"]

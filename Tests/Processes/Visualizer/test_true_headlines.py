@@ -4,6 +4,7 @@
 
 A busy member writes its trace late, so a picture may be drawn again until it has caught up.
 """
+
 import pathlib
 import random
 import re
@@ -31,10 +32,18 @@ def expect(prompt, kind, pattern):
     for level in ("", " --lecture"):
         seen = []
         try:
-            wait_for(lambda: seen.append(headline(prompt, kind + level)) or re.match(pattern() if callable(pattern) else pattern, seen[-1]),
-                     f"`{pattern}`", PATIENCE)
+            wait_for(
+                lambda: (
+                    seen.append(headline(prompt, kind + level))
+                    or re.match(pattern() if callable(pattern) else pattern, seen[-1])
+                ),
+                f"`{pattern}`",
+                PATIENCE,
+            )
         except AssertionError as error:
-            raise AssertionError(f"after {prompt.history()}: {error}, but `draw {kind}{level}` says: {seen[-1]}") from error
+            raise AssertionError(
+                f"after {prompt.history()}: {error}, but `draw {kind}{level}` says: {seen[-1]}"
+            ) from error
     print(f"    {kind}: {seen[-1]}")
 
 
@@ -55,7 +64,10 @@ def settle(prompt):
 
     def is_settled():
         rows = re.findall(r"(?m)^n\d +(\w+) *(\d* *\d*)", prompt.type("status"))
-        return {role for role, _ in rows} - {"learner"} == {"leader", "follower"} and len({tuple(numbers.split()) for _, numbers in rows}) == 1
+        return {role for role, _ in rows} - {"learner"} == {"leader", "follower"} and len(
+            {tuple(numbers.split()) for _, numbers in rows}
+        ) == 1
+
     wait_for(is_settled, "equal logs", 3 * PATIENCE)
 
 
@@ -66,9 +78,11 @@ def written(prompt):
 
 def expire(prompt, key):
     """Writes a key with a lease, and waits until it is gone."""
+
     def attach():
         lease = prompt.until("etcdctl lease grant 2", r"lease (\w+) granted")[1]
         return "OK" in prompt.type(f"etcdctl put {key} up --lease={lease}")
+
     wait_for(attach, "a key with a lease", 3 * PATIENCE)
     time.sleep(2)
     prompt.until(f"get {key}", MISSING)
@@ -104,7 +118,11 @@ def test_a_write_that_reaches_no_leader_or_no_member_is_still_the_subject():
         prompt.type(f"kill {follower}")
         assert f"{follower} is not running" in prompt.type(f"cut {other} {follower}")
         assert not hurried(prompt, "put color green", follower)
-        expect(prompt, "write", f"`put color green` returned an error. No member recorded its arrival. .* only {follower}. {follower} was down")
+        expect(
+            prompt,
+            "write",
+            f"`put color green` returned an error. No member recorded its arrival. .* only {follower}. {follower} was down",
+        )
 
 
 def test_transactions_leases_long_values_and_new_members_are_named():
@@ -113,14 +131,19 @@ def test_transactions_leases_long_values_and_new_members_are_named():
         expect(prompt, "write", "`put alice 123456789-123456789-123…` succeeded")
         for branch in ("put alice 2", "get alice"):
             assert "FAILURE" in prompt.transaction(f'value("alice") = "{branch[0]}"\n\n{branch}\n\n\n')
-            expect(prompt, "write", rf'The transaction on `alice` returned FAILURE.* value\(alice\) = "{branch[0]}": no')
+            expect(
+                prompt, "write", rf'The transaction on `alice` returned FAILURE.* value\(alice\) = "{branch[0]}": no'
+            )
         assert "SUCCESS" in prompt.transaction("\nput bob 1\n\n\n")
         expect(prompt, "replication", r"`txn \(put bob 1\)` was copied")
         expire(prompt, "session")
         expect(prompt, "mvcc", "`session` was `up`.*deleted when its lease expired")
         prompt.until("del alice", DELETED)
         prompt.until(f"get alice --rev={revision}", "alice\n123")
-        wait_for(lambda: printed("mvcc", "--from", prompt.directory) == printed("mvcc", *prompt.traces), "the same picture from both folders")
+        wait_for(
+            lambda: printed("mvcc", "--from", prompt.directory) == printed("mvcc", *prompt.traces),
+            "the same picture from both folders",
+        )
         prompt.type("add")
         expect(prompt, "replication", "n2 (joined with an empty log|had not joined yet).* caught up in")
 
@@ -162,7 +185,9 @@ def test_an_error_is_drawn_before_the_commit_that_came_later():
         before, gave_up, _ = picture.partition("The client gave up")
         assert gave_up and not re.search("disk recovered|committed (it|entry)", before), picture
         # On a busy machine, another leader may commit the entry, or discard it.
-        assert f"{leader} knew of" not in picture or re.search("The client gave up.* saved it to disk.* committed it", picture), picture
+        assert f"{leader} knew of" not in picture or re.search(
+            "The client gave up.* saved it to disk.* committed it", picture
+        ), picture
 
 
 def test_the_keys_of_long_traces_do_not_come_from_a_member_that_is_cut_off():
@@ -215,11 +240,15 @@ def test_a_member_that_stops_does_not_repair_its_links():
         prompt.type(f"kill {follower}")
         prompt.until(f"isolate {leader}", "until `")
         prompt.type(f"stop {leader}")
-        assert not re.search(REPAIRED, picture := prompt.until("draw election", f".*{leader} stopped.*More:")[0]), picture
+        assert not re.search(REPAIRED, picture := prompt.until("draw election", f".*{leader} stopped.*More:")[0]), (
+            picture
+        )
 
 
-@pytest.mark.parametrize(("command", "sentence"), [("stop {last}", "{last} stepped down"),
-                                                   ("start {leader}", "{last} stepped down.* {leader} restarted.* won term")])
+@pytest.mark.parametrize(
+    ("command", "sentence"),
+    [("stop {last}", "{last} stepped down"), ("start {leader}", "{last} stepped down.* {leader} restarted.* won term")],
+)
 def test_a_successor_that_is_left_alone_steps_down_in_the_picture(command, sentence):
     with Prompt("alone") as prompt:
         leader, (follower, last) = roles(prompt)
@@ -260,7 +289,11 @@ def test_outcomes_are_found_beyond_the_part_of_long_traces_that_is_read():
         prompt.type("load stop")
         settle(prompt)
         has_effect = "red" in prompt.until("get color", "color\n.*")[0]
-        expect(prompt, "write", "`put color red` returned an error" + (".*took effect anyway" if has_effect else "(?!.*loaded traces)"))
+        expect(
+            prompt,
+            "write",
+            "`put color red` returned an error" + (".*took effect anyway" if has_effect else "(?!.*loaded traces)"),
+        )
         expect(prompt, "replication", r".*(it caught up|had to discard)")
         for name in roles(prompt)[1]:
             prompt.type(f"kill {name}")
@@ -294,7 +327,11 @@ def random_run(seed):
         for key in choose.sample("ab", 2):
             leader, others = roles(prompt) if not prompt.truth.faults else (choose.choice(prompt.names), prompt.names)
             other = choose.choice(others)
-            prompt.type(choose.choice([f"kill {leader}", f"kill {other}", f"pause {leader}", f"isolate {leader}", f"cut {leader} {other}"]))
+            prompt.type(
+                choose.choice(
+                    [f"kill {leader}", f"kill {other}", f"pause {leader}", f"isolate {leader}", f"cut {leader} {other}"]
+                )
+            )
             failed = random_request(prompt, choose, key)
         prompt.type(choose.choice([f"resume {leader}", f"mend {leader} {other}", "status"]))
         if has_load:
@@ -303,9 +340,11 @@ def random_run(seed):
         settle(prompt)
         check_timeline(prompt)
         if failed:
+
             def effect():
                 has_effect = failed[1] in prompt.until(f"get {failed[0]}", rf"(?m)^{failed[0]}\n.*|{MISSING}")[0]
                 return ".*(took effect anyway|loaded traces)" if has_effect else "(?!.*took effect anyway)`put"
+
             expect(prompt, "write", effect)
         expect(prompt, "replication", r"(?!.*not caught up).*(caught up|had to discard|was copied|loaded traces)")
         leads = r".*(elected {0}|{0} (was elected|elected|stayed leader|ended up as leader)|loaded traces)"

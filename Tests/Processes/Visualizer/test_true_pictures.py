@@ -6,6 +6,7 @@ A picture is compared with what the test has typed, what the client was told, an
 busy machine, elections happen that no command has caused, and commands fail. The checks therefore judge only what a
 picture claims, and wait for what it must show. Set ETCD_PICTURES to a folder to keep the pictures of the random runs.
 """
+
 import functools
 import glob
 import html
@@ -35,6 +36,7 @@ pytestmark = pytest.mark.slow
 
 # ---- One check for each mistake that people have found
 
+
 def test_a_pause_is_drawn_above_the_timeout_that_it_causes():
     with Prompt("pause") as prompt:
         prompt.type("load")
@@ -46,8 +48,12 @@ def test_a_pause_is_drawn_above_the_timeout_that_it_causes():
             time.sleep(1)
             prompt.type("heal")
             picture = prompt.until("draw election --details", r".*Votes for.*")[0]
-            if re.search(rf"^The leader {old} was paused.*timer ran out, [\d.]+ m?s after {old}'s last message", flat(picture)):
-                assert 0 < picture.find("paused leader") < picture.rfind("RequestVote"), f"the pause should come first:\n{picture}"
+            if re.search(
+                rf"^The leader {old} was paused.*timer ran out, [\d.]+ m?s after {old}'s last message", flat(picture)
+            ):
+                assert 0 < picture.find("paused leader") < picture.rfind("RequestVote"), (
+                    f"the pause should come first:\n{picture}"
+                )
                 if (rounds := rounds + 1) == (3 if IS_LONG else 1):
                     return
         pytest.fail(f"the pause should be named as the cause:\n{picture}")
@@ -62,8 +68,9 @@ def test_a_leader_that_restarts_after_an_election_is_drawn_as_down_during_it():
         prompt.type("start")
         picture = prompt.until("draw election --details", r".*Votes for.*")[0]
         # On a busy machine, another election can follow, and the picture then shows that one.
-        assert " restarted" not in picture or picture.find(f"LEADER, term {term}") < picture.find(" restarted"), \
+        assert " restarted" not in picture or picture.find(f"LEADER, term {term}") < picture.find(" restarted"), (
             f"the restart should come last:\n{picture}"
+        )
 
 
 def test_the_first_commit_of_a_new_leader_is_not_taken_from_later_in_a_long_trace():
@@ -129,7 +136,10 @@ def test_an_election_names_a_hanging_disk_that_was_slow_before():
             prompt.until("status", rf"\n{old} [^\n]* lagging ")
             prompt.until("status", rf"\n(?!{old})n\d +leader")
             picture = prompt.until("draw election --details", r".*Votes for.*")[0]
-            if re.search(rf"{old}'s disk started hanging.*{old} (started handing over to n.|stepped down), because its disk", flat(picture)):
+            if re.search(
+                rf"{old}'s disk started hanging.*{old} (started handing over to n.|stepped down), because its disk",
+                flat(picture),
+            ):
                 return
             prompt.type("heal")
         pytest.fail(f"the disk should be named:\n{picture}")
@@ -140,13 +150,30 @@ def test_a_transaction_is_found_by_each_key_and_shows_its_comparisons():
     with Prompt("txn", members=1) as prompt:
         revision = prompt.put("/a 1")
         for text, key, lines in [
-            ('mod("/a") = "280"\n\nput /b 1\n\nget /a\n\n', "/a", [f"if mod_revision(/a) = 280: no, it is {revision}", "else: 1 operation"]),
-            ('value("/a") != "2"\ncreate("/c") = "0"\n\nput /d 1\n\n\n', "/d",
-             ['if value(/a) != "2": yes, it is "1"', "if create_revision(/c) = 0: yes, the key does not exist", "then: 1 operation"]),
-            ('version("/a") > "0"\nversion("/e") > "0"\n\nput /f 1\n\n\n', "/e", ["if version(/e) > 0: no, the key does not exist", "else: nothing"]),
+            (
+                'mod("/a") = "280"\n\nput /b 1\n\nget /a\n\n',
+                "/a",
+                [f"if mod_revision(/a) = 280: no, it is {revision}", "else: 1 operation"],
+            ),
+            (
+                'value("/a") != "2"\ncreate("/c") = "0"\n\nput /d 1\n\n\n',
+                "/d",
+                [
+                    'if value(/a) != "2": yes, it is "1"',
+                    "if create_revision(/c) = 0: yes, the key does not exist",
+                    "then: 1 operation",
+                ],
+            ),
+            (
+                'version("/a") > "0"\nversion("/e") > "0"\n\nput /f 1\n\n\n',
+                "/e",
+                ["if version(/e) > 0: no, the key does not exist", "else: nothing"],
+            ),
         ]:
             prompt.transaction(text)
-            prompt.until(f"draw write {key} --details", ".*".join(r"\s+".join(map(re.escape, line.split())) for line in lines))
+            prompt.until(
+                f"draw write {key} --details", ".*".join(r"\s+".join(map(re.escape, line.split())) for line in lines)
+            )
             for picture in ("write", "timeline"):
                 drawn = flat(printed(picture, "--details", "--keys", key, *prompt.traces))
                 assert all(line in drawn for line in lines), f"`{picture} --keys {key}` should show {lines}: {drawn}"
@@ -160,28 +187,41 @@ def test_pictures_of_some_keys_show_only_their_watchers_and_long_keys_stay_disti
 
         def drawn(*words):
             return printed(*words, "--details", "--width", "200", *prompt.traces)
+
         wait_for(lambda: drawn("timeline", "--all").count("creates watcher") == len(prefixes), "all watchers")
         prompt.type("data kubernetes")
-        wait_for(lambda: "sends watcher" in drawn("timeline", "--keys", "/registry/pods/default/web-7d4b9c-3"), "the last watch event")
+        wait_for(
+            lambda: "sends watcher" in drawn("timeline", "--keys", "/registry/pods/default/web-7d4b9c-3"),
+            "the last watch event",
+        )
         timeline = drawn("timeline", "--keys", "/registry/pods")
-        (watcher, keys), = re.findall(r"creates watcher (\S+) on (\S+)", timeline)
-        assert keys == prefixes[0] and set(re.findall(r"sends watcher (\S+)", timeline)) == {watcher}, f"other watchers:\n{timeline}"
+        ((watcher, keys),) = re.findall(r"creates watcher (\S+) on (\S+)", timeline)
+        assert keys == prefixes[0] and set(re.findall(r"sends watcher (\S+)", timeline)) == {watcher}, (
+            f"other watchers:\n{timeline}"
+        )
         table = drawn("mvcc", "--keys", "/registry/pods")
-        assert len(re.findall(r"watch \S+ --prefix", table)) == 1 and "was sent 3 changes" in table, f"one watcher of the pods:\n{table}"
+        assert len(re.findall(r"watch \S+ --prefix", table)) == 1 and "was sent 3 changes" in table, (
+            f"one watcher of the pods:\n{table}"
+        )
         facts = Facts(printed("replay", "--keys", "/registry/pods", *prompt.traces))
         shown = {row["keys"] for row in facts["watchers"]} | {row["key"] for row in facts["revisions"]}
         assert len(shown) == 4 and all(key.startswith(prefixes[0]) for key in shown), f"the replay shows {shown}"
         events = [step for step in facts["steps"] if f"sends watcher {watcher} " in step["words"]]
-        assert events and all(f"writes {prefixes[0]}" in step["reason"] for step in events), f"the causes of watch events: {events}"
+        assert events and all(f"writes {prefixes[0]}" in step["reason"] for step in events), (
+            f"the causes of watch events: {events}"
+        )
         assert not (poor := poor_sentences(facts["steps"])), "\n".join(poor[:10])
 
         table = drawn("mvcc")
         names = set(re.findall(r'(?m)^(\S+) +{"kind', table))
         stored = set(re.findall(r"(?m)^/\S+$", prompt.type("get /* --keys-only")))
-        assert "All keys start with /registry/." in table and len(names) == len(stored), \
+        assert "All keys start with /registry/." in table and len(names) == len(stored), (
             f"the prefix should be written once:\n{table}"
+        )
         for name in names:
-            fitting = [key for key in stored if re.fullmatch("/registry/" + ".+".join(map(re.escape, name.split("…"))), key)]
+            fitting = [
+                key for key in stored if re.fullmatch("/registry/" + ".+".join(map(re.escape, name.split("…"))), key)
+            ]
             assert len(fitting) == 1, f"`{name}` fits {fitting}"
 
 
@@ -206,18 +246,38 @@ def test_all_sentences_of_all_demos_explain_something():
 
 KINDS = ["election", "replication", "write", "read", "mvcc"]
 #: How each fault is named: as an event, and as the reason for another one.
-EVENTS = {"crash": "crashes", "pause": "is paused", "cut": "is partitioned", "slow": "gets a slow disk", "hang": "gets a hanging disk"}
-REASONS = [("crash", r"(n\d) has crashed"), ("crash", r"trace of (n\d) ends early: it was killed"), ("pause", r"(n\d) was paused"),
-           ("cut", r"(n\d)(?: n\d)* (?:was|were) (?:partitioned|isolated)"), ("slow", r"(n\d)'s disk was slowed"),
-           ("hang", r"(n\d)'s disk was made to hang")]
+EVENTS = {
+    "crash": "crashes",
+    "pause": "is paused",
+    "cut": "is partitioned",
+    "slow": "gets a slow disk",
+    "hang": "gets a hanging disk",
+}
+REASONS = [
+    ("crash", r"(n\d) has crashed"),
+    ("crash", r"trace of (n\d) ends early: it was killed"),
+    ("pause", r"(n\d) was paused"),
+    ("cut", r"(n\d)(?: n\d)* (?:was|were) (?:partitioned|isolated)"),
+    ("slow", r"(n\d)'s disk was slowed"),
+    ("hang", r"(n\d)'s disk was made to hang"),
+]
 NAMES = r"(?:n\d, )*(?:n\d and )?n\d"
 #: How an episode diagram names each fault: as a step, as the reason for a catch-up, and in the heading of a lane.
-CAPTIONS = [("crash", r"(n\d) crashed"), ("crash", r"(n\d) was down"), ("crash", r"(n\d): down"),
-            ("pause", r"(n\d) was paused"), ("pause", r"(n\d): paused"),
-            ("cut", r"network partitioned ([^.]*)"), ("cut", r"network (?:lost the|split into) ([^.]*)"), ("cut", r"(n\d): (?:isolated|no link)"),
-            ("cut", r"(n\d) (?:was isolated|was cut off|had no link)"),
-            ("slow", r"(n\d)'s disk slowed"), ("slow", r"(n\d): slow disk"),
-            ("hang", r"(n\d)(?:'s disk started hanging| had a hanging disk)"), ("hang", r"(n\d): disk hangs")]
+CAPTIONS = [
+    ("crash", r"(n\d) crashed"),
+    ("crash", r"(n\d) was down"),
+    ("crash", r"(n\d): down"),
+    ("pause", r"(n\d) was paused"),
+    ("pause", r"(n\d): paused"),
+    ("cut", r"network partitioned ([^.]*)"),
+    ("cut", r"network (?:lost the|split into) ([^.]*)"),
+    ("cut", r"(n\d): (?:isolated|no link)"),
+    ("cut", r"(n\d) (?:was isolated|was cut off|had no link)"),
+    ("slow", r"(n\d)'s disk slowed"),
+    ("slow", r"(n\d): slow disk"),
+    ("hang", r"(n\d)(?:'s disk started hanging| had a hanging disk)"),
+    ("hang", r"(n\d): disk hangs"),
+]
 #: Who led which term. In a ladder's heading, the term is on the next line, in the same column.
 LEADER = r"(n\d) (?:was leader in|won|won the election for|added entr[\w ]+ as leader of|appended it to its log at index \d+, in) term (\d+)"
 HEADING = r"(?m)^(.*)(n\d): LEADER.*\n(.*)"
@@ -242,13 +302,18 @@ def judge_faults(picture, truth):
 
 
 def leaders_in_heading(picture):
-    return [(name, term) for left, name, below in re.findall(HEADING, picture)
-            for term in re.findall(r"term (\d+)", below[len(left):][:len("n1: LEADER")])]
+    return [
+        (name, term)
+        for left, name, below in re.findall(HEADING, picture)
+        for term in re.findall(r"term (\d+)", below[len(left) :][: len("n1: LEADER")])
+    ]
 
 
 def judge_leader(name, term, truth, leaders):
     # A leader that is killed or paused at once may not have logged its election.
-    assert (name, term) in leaders or truth.had(name, "crash") or truth.had(name, "pause"), f"{name} has not led term {term}"
+    assert (name, term) in leaders or truth.had(name, "crash") or truth.had(name, "pause"), (
+        f"{name} has not led term {term}"
+    )
 
 
 def judge_election(prompt):
@@ -271,7 +336,9 @@ def judge_write(key, prompt):
     if "This is request" not in picture:
         # The last events of a killed member are lost.
         is_told = any(write.key == key and write.is_acknowledged for write in truth.writes)
-        assert not is_told or any(truth.had(name, "crash") for name in truth.names), f"the write of {key} is missing: {reply}"
+        assert not is_told or any(truth.had(name, "crash") for name in truth.names), (
+            f"the write of {key} is missing: {reply}"
+        )
         return ""
     judge_faults(picture, truth)
     if found := re.search(r"creating revision (\d+)", picture):
@@ -284,7 +351,9 @@ def judge_write(key, prompt):
 
 def judge_copies(key, holders, truth):
     for name in holders:
-        assert any(key.encode() in data for data in truth.stored(name)[0].values()), f"{key} is not in the WAL of {name}"
+        assert any(key.encode() in data for data in truth.stored(name)[0].values()), (
+            f"{key} is not in the WAL of {name}"
+        )
 
 
 def judge_times(steps, truth):
@@ -295,7 +364,9 @@ def judge_times(steps, truth):
         for kind, words in EVENTS.items():
             if step["words"].startswith(f"{member} {words}"):
                 shown.append((member, kind, when))
-                assert truth.began(member, kind, when), f"`{step['words']}` at {when}, but the faults are {truth.faults}"
+                assert truth.began(member, kind, when), (
+                    f"`{step['words']}` at {when}, but the faults are {truth.faults}"
+                )
         if step["reason"] and not step["opening"].startswith("It is delayed"):
             silence = re.search(r"leader (n\d) for ([\d.]+) s", step["reason"])
             for kind, culprit in named_faults(step["reason"]):
@@ -304,9 +375,13 @@ def judge_times(steps, truth):
                 assert not silence or culprit in (member, silence[1]), f"{what}: this fault separates other members"
     last = {step["member"]: step["wall"] for step in steps}
     for fault in (fault for fault in truth.faults if fault.is_new):
-        if fault.begun + CLOCK_ERROR < last.get(fault.member, 0) and (fault.kind == "crash" or not truth.had(fault.member, "crash", fault.begun)):
+        if fault.begun + CLOCK_ERROR < last.get(fault.member, 0) and (
+            fault.kind == "crash" or not truth.had(fault.member, "crash", fault.begun)
+        ):
             times = [when for member, kind, when in shown if (member, kind) == (fault.member, fault.kind)]
-            assert any(fault.typed - CLOCK_ERROR <= when <= fault.begun + CLOCK_ERROR for when in times), f"{fault} is shown at {times}"
+            assert any(fault.typed - CLOCK_ERROR <= when <= fault.begun + CLOCK_ERROR for when in times), (
+                f"{fault} is shown at {times}"
+            )
 
 
 @functools.cache
@@ -328,13 +403,23 @@ def judge_replay(facts, prompt):
             assert truth.had(name, kind, when, when), f"{name} is not {role} at {when}: {truth.faults}"
     has_snapshots = glob.glob(f"{prompt.directory}/*/data/member/snap/*.snap")
     for row in facts["logs"]:
-        assert not row["isWhole"] or row["first"] == 1 or has_snapshots, f"the log of {row['member']} does not begin at {row['first']}"
-        assert row["commit"] <= row["last"], f"a log seems to lack committed entries: {row} at `{steps[row['from']]['words']}`"
-    for entry in {tuple(map(int, step["words"].split()[-1].split("/"))) for step in steps if " applies entry " in step["words"]}:
+        assert not row["isWhole"] or row["first"] == 1 or has_snapshots, (
+            f"the log of {row['member']} does not begin at {row['first']}"
+        )
+        assert row["commit"] <= row["last"], (
+            f"a log seems to lack committed entries: {row} at `{steps[row['from']]['words']}`"
+        )
+    for entry in {
+        tuple(map(int, step["words"].split()[-1].split("/"))) for step in steps if " applies entry " in step["words"]
+    }:
         # Each member creates the entries of the first term itself, and may apply them before it has stored them.
-        assert entry[0] == 1 or 2 * sum(entry in log for log in stored.values()) > len(stored), f"no majority has stored {entry}"
+        assert entry[0] == 1 or 2 * sum(entry in log for log in stored.values()) > len(stored), (
+            f"no majority has stored {entry}"
+        )
     for row in facts["revisions"]:
-        assert row["key"] in truth.keys and truth.allows(row["revision"], row["key"], row["value"]), f"{row} is not in {truth.writes}"
+        assert row["key"] in truth.keys and truth.allows(row["revision"], row["key"], row["value"]), (
+            f"{row} is not in {truth.writes}"
+        )
     assert not (poor := poor_sentences(steps)), "\n".join(poor[:10])
 
 
@@ -342,7 +427,9 @@ def judge_plain(kind, prompt):
     """Returns the text of a default picture, after a comparison with the truth."""
     truth, picture = prompt.truth, prompt.type(f"draw {kind}")
     words = flat(picture)
-    assert max(map(len, picture.splitlines())) <= 80 and picture.count("\n") <= 46 or "More:" not in picture, f"too large:\n{picture}"
+    assert max(map(len, picture.splitlines())) <= 80 and picture.count("\n") <= 46 or "More:" not in picture, (
+        f"too large:\n{picture}"
+    )
     judge_faults(picture, truth)
     for name, term in re.findall(LEADER, words) + leaders_in_heading(picture):
         judge_leader(name, int(term), truth, truth.leaders())
@@ -359,6 +446,7 @@ def judge_plain(kind, prompt):
 def test_the_patterns_for_random_runs_match_real_diagrams():
     """The checks above only look at sentences that they recognize, so new wording would silently turn them off."""
     with Prompt("patterns") as prompt:
+
         def wait_for_matches(patterns, *kinds):
             missing, values = set(patterns), itertools.count()
 
@@ -367,18 +455,28 @@ def test_the_patterns_for_random_runs_match_real_diagrams():
                 for words in (labeled_words(judge_plain(kind, prompt)) for kind in kinds):
                     missing.difference_update([pattern for pattern in missing if re.search(pattern, words)])
                 assert not missing, f"after {prompt.history()}, no diagram matches {missing}"
+
             eventually(check)
 
         wait_for_matches([LEADER, VICTORY, TALLY, REVISION, SAVED], "election --details", "write")
-        wait_for(lambda: re.search(f"(?:{QUORUM}).*creating revision", judge_write("color", prompt)), "the quorum of a write")
+        wait_for(
+            lambda: re.search(f"(?:{QUORUM}).*creating revision", judge_write("color", prompt)), "the quorum of a write"
+        )
         assert leaders_in_heading(prompt.type("draw write"))
-        for kind, commands in [("slow", ["slow-disk follower 20"]), ("hang", ["hang-disk follower"]), ("pause", ["pause follower"]),
-                               ("cut", ["cut {0} {1}", "isolate {0}"]), ("crash", ["kill follower"])]:
+        for kind, commands in [
+            ("slow", ["slow-disk follower 20"]),
+            ("hang", ["hang-disk follower"]),
+            ("pause", ["pause follower"]),
+            ("cut", ["cut {0} {1}", "isolate {0}"]),
+            ("crash", ["kill follower"]),
+        ]:
             followers = roles(prompt)[1]
             for command in commands:
                 prompt.until(command.format(*followers), "^(?!.*Error)")
                 time.sleep(0.3)
-            wait_for_matches([pattern for fault, pattern in CAPTIONS if fault == kind], "election --details", "write", "replication")
+            wait_for_matches(
+                [pattern for fault, pattern in CAPTIONS if fault == kind], "election --details", "write", "replication"
+            )
             settle(prompt)
 
 
@@ -400,8 +498,17 @@ def judge_pictures(prompt, name):
 def random_fault(choose, names):
     one, other = choose.sample(names, 2)
     member = choose.choice(["leader", "leader", one])
-    return choose.choice([f"kill {member}", f"pause {member}", f"isolate {member}", f"cut {one} {other}", f"partition {one} {other}",
-                          f"slow-disk {member} 200", f"hang-disk {member}"])
+    return choose.choice(
+        [
+            f"kill {member}",
+            f"pause {member}",
+            f"isolate {member}",
+            f"cut {one} {other}",
+            f"partition {one} {other}",
+            f"slow-disk {member} 200",
+            f"hang-disk {member}",
+        ]
+    )
 
 
 def random_repair(choose, truth):
@@ -469,6 +576,10 @@ def test_plain_pictures_of_random_sessions_fit_a_screen_and_a_slide(members):
                 png = pathlib.Path(work_directory(), "plain.png")
                 printed(kind, *level, *prompt.traces, "-o", png)
                 text = printed(kind, *level, *prompt.traces)
-                found = excesses(text, printed(kind, *level, *prompt.traces, "--format", "svg"), png.read_bytes(),
-                                 is_space_time=bool(level) and kind in ("election", "write", "read"))
+                found = excesses(
+                    text,
+                    printed(kind, *level, *prompt.traces, "--format", "svg"),
+                    png.read_bytes(),
+                    is_space_time=bool(level) and kind in ("election", "write", "read"),
+                )
                 assert not found, f"after {prompt.history()}: {found}\n{text}"

@@ -6,6 +6,7 @@
 
 Every row must match one of NOTES, so a change of wording fails the tests instead of leaving them with nothing to check.
 """
+
 import dataclasses
 import itertools
 import re
@@ -25,12 +26,12 @@ NOTES = {
     "restored": r"links? [-n\d, ]+ restored",
     # A busy machine causes these at any time. test_real_faults.py checks them.
     "symptom": r"\S+( stalls| runs again| waits for its disk|'s fsync completes| stops applying entries| applies entries again"
-               r"| goes silent| gets no replies| is back in contact)",
+    r"| goes silent| gets no replies| is back in contact)",
     "leader": r"(?P<member>\S+) (?:wins|leads) term (?P<term>\d+)",
     "reply": rf"{COMMAND}: (?P<result>.+?)(?: after [\d.]+ m?s)?(?:; (?P<effect>{EFFECT}))?",
     "arrival": COMMAND,
     "member": r"\S+ (steps down|campaigns|starts|(fails to hand|hands) over to .+|added|added as a learner|promoted to voter"
-              r"|discards uncommitted entries|can reach a leader again|is (no longer )?delayed by .+)",
+    r"|discards uncommitted entries|can reach a leader again|is (no longer )?delayed by .+)",
     "gap": r"\S+'s state is (unknown from here|known again)",
     "data": r"(load:|load up to here:|watch|lease …\w+|client …\w+) .+",
     "edge": "",
@@ -56,10 +57,14 @@ def parse(text):
     clock, *heads = re.finditer(r"\S+", table[1])
     pitch, rows = heads[1].start() - heads[0].start(), []
     for line in table[2].splitlines():
-        lanes = {head[0]: line[head.start() - 1:][:pitch].strip() for head in heads}
-        assert all(re.fullmatch(r"\(?[█│▓░┊×=?z -]?[)/]?[~#*]?[-da>]?\d*", cell) for cell in lanes.values()), f"unknown symbol in: {line}"
-        numbers, note = re.fullmatch(r"(\[[-\d,]+\]|)[ ┌├│└]*(.*)", line[heads[-1].start() - 1 + pitch:].rstrip()).groups()
-        if moment := line[:clock.end()].strip():
+        lanes = {head[0]: line[head.start() - 1 :][:pitch].strip() for head in heads}
+        assert all(re.fullmatch(r"\(?[█│▓░┊×=?z -]?[)/]?[~#*]?[-da>]?\d*", cell) for cell in lanes.values()), (
+            f"unknown symbol in: {line}"
+        )
+        numbers, note = re.fullmatch(
+            r"(\[[-\d,]+\]|)[ ┌├│└]*(.*)", line[heads[-1].start() - 1 + pitch :].rstrip()
+        ).groups()
+        if moment := line[: clock.end()].strip():
             rows.append(Row(moment, line[clock.end() + 1] == "!", lanes, re.findall(r"\d+", numbers), note))
         else:
             rows[-1].note += " " + note
@@ -97,8 +102,16 @@ def eventually(check):
 DOWN = ("crashes", "stopped")
 REPAIRS = {"restarts": DOWN, "resumes": ("paused",), "disk recovers": ("disk slows", "disk hangs")}
 SYMBOLS = {"crashes": "×", "stopped": "×", "paused": "=", "disk slows": "~", "disk hangs": "#"}
-VERBS = {"kill": "crashes", "stop": "stopped", "start": "restarts", "pause": "paused", "slow-disk": "disk slows", "hang-disk": "disk hangs",
-         "resume": "resumes", "mend-disk": "disk recovers"}
+VERBS = {
+    "kill": "crashes",
+    "stop": "stopped",
+    "start": "restarts",
+    "pause": "paused",
+    "slow-disk": "disk slows",
+    "hang-disk": "disk hangs",
+    "resume": "resumes",
+    "mend-disk": "disk recovers",
+}
 
 
 def changed(state, verb, members):
@@ -146,7 +159,9 @@ def drawn_states(rows):
             yield row.note, state
         elif row.match("network"):
             isolated, _, rest = row.note.rpartition(" isolated")
-            links = cuts(named(isolated), [name for name, cell in row.lanes.items() if cell]) | cuts(*map(named, rest.split("|")))
+            links = cuts(named(isolated), [name for name, cell in row.lanes.items() if cell]) | cuts(
+                *map(named, rest.split("|"))
+            )
             links |= {("cut", *sorted(link)) for link in re.findall(r"(n\d)-(n\d)", rest)}
             state = visible(state | links) if links else {fault for fault in state if fault[0] != "cut"}
             yield row.note, state
@@ -156,10 +171,14 @@ def drawn_states(rows):
         # Simultaneous notes share their lanes, so only the last of them has to agree.
         if not following or following.clock != row.clock:
             shown = {(symbol, name) for name, cell in row.lanes.items() for symbol in "×=~#?" if symbol in cell}
-            assert shown == {(SYMBOLS[kind], name) for kind, name, *_ in state if kind != "cut"}, f"the faults are {state}, but: {row}"
+            assert shown == {(SYMBOLS[kind], name) for kind, name, *_ in state if kind != "cut"}, (
+                f"the faults are {state}, but: {row}"
+            )
         if row.match("arrival") or not following:
             marked = {name for name, cell in row.lanes.items() if re.search("[(/]", cell)}
-            assert all(marked & set(link) for kind, *link in state if kind == "cut"), f"the faults are {state}, but: {row}"
+            assert all(marked & set(link) for kind, *link in state if kind == "cut"), (
+                f"the faults are {state}, but: {row}"
+            )
 
 
 def check_faults(prompt, rows):
@@ -178,6 +197,7 @@ def check_faults(prompt, rows):
 
 
 # ---- Requests, leaders and the final state
+
 
 def expected_result(verb, reply):
     """A pattern for what the timeline should say about a request that got this reply."""
@@ -200,14 +220,22 @@ def check_requests(prompt, rows):
         words = [word for word in command.removeprefix("etcdctl ").split() if not word.startswith("--")]
         write = next(writes) if command.startswith(("put ", "del ")) else None
         if words[0] in ("put", "del", "get", "txn") and (result := expected_result(words[0], reply)):
-            own = [found for found in drawn if found["command"].split()[:len(words)] == words and re.fullmatch(result, found["result"])]
+            own = [
+                found
+                for found in drawn
+                if found["command"].split()[: len(words)] == words and re.fullmatch(result, found["result"])
+            ]
             assert own, f"no row says `{result}` for `{command}`, whose reply was {reply!r}"
             if write and write.is_acknowledged:
                 own = [found for found in own if write.first <= int(found["result"].split()[1]) <= write.last]
                 assert own, f"no row has the revision of {write}"
             drawn.remove(own[0])
     # The prompt may try several members, which leaves extra failures, but never an extra acknowledgment.
-    extra = [found[0] for found in drawn if found["command"].startswith(("put", "del")) and not re.fullmatch(FAILURE, found["result"])]
+    extra = [
+        found[0]
+        for found in drawn
+        if found["command"].startswith(("put", "del")) and not re.fullmatch(FAILURE, found["result"])
+    ]
     assert not extra, f"no client was told {extra}"
 
 
@@ -225,12 +253,15 @@ def check_last_row(status, rows):
     for name, role, term in table:
         symbol = {"leader": "█", "follower": "│", "learner": "┊", "-": "×"}.get(role)
         terms = re.findall(r"\d+", " ".join(row.lanes[name] for row in rows))
-        assert rows[-1].lanes[name].rstrip("0123456789") == symbol and term in ("-", *terms[-1:]), f"{name} ends differently in:\n{status}"
+        assert rows[-1].lanes[name].rstrip("0123456789") == symbol and term in ("-", *terms[-1:]), (
+            f"{name} ends differently in:\n{status}"
+        )
     assert not rows[-1].is_outage, status
 
 
 def check_timeline(prompt):
     """Checks the whole run, which must have been healed and have a quorum. Returns its rows."""
+
     def check():
         status, rows = prompt.type("status"), read_rows(prompt.directory)
         check_faults(prompt, rows)
@@ -240,7 +271,10 @@ def check_timeline(prompt):
         logged = Truth(prompt.directory, list(rows[-1].lanes)).leaders()
         assert leaders(rows) == logged, f"the leaders in the logs are {logged}"
         return rows
+
     try:
         return eventually(check)
     except AssertionError as error:
-        raise AssertionError(f"{error}\nafter {prompt.history().replace('; status', '')}\n{prompt.type('draw')}") from error
+        raise AssertionError(
+            f"{error}\nafter {prompt.history().replace('; status', '')}\n{prompt.type('draw')}"
+        ) from error

@@ -11,6 +11,7 @@ line such as `guard isLeader else { return }` can run a million times without ev
 The regions that no seed has reached are listed in .build/coverage/unreached.txt. Tests/robustness.md explains the largest
 groups of them.
 """
+
 import collections
 import json
 import os
@@ -41,12 +42,17 @@ def measure(count):
         for failure in seeds.failures(program, batch, LLVM_PROFILE_FILE=os.path.join(counters, "%p.profraw")):
             print(failure)
         llvm("llvm-profdata", "merge", "-o", profile, counters, *([profile] if first > 1 else []))
-    files = json.loads(llvm("llvm-cov", "export", "-skip-functions", "-skip-expansions", f"-instr-profile={profile}", program))
+    files = json.loads(
+        llvm("llvm-cov", "export", "-skip-functions", "-skip-expansions", f"-instr-profile={profile}", program)
+    )
     return {
         os.path.relpath(file["filename"], seeds.CHECKOUT): [
-            (line, column, runs > 0) for line, column, runs, is_counted, is_start, is_gap in file["segments"]
-            if is_counted and is_start and not is_gap]
-        for file in files["data"][0]["files"]}
+            (line, column, runs > 0)
+            for line, column, runs, is_counted, is_start, is_gap in file["segments"]
+            if is_counted and is_start and not is_gap
+        ]
+        for file in files["data"][0]["files"]
+    }
 
 
 def report(regions):
@@ -62,7 +68,9 @@ def report(regions):
                 reached[layer] += sum(was_reached for _, _, was_reached in regions[path])
     print(f"{'':24}{'regions':>8}{'unreached':>11}{'reached':>9}")
     for layer in filter(total.get, LAYERS):
-        print(f"{layer:24}{total[layer]:8}{total[layer] - reached[layer]:11}{100 * reached[layer] / total[layer]:7.1f} %")
+        print(
+            f"{layer:24}{total[layer]:8}{total[layer] - reached[layer]:11}{100 * reached[layer] / total[layer]:7.1f} %"
+        )
     print(f"The unreached code is listed in {os.path.relpath(listing.name)}.")
 
 

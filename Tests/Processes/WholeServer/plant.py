@@ -10,6 +10,7 @@
 Coverage shows that code runs, but not that a test would notice if it were wrong. This script never changes your checkout. It exits with 1 if
 a mutant survives without an exemption. Tests/mutation.md explains what to do then.
 """
+
 import argparse
 import math
 import os
@@ -32,13 +33,23 @@ PROCESS_BINARIES = ["etcd", "etcdctl", "etcdutl", "whole-server"]
 
 def parse_options():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("targets", nargs="*", default=SAFETY_CRITICAL, metavar="TARGET", help="a module, FILE, FILE:LINE or `rest`")
-    parser.add_argument("--kind", choices=["drop", "force", "delete"], help="only drop clauses, only force branches, or delete statements")
+    parser.add_argument(
+        "targets", nargs="*", default=SAFETY_CRITICAL, metavar="TARGET", help="a module, FILE, FILE:LINE or `rest`"
+    )
+    parser.add_argument(
+        "--kind",
+        choices=["drop", "force", "delete"],
+        help="only drop clauses, only force branches, or delete statements",
+    )
     parser.add_argument("--count", type=int, help="try only this many mutants, chosen at random")
     parser.add_argument("--sample", type=int, default=1, help="the seed for --count")
     parser.add_argument("--tests", default="", metavar="REGEX", help="run only the Swift tests whose ID matches")
-    parser.add_argument("--seconds", type=float, default=math.inf, help="give up on a mutant after about this much CPU time")
-    parser.add_argument("--pytest", type=shlex.split, metavar="ARGUMENTS", help="also try survivors against these process tests")
+    parser.add_argument(
+        "--seconds", type=float, default=math.inf, help="give up on a mutant after about this much CPU time"
+    )
+    parser.add_argument(
+        "--pytest", type=shlex.split, metavar="ARGUMENTS", help="also try survivors against these process tests"
+    )
     parser.add_argument("--exempt", action="store_true", help="also try the clauses that are exempt")
     parser.add_argument("--list", action="store_true", help="only list the mutants")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="how many test processes to run at once")
@@ -60,8 +71,10 @@ def matches(mutant, target):
 def select(mutants, options):
     for target in options.targets:
         if not any(matches(mutant, target) for mutant in mutants):
-            sys.exit(f"No mutant matches `{target}`. Name a file, a line with a mutant (see --list) or one of: "
-                     + ", ".join(sorted({area(mutant) for mutant in mutants})))
+            sys.exit(
+                f"No mutant matches `{target}`. Name a file, a line with a mutant (see --list) or one of: "
+                + ", ".join(sorted({area(mutant) for mutant in mutants}))
+            )
     selected = [mutant for mutant in mutants if any(matches(mutant, target) for target in options.targets)]
     if options.count is not None and options.count < len(selected):
         sample = set(random.Random(options.sample).sample(selected, options.count))
@@ -85,7 +98,10 @@ def try_mutant(mutant, baselines, reason, options):
         return "exempt", reason
     if not relevant:
         return "left", "never decides anything in these Swift tests"
-    return "left", f"passes {len(tried)} of the {len(relevant)} Swift tests that it matters in, such as {relevant[0].test}"
+    return (
+        "left",
+        f"passes {len(tried)} of the {len(relevant)} Swift tests that it matters in, such as {relevant[0].test}",
+    )
 
 
 def print_table(counts):
@@ -118,7 +134,9 @@ def main():
     counts = defaultdict(Counter)
     with ThreadPoolExecutor(options.jobs) as pool:
         baselines = trials.record_baselines(options.tests, pool)
-        results = pool.map(lambda mutant: try_mutant(mutant, baselines, reasons.get(exemptions.key(mutant)), options), selected)
+        results = pool.map(
+            lambda mutant: try_mutant(mutant, baselines, reasons.get(exemptions.key(mutant)), options), selected
+        )
         for mutant, (outcome, explanation) in zip(selected, results):
             print(f"{outcome:8}{mutant}\n        {explanation}", flush=True)
             counts[area(mutant)][outcome] += 1

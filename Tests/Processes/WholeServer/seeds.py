@@ -1,4 +1,5 @@
 """seeds.py: builds the simulators and runs them with many seeds, for coverage.py."""
+
 import os
 import subprocess
 import sys
@@ -13,7 +14,18 @@ os.environ["ETCD_TEST_PROGRAMS"] = "1"
 def build(folder, *flags):
     """Returns the path of the program whole-server."""
     print(f"Building the simulators in {os.path.relpath(folder)} ...", flush=True)
-    command = ["swift", "build", "-c", "release", "--product", "whole-server", "--package-path", CHECKOUT, "--scratch-path", folder]
+    command = [
+        "swift",
+        "build",
+        "-c",
+        "release",
+        "--product",
+        "whole-server",
+        "--package-path",
+        CHECKOUT,
+        "--scratch-path",
+        folder,
+    ]
     done = subprocess.run([*command, *flags], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode != 0:
         sys.exit(done.stdout)
@@ -25,8 +37,15 @@ def failures(program, seeds, **environment):
 
     def run(words):
         try:
-            done = subprocess.run([program, *words], env=os.environ | environment, stdout=subprocess.PIPE,
-                                  stderr=subprocess.DEVNULL, text=True, errors="replace", timeout=30)
+            done = subprocess.run(
+                [program, *words],
+                env=os.environ | environment,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.DEVNULL,
+                text=True,
+                errors="replace",
+                timeout=30,
+            )
         except subprocess.TimeoutExpired:
             return f"`whole-server {' '.join(words)}` does not end within 30 s"
         if done.returncode != 0:
@@ -34,6 +53,8 @@ def failures(program, seeds, **environment):
 
     pool = ThreadPoolExecutor(len(os.sched_getaffinity(0)))
     try:
-        yield from filter(None, pool.map(run, [[str(seed), *more] for seed in seeds for more in ([], ["--only-members"])]))
+        yield from filter(
+            None, pool.map(run, [[str(seed), *more] for seed in seeds for more in ([], ["--only-members"])])
+        )
     finally:
         pool.shutdown(cancel_futures=True)

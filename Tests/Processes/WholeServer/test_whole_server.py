@@ -6,6 +6,7 @@
 Each seed is a process of its own. A run without a violation proves little if its faults missed, so each point that
 Tests/robustness.md lists must have been reached: once in ten runs of a long search, and at least once in a short one.
 """
+
 import collections
 import functools
 import re
@@ -27,9 +28,17 @@ TRAFFICS = ["EtcdHighTraffic", "EtcdTrafficDeleteLeases", "KubernetesHighTraffic
 def run(*arguments):
     """Returns the lines of the result: how often each event happened, and a digest of all system calls."""
     words = [str(word) for word in arguments]
-    done = subprocess.run(["nice", "-n2", program("whole-server"), *words], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, timeout=600)
+    done = subprocess.run(
+        ["nice", "-n2", program("whole-server"), *words],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.DEVNULL,
+        text=True,
+        timeout=600,
+    )
     if done.returncode != 0:
-        raise AssertionError(f"`whole-server {' '.join(words)}`: {done.stdout[:600].strip() or f'signal {-done.returncode}'}")
+        raise AssertionError(
+            f"`whole-server {' '.join(words)}`: {done.stdout[:600].strip() or f'signal {-done.returncode}'}"
+        )
     return done.stdout.splitlines()
 
 
@@ -91,7 +100,9 @@ def test_the_seeds_reach_each_point_of_etcds_list(search):
     counts, _ = search
     points = set(re.findall(r"(?m)^\| `([A-Z]\w+)` \|", Path(CHECKOUT, "Tests/robustness.md").read_text()))
     # etcd's failpoints have CamelCase names, unlike the faults that only our simulator has.
-    source = "".join((Path(__file__).parent / "whole-server" / name).read_text() for name in ("Points.swift", "InjectedFaults.swift"))
+    source = "".join(
+        (Path(__file__).parent / "whole-server" / name).read_text() for name in ("Points.swift", "InjectedFaults.swift")
+    )
     assert points and points == set(re.findall(r'\(\s*"([A-Z][a-z]+[A-Z]\w+)",', source))
     minimum = COUNT // 10 if COUNT >= 10_000 else int(COUNT >= 100)
     assert not {point: counts[point] for point in points if counts[point] < minimum}
@@ -101,8 +112,13 @@ def test_the_seeds_reach_each_point_of_etcds_list(search):
 def test_the_seeds_make_the_thresholds_of_the_source_small(search):
     counts, _ = search
     small = {found.groups() for name in counts if (found := re.match(r"threshold \w+/(\S+) (\d+)\.\.\.", name))}
-    thresholds = {(path.name, str(int(least) << int(shift or 0))) for path in Path(CHECKOUT, "Sources").rglob("*.swift")
-                  for least, shift in re.findall(r"(?m)^[^/\n]*\bthreshold\(.*atLeast: ([\d_]+)(?: << (\d+))?\)", path.read_text())}
+    thresholds = {
+        (path.name, str(int(least) << int(shift or 0)))
+        for path in Path(CHECKOUT, "Sources").rglob("*.swift")
+        for least, shift in re.findall(
+            r"(?m)^[^/\n]*\bthreshold\(.*atLeast: ([\d_]+)(?: << (\d+))?\)", path.read_text()
+        )
+    }
     assert thresholds
     # Few seeds use the rarest thresholds, so a short search may miss these.
     allowed = 0 if COUNT >= 300 else 2 if COUNT >= 100 else len(thresholds)

@@ -7,6 +7,7 @@ it on both sides would hide the error. Calls send and return bytes, which a test
     request = pb.RangeRequest(key=b"a", limit=3)
     reply = pb.RangeResponse.FromString(channel.unary_unary(METHODS["Range"].path)(request.SerializeToString()))
 """
+
 import os
 import subprocess
 
@@ -16,9 +17,16 @@ from harness.servers import CHECKOUT
 
 _folders = [os.path.join(CHECKOUT, "Sources/Wire", part, "Protos") for part in ("EtcdAPI", "RaftMessages", "Protobuf")]
 _files = sorted(name for folder in _folders[:2] for name in os.listdir(folder) if name.endswith(".proto"))
-_set = descriptor_pb2.FileDescriptorSet.FromString(subprocess.run(
-    ["protoc", "--include_imports", "--descriptor_set_out=/dev/stdout"] + ["-I" + folder for folder in _folders] + _files,
-    cwd=_folders[0], stdout=subprocess.PIPE, check=True).stdout)
+_set = descriptor_pb2.FileDescriptorSet.FromString(
+    subprocess.run(
+        ["protoc", "--include_imports", "--descriptor_set_out=/dev/stdout"]
+        + ["-I" + folder for folder in _folders]
+        + _files,
+        cwd=_folders[0],
+        stdout=subprocess.PIPE,
+        check=True,
+    ).stdout
+)
 _pool = descriptor_pool.DescriptorPool()
 for _file in _set.file:
     _pool.Add(_file)
@@ -53,8 +61,16 @@ class Method:
 
 
 METHODS = {}
-for _name in ("etcdserverpb.KV", "etcdserverpb.Watch", "etcdserverpb.Lease", "etcdserverpb.Cluster", "etcdserverpb.Maintenance",
-              "etcdserverpb.Auth", "v3lockpb.Lock", "v3electionpb.Election"):
+for _name in (
+    "etcdserverpb.KV",
+    "etcdserverpb.Watch",
+    "etcdserverpb.Lease",
+    "etcdserverpb.Cluster",
+    "etcdserverpb.Maintenance",
+    "etcdserverpb.Auth",
+    "v3lockpb.Lock",
+    "v3electionpb.Election",
+):
     _service = _pool.FindServiceByName(_name)
     for _method in _service.methods:
         METHODS[_method.name] = Method(_service, _method)
@@ -85,6 +101,7 @@ def shorten(message):
 def show(message, width=2000):
     """Formats a message on one line, with long values shortened."""
     from google.protobuf import text_format
+
     short = type(message)()
     short.CopyFrom(message)
     shorten(short)

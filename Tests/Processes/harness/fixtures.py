@@ -1,4 +1,5 @@
 """fixtures.py: the servers and programs that most tests need. A test that needs other flags creates a Server or a Cluster itself."""
+
 import subprocess
 
 import pytest
@@ -22,9 +23,18 @@ def cluster():
 @pytest.fixture
 def run():
     """Runs one of our programs in the work directory: `run("etcdutl", "version")`. Its errors are in `stdout`, too."""
+
     def run(name, *words, **options):
-        return subprocess.run([program(name), *words], cwd=work_directory(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              timeout=PATIENCE, **options)
+        return subprocess.run(
+            [program(name), *words],
+            cwd=work_directory(),
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            timeout=PATIENCE,
+            **options,
+        )
+
     return run
 
 

@@ -3,6 +3,7 @@
 A test marked `generated` produces a file's contents and compares them with the checked-in copy. `Tests/run.sh refresh` runs the same
 tests with ETCD_REFRESH=1, which makes them write the file instead, so the check and the refresh can't drift apart.
 """
+
 import difflib
 import itertools
 import os
@@ -29,7 +30,11 @@ def check_generated(path, text):
         file.write_text(text)
         return
     diff = difflib.unified_diff(old.splitlines(), text.splitlines(), "checked in", "generated", lineterm="", n=0)
-    pytest.fail("\n".join([f"{file.relative_to(CHECKOUT)} is stale. {ADVICE}", *(line[:200] for line in itertools.islice(diff, 12))]))
+    pytest.fail(
+        "\n".join(
+            [f"{file.relative_to(CHECKOUT)} is stale. {ADVICE}", *(line[:200] for line in itertools.islice(diff, 12))]
+        )
+    )
 
 
 def check_generated_directory(path, texts):

@@ -7,6 +7,7 @@ waits for a processor is in state R, and one that waits for input or a timer is 
     the server's threads    S S R R R R R S S R R S S
     the idle clock          1 2 . . . . . 3 4 . . 5 6
 """
+
 import os
 import threading
 import time

@@ -6,6 +6,7 @@
 
 `stop` ends a member with SIGTERM, `kill` with SIGKILL, and `pause` suspends it with SIGSTOP until `resume`.
 """
+
 import os
 import shutil
 import signal
@@ -44,12 +45,21 @@ class Member(Server):
 
     def command(self):
         scheme = self.cluster.scheme
-        return self.under + [
-            self.program, f"--name={self.name}", f"--data-dir={self.directory}",
-            f"--listen-client-urls={scheme}://127.0.0.1:{self.client_port}",
-            f"--advertise-client-urls={scheme}://127.0.0.1:{self.client_port}",
-            f"--listen-peer-urls={self.cluster.peer_scheme}://127.0.0.1:{self.peer_port}", f"--initial-advertise-peer-urls={self.peer_url}",
-        ] + self.initial + self.cluster.flags + self.flags
+        return (
+            self.under
+            + [
+                self.program,
+                f"--name={self.name}",
+                f"--data-dir={self.directory}",
+                f"--listen-client-urls={scheme}://127.0.0.1:{self.client_port}",
+                f"--advertise-client-urls={scheme}://127.0.0.1:{self.client_port}",
+                f"--listen-peer-urls={self.cluster.peer_scheme}://127.0.0.1:{self.peer_port}",
+                f"--initial-advertise-peer-urls={self.peer_url}",
+            ]
+            + self.initial
+            + self.cluster.flags
+            + self.flags
+        )
 
     def direct_channel(self):
         if self.cluster.credentials:
@@ -63,8 +73,9 @@ class Member(Server):
         """Calls this member. Raises grpc.RpcError."""
         self._channel = self._channel or self.channel()
         method = METHODS[name]
-        raw = self._channel.unary_unary(method.path)((request or method.request()).SerializeToString(), timeout=timeout,
-                                                     metadata=self.metadata)
+        raw = self._channel.unary_unary(method.path)(
+            (request or method.request()).SerializeToString(), timeout=timeout, metadata=self.metadata
+        )
         return method.response.FromString(raw)
 
     def status(self):
@@ -161,14 +172,18 @@ class Cluster:
 
     def leader(self, among=None):
         """Waits until one of the members (default: the running ones) is the leader, and a majority agrees. Returns it."""
+
         def find():
             replies = {member: reply for member in among or self.running if (reply := member.status())}
             for member, reply in replies.items():
                 own = reply.header.member_id
-                agree = [one for one, other in replies.items() if (other.leader, other.raftTerm) == (own, reply.raftTerm)]
+                agree = [
+                    one for one, other in replies.items() if (other.leader, other.raftTerm) == (own, reply.raftTerm)
+                ]
                 if reply.leader == own and 2 * sum(not one.is_learner for one in agree) > len(self.voters):
                     return member
             return None
+
         return wait_for(find, "a leader")
 
     def followers(self):
@@ -184,6 +199,7 @@ class Cluster:
             if leader is not to:
                 leader.ask("MoveLeader", pb.MoveLeaderRequest(targetID=target), timeout=10)
             return leader is to
+
         retry(move, f"moving the leadership to {to.name}")
 
     # ---- Membership
@@ -191,6 +207,7 @@ class Cluster:
     def ask(self, name, request=None, already=None):
         """Calls the leader until it accepts the request. It rejects membership changes until all members have been connected for
         five seconds. The error `already` means that an earlier attempt succeeded, although its reply was lost."""
+
         def attempt():
             try:
                 return self.leader().ask(name, request, timeout=10)
@@ -198,6 +215,7 @@ class Cluster:
                 if already and error.details() == already:
                     return True
                 raise
+
         return retry(attempt, name)
 
     def add(self, kind, learner=False, version=None):
@@ -208,7 +226,10 @@ class Cluster:
         if kind != "ours":
             # etcd stops if the first member that it asks has not applied the change yet.
             for voter in set(self.running) & set(self.voters):
-                wait_for(lambda: any(member.peer_url in one.peerURLs for one in voter.ask("MemberList").members), f"{voter.name} to list it")
+                wait_for(
+                    lambda: any(member.peer_url in one.peerURLs for one in voter.ask("MemberList").members),
+                    f"{voter.name} to list it",
+                )
         self.introduce(member, self.members + [member], "existing")
         member.is_learner = learner
         if version is not None:
@@ -235,7 +256,10 @@ class Cluster:
         request = pb.MemberRemoveRequest(ID=self.identity(member))
         if member.is_running and member.kind == "ours":
             # If an election delays the reply, the member can end before it has sent it.
-            wait_for(lambda: not member.is_running or member.ask("MemberRemove", request, timeout=30), "removing a member through itself")
+            wait_for(
+                lambda: not member.is_running or member.ask("MemberRemove", request, timeout=30),
+                "removing a member through itself",
+            )
         if not member.is_running or member.kind != "ours":
             self.ask("MemberRemove", request, already="etcdserver: member not found")
         self.members.remove(member)

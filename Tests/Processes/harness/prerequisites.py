@@ -1,4 +1,5 @@
 """prerequisites.py: skips a test that this machine can't run, except in CI, where a skip would hide missing coverage."""
+
 import functools
 import json
 import os
@@ -23,12 +24,17 @@ def require(condition, what):
 
 @functools.cache
 def succeeds(*command):
-    return bool(shutil.which(command[0])) and subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True).returncode == 0
+    return (
+        bool(shutil.which(command[0]))
+        and subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True).returncode == 0
+    )
 
 
 def swift_toolchain():
     """The toolchain's `usr` directory. We ask the compiler, because the `swiftc` on PATH may only be swiftly's proxy."""
-    return Path(json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["paths"]["runtimeResourcePath"]).parents[1]
+    return Path(
+        json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["paths"]["runtimeResourcePath"]
+    ).parents[1]
 
 
 def require_marks(marks):
@@ -37,15 +43,26 @@ def require_marks(marks):
     if marks & {"etcd", "etcd_tools"}:
         require(succeeds(ETCDCTL, "version"), "etcd 3.5, which Tests/install.sh can only get from a Debian mirror")
     if "releases" in marks:
-        require(succeeds(PROGRAMS["newest"], "--version") and has_etcd_3_4(), "etcd 3.4 and the newest 3.5: `Tests/install.sh all` on Debian 12")
+        require(
+            succeeds(PROGRAMS["newest"], "--version") and has_etcd_3_4(),
+            "etcd 3.4 and the newest 3.5: `Tests/install.sh all` on Debian 12",
+        )
     if marks & {"own_network", "namespaces"}:
-        require(succeeds(*UNSHARE, "ip", "link", "set", "lo", "up"), "`ip` and permission to create namespaces, which Docker and Ubuntu restrict")
+        require(
+            succeeds(*UNSHARE, "ip", "link", "set", "lo", "up"),
+            "`ip` and permission to create namespaces, which Docker and Ubuntu restrict",
+        )
     if "browser" in marks:
         require(shutil.which("chromium"), "Chromium")
     if "kubernetes" in marks:
-        require(succeeds("bash", f"{CHECKOUT}/Tutorials/scripts/kubernetes.sh"), "Kubernetes, which Tutorials/scripts/kubernetes.sh downloads")
+        require(
+            succeeds("bash", f"{CHECKOUT}/Tutorials/scripts/kubernetes.sh"),
+            "Kubernetes, which Tutorials/scripts/kubernetes.sh downloads",
+        )
 
 
 @functools.cache
 def has_etcd_3_4():
-    return succeeds(PROGRAMS["old"], "--version") and b" 3.4." in subprocess.check_output([PROGRAMS["old"], "--version"])
+    return succeeds(PROGRAMS["old"], "--version") and b" 3.4." in subprocess.check_output(
+        [PROGRAMS["old"], "--version"]
+    )

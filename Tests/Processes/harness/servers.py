@@ -22,6 +22,7 @@ A server belongs to the `scope` in which it was created: a test, or the file of 
 
 READ NEXT  members.py
 """
+
 import atexit
 import contextlib
 import os
@@ -77,7 +78,9 @@ def program(name):
 
 def objection_to_measuring():
     """Why the programs under test must not be measured. Empty if they are optimized."""
-    return subprocess.run([FIND_PROGRAMS, "--optimized"], env=os.environ | {"ETCD_PROGRAMS": BUILT}, capture_output=True, text=True).stderr.strip()
+    return subprocess.run(
+        [FIND_PROGRAMS, "--optimized"], env=os.environ | {"ETCD_PROGRAMS": BUILT}, capture_output=True, text=True
+    ).stderr.strip()
 
 
 def wanted_seeds(default, most):
@@ -100,7 +103,11 @@ RANGE = "/etcdserverpb.KV/Range"
 
 def roomy_memory_directory():
     """Tests run faster in memory, but a container's /dev/shm is often too small for even one WAL segment, or forbids executables."""
-    if os.access("/dev/shm", os.W_OK) and shutil.disk_usage("/dev/shm").free >= 4 << 30 and not os.statvfs("/dev/shm").f_flag & os.ST_NOEXEC:
+    if (
+        os.access("/dev/shm", os.W_OK)
+        and shutil.disk_usage("/dev/shm").free >= 4 << 30
+        and not os.statvfs("/dev/shm").f_flag & os.ST_NOEXEC
+    ):
         return "/dev/shm"
     return None
 
@@ -177,7 +184,9 @@ def free_ports(count):
 def certificates():
     """Creates the certificates of certificates.sh, and list.crl, a revocation list that changes while a server uses it."""
     folder = tempfile.mkdtemp(prefix="certificates-", dir=work_directory())
-    done = subprocess.run(["bash", CERTIFICATES_SCRIPT, folder], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    done = subprocess.run(
+        ["bash", CERTIFICATES_SCRIPT, folder], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+    )
     assert done.returncode == 0, f"openssl could not create the certificates:\n{done.stdout}"
     shutil.copy(os.path.join(folder, "empty.der"), os.path.join(folder, "list.crl"))
     return folder
@@ -196,7 +205,9 @@ class Server:
         self.kind, _, self.mistake = kind.partition("!")
         self.name = name or kind.replace("!", "-")
         self.program = PROGRAMS[self.kind]
-        assert os.access(self.program, os.X_OK), f"There is no {self.program}. `bash Tests/run.sh all` builds or fetches it."
+        assert os.access(self.program, os.X_OK), (
+            f"There is no {self.program}. `bash Tests/run.sh all` builds or fetches it."
+        )
         self.directory = directory or tempfile.mkdtemp(prefix=self.name + "-", dir=work_directory())
         self.flags = list(flags)
         self.log = os.path.join(work_directory(), f"{self.name}-{os.path.basename(self.directory)}.log")
@@ -212,19 +223,31 @@ class Server:
         current_scope().servers.append(self)
 
     def command(self):
-        return self.under + [self.program] + IDENTITY + [
-            f"--data-dir={self.directory}",
-            f"--listen-client-urls=http://127.0.0.1:{self.client_port}",
-            f"--listen-peer-urls=http://127.0.0.1:{self.peer_port}",
-        ] + self.flags
+        return (
+            self.under
+            + [self.program]
+            + IDENTITY
+            + [
+                f"--data-dir={self.directory}",
+                f"--listen-client-urls=http://127.0.0.1:{self.client_port}",
+                f"--listen-peer-urls=http://127.0.0.1:{self.peer_port}",
+            ]
+            + self.flags
+        )
 
     def spawn(self):
         """Starts the process without waiting for it."""
         environment = {key: value for key, value in os.environ.items() if not key.startswith("ETCD")}
-        if self.kind == "ours" and self.version and not any(flag.startswith("--cluster-version") for flag in self.command()):
+        if (
+            self.kind == "ours"
+            and self.version
+            and not any(flag.startswith("--cluster-version") for flag in self.command())
+        ):
             environment["ETCD_CLUSTER_VERSION"] = self.version
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(KILLED_WITH_SCRIPT + self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment)
+            self.process = subprocess.Popen(
+                KILLED_WITH_SCRIPT + self.command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment
+            )
         return self
 
     def start(self, patience=120):
@@ -233,9 +256,13 @@ class Server:
         self.wait_until_ready(patience)
         if self.mistake:
             self.proxy = subprocess.Popen(
-                KILLED_WITH_SCRIPT + [sys.executable, "-m", "harness.faults.mutant", str(self.client_port), self.mistake],
-                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
-                env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)})
+                KILLED_WITH_SCRIPT
+                + [sys.executable, "-m", "harness.faults.mutant", str(self.client_port), self.mistake],
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                text=True,
+                env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)},
+            )
             self.port = int(self.proxy.stdout.readline())
         return self
 
@@ -252,8 +279,9 @@ class Server:
                     if "user name is empty" in (error.details() or ""):
                         return  # the server works, but requires authentication
             if self.process.poll() is not None or time.monotonic() > deadline:
-                raise RuntimeError(f"{self.label} does not serve (status {self.process.poll()}, {last.code()}):\n"
-                                   + self.tail())
+                raise RuntimeError(
+                    f"{self.label} does not serve (status {self.process.poll()}, {last.code()}):\n" + self.tail()
+                )
 
     def tail(self, count=15):
         with open(self.log, errors="replace") as log:
@@ -308,8 +336,14 @@ class Proxy(Server):
         self.endpoints = ",".join(server.address for server in servers)
 
     def command(self):
-        return [self.program, "grpc-proxy", "start", f"--endpoints={self.endpoints}", f"--listen-addr={self.address}",
-                f"--advertise-client-url={self.address}"] + self.flags
+        return [
+            self.program,
+            "grpc-proxy",
+            "start",
+            f"--endpoints={self.endpoints}",
+            f"--listen-addr={self.address}",
+            f"--advertise-client-url={self.address}",
+        ] + self.flags
 
     def wait_until_ready(self, patience=120):
         deadline = time.monotonic() + patience

@@ -1,4 +1,5 @@
 """swift_tests.py: runs some of the Swift tests. They are all in one program, which `swift test` would start only once at a time."""
+
 import os
 import re
 import subprocess
@@ -9,7 +10,10 @@ from harness.servers import BUILT, CHECKOUT, program
 #: The folder of each test target.
 MODULES = {
     name: Path(CHECKOUT, folder)
-    for name, folder in re.findall(r'(?s)\.testTarget\(\s*name: "(\w+)".*?path: "(.*?)"', Path(CHECKOUT, "Package.swift").read_text())}
+    for name, folder in re.findall(
+        r'(?s)\.testTarget\(\s*name: "(\w+)".*?path: "(.*?)"', Path(CHECKOUT, "Package.swift").read_text()
+    )
+}
 
 
 def files_that_mention(pattern, module):
@@ -18,10 +22,20 @@ def files_that_mention(pattern, module):
 
 def run_swift_tests(pattern, *options, **variables):
     """Runs the tests whose IDs match, and returns their output."""
-    done = subprocess.run([program("etcdPackageTests.xctest"), "--testing-library", "swift-testing", "--filter", pattern, *options],
-                          cwd=CHECKOUT, env=os.environ | variables | {"NO_COLOR": "1"}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, errors="replace")
-    print(*(line for line in done.stdout.splitlines() if not re.search(r" (started|passed after \S+ seconds)\.$", line)), sep="\n")
+    done = subprocess.run(
+        [program("etcdPackageTests.xctest"), "--testing-library", "swift-testing", "--filter", pattern, *options],
+        cwd=CHECKOUT,
+        env=os.environ | variables | {"NO_COLOR": "1"},
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        errors="replace",
+    )
+    print(
+        *(line for line in done.stdout.splitlines() if not re.search(r" (started|passed after \S+ seconds)\.$", line)),
+        sep="\n",
+    )
     settings = " ".join(f"{name}={value}" for name, value in {"ETCD_TEST_PROGRAMS": 1, **variables}.items())
     assert done.returncode == 0, f"`{settings} swift test -c {Path(BUILT).name} --filter '{pattern}'` repeats this"
     assert re.search(r"Test run with [1-9]\d* test", done.stdout), "no test ran"

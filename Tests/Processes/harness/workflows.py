@@ -1,11 +1,14 @@
 """workflows.py: reads the GitHub Actions workflows in .github."""
+
 from pathlib import Path
 
 import yaml
 
 from harness.servers import CHECKOUT
 
-WORKFLOWS = {file.stem: yaml.safe_load(file.read_text()) for file in sorted(Path(CHECKOUT, ".github/workflows").glob("*.yml"))}
+WORKFLOWS = {
+    file.stem: yaml.safe_load(file.read_text()) for file in sorted(Path(CHECKOUT, ".github/workflows").glob("*.yml"))
+}
 
 
 def steps_of(job):

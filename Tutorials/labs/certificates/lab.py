@@ -1,4 +1,5 @@
 """Certificates: encrypt a server, and let only clients with a certificate in."""
+
 import os
 import subprocess
 
@@ -21,58 +22,100 @@ def start(lab, choose):
     lab.create_members(["n1"])
     port = labs.free_ports(1)[0]
     lab.values.update(address=address, url=f"https://{address}:{port}")
-    subprocess.run([openssl, *"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj /CN=lab-ca "
-                    "-addext keyUsage=critical,keyCertSign -keyout ca.key -out ca.crt".split()],
-                   cwd=lab.directory, check=True, capture_output=True)
+    subprocess.run(
+        [
+            openssl,
+            *"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj /CN=lab-ca "
+            "-addext keyUsage=critical,keyCertSign -keyout ca.key -out ca.crt".split(),
+        ],
+        cwd=lab.directory,
+        check=True,
+        capture_output=True,
+    )
     lab.write(".lab/ca.crt", lab.read("ca.crt"))
-    lab.write("answers.txt", "# If the server has --cert-file and --key-file, can a client without a certificate still read? "
-              "yes or no\nprediction:\n")
+    lab.write(
+        "answers.txt",
+        "# If the server has --cert-file and --key-file, can a client without a certificate still read? "
+        "yes or no\nprediction:\n",
+    )
 
 
 def check(lab):
     Mistake, url = labs.Mistake, lab.values["url"]
-    prediction, = lab.yes_or_no("prediction")
+    (prediction,) = lab.yes_or_no("prediction")
     for name in ["server.crt", "server.key", "client.crt", "client.key"]:
         if not os.path.exists(lab.path(name)):
-            raise Mistake("no certificate", f"{name} doesn't exist yet. Run `labs hint` to see the commands that create it.")
+            raise Mistake(
+                "no certificate", f"{name} doesn't exist yet. Run `labs hint` to see the commands that create it."
+            )
     for name in ["server.crt", "client.crt"]:
         status, output = lab.run("openssl", "verify", "-CAfile", ".lab/ca.crt", name)
         if status != 0:
-            raise Mistake("not signed by the CA", f"""{name} either has expired or wasn't signed with this lab's ca.key, so the other side will
+            raise Mistake(
+                "not signed by the CA",
+                f"""{name} either has expired or wasn't signed with this lab's ca.key, so the other side will
                 reject it. Don't create a new CA, since the other clients all trust this one. openssl printed: {output.strip()}""",
-                          [".lab/ca.crt: subject", f"{name}: issuer <- must be the CA"])
-    if "does match" not in lab.run("openssl", "x509", "-in", "server.crt", "-noout", "-checkip", lab.values["address"])[1]:
-        raise Mistake("certificate without the address", f"""server.crt has no subjectAltName for {lab.values['address']}, so clients will reject
+                [".lab/ca.crt: subject", f"{name}: issuer <- must be the CA"],
+            )
+    if (
+        "does match"
+        not in lab.run("openssl", "x509", "-in", "server.crt", "-noout", "-checkip", lab.values["address"])[1]
+    ):
+        raise Mistake(
+            "certificate without the address",
+            f"""server.crt has no subjectAltName for {lab.values["address"]}, so clients will reject
             it. Many guides put the address in the common name (CN), but clients ignore that field. Sign server.csr again, and pass `-extfile` a
-            file containing subjectAltName=IP:{lab.values['address']}.""",
-                      ["server.crt: subject <- clients ignore this", f"server.crt: addresses <- must contain {lab.values['address']}"])
+            file containing subjectAltName=IP:{lab.values["address"]}.""",
+            [
+                "server.crt: subject <- clients ignore this",
+                f"server.crt: addresses <- must contain {lab.values['address']}",
+            ],
+        )
     settings = lab.settings("n1")
     if settings.get("listen-client-urls") != url:
-        raise Mistake("the server does not use https", f"""n1 must run with exactly --listen-client-urls={url}. Edit n1.flags and run `member
-            restart`.""", ["n1 starts", f"n1.flags: --listen-client-urls <- must be {url}"])
+        raise Mistake(
+            "the server does not use https",
+            f"""n1 must run with exactly --listen-client-urls={url}. Edit n1.flags and run `member
+            restart`.""",
+            ["n1 starts", f"n1.flags: --listen-client-urls <- must be {url}"],
+        )
     if settings.get("advertise-client-urls") != url:
-        raise Mistake("still advertising the old URL", f"""n1 listens on {url} but advertises a different URL, as `etcdctl member list` shows.
+        raise Mistake(
+            "still advertising the old URL",
+            f"""n1 listens on {url} but advertises a different URL, as `etcdctl member list` shows.
             Clients that get their endpoints from that list won't be able to connect. Set --advertise-client-urls={url} as well, and run `member
             restart`.""",
-                      ["n1.flags: --listen-client-urls <- n1 is here", "n1.flags: --advertise-client-urls <- clients look here"])
+            ["n1.flags: --listen-client-urls <- n1 is here", "n1.flags: --advertise-client-urls <- clients look here"],
+        )
     if not lab.process("n1"):
-        raise Mistake("a member is not running", f"n1 is not running. Start it with `member start`. {lab.problem('n1')}")
+        raise Mistake(
+            "a member is not running", f"n1 is not running. Start it with `member start`. {lab.problem('n1')}"
+        )
     lab.check_restarted("n1")
     if "client-cert-auth" in settings and "trusted-ca-file" not in settings:
-        raise Mistake("no trusted CA", """n1 requires a client certificate but doesn't trust your CA, so it rejects every client, including yours.
+        raise Mistake(
+            "no trusted CA",
+            """n1 requires a client certificate but doesn't trust your CA, so it rejects every client, including yours.
             Add --trusted-ca-file=ca.crt to n1.flags and run `member restart`.""",
-                      ["n1 starts", "n1.flags: --client-cert-auth <- but there is no --trusted-ca-file"])
+            ["n1 starts", "n1.flags: --client-cert-auth <- but there is no --trusted-ca-file"],
+        )
     client = ["etcdctl", f"--endpoints={url}", "--cacert=ca.crt", "--command-timeout=3s"]
     own = ["--cert=client.crt", "--key=client.key"]
     status, output = lab.run(*client, *own, "get", "color")
     if status != 0:
         raise Mistake("the client is rejected", f"With client.crt, etcdctl printed: {output.strip()[:300]}")
     if lab.run(*client, "get", "color")[0] == 0:
-        raise Mistake("clients without a certificate are accepted", """The connection is encrypted, but anyone can still read and write every key.
+        raise Mistake(
+            "clients without a certificate are accepted",
+            """The connection is encrypted, but anyone can still read and write every key.
             Set --trusted-ca-file=ca.crt so that the server only accepts certificates signed by that CA. Add --client-cert-auth=true as well, to
             make the intent explicit.""",
-                      ["request: get color <- from `labs check`, with client.crt", "request: get color <- the same without a certificate",
-                       "replies to <- so it can read everything"])
+            [
+                "request: get color <- from `labs check`, with client.crt",
+                "request: get color <- the same without a certificate",
+                "replies to <- so it can read everything",
+            ],
+        )
     return f"""Only clients with a certificate signed by your CA can use {url}. You predicted `{prediction}`. With just --cert-file and
         --key-file, the server proves its own identity but lets any client read."""
 

@@ -1,7 +1,8 @@
 """Encryption at rest. A password leaves etcd's database in four steps, and the check looks for it after each one:
 
-    the API server encrypts  ->  the secret is written again  ->  the history is compacted  ->  the file is defragmented
+the API server encrypts  ->  the secret is written again  ->  the history is compacted  ->  the file is defragmented
 """
+
 import base64
 import json
 
@@ -16,8 +17,20 @@ HINTS = [
     "`etcdctl compact --physical REVISION` discards the history before that revision, and `etcdctl defrag` then removes the leftover bytes "
     "from the file.",
 ]
-TOUR = ["wrong-password", "1", "not-encrypted", "configuration-not-mounted", "2", "secret-not-rewritten", "3", "still-in-the-history", "4",
-        "5", "snapshot-with-the-password", "6"]
+TOUR = [
+    "wrong-password",
+    "1",
+    "not-encrypted",
+    "configuration-not-mounted",
+    "2",
+    "secret-not-rewritten",
+    "3",
+    "still-in-the-history",
+    "4",
+    "5",
+    "snapshot-with-the-password",
+    "6",
+]
 KEY = "/registry/secrets/default/database"
 CLEAN = "/opt/backup/clean.db"
 CONFIGURATION = """apiVersion: apiserver.config.k8s.io/v1
@@ -36,7 +49,9 @@ resources:
 def start(lab, choose):
     cp1 = node.create(lab, only_api_server=True)
     password = f"pw-{choose.getrandbits(48):012x}"
-    created = node.kubectl(cp1, "create", "secret", "generic", "database", f"--from-literal=password={password}", "-o", "json")
+    created = node.kubectl(
+        cp1, "create", "secret", "generic", "database", f"--from-literal=password={password}", "-o", "json"
+    )
     lab.secrets.update(password=password, revision=json.loads(created)["metadata"]["resourceVersion"])
     cp1.path("/opt/backup").mkdir()
     cp1.path("/opt/encryption.yaml").write_text(CONFIGURATION)
@@ -47,20 +62,30 @@ def start(lab, choose):
 def check(lab):
     Mistake, cp1, password = labs.Mistake, node.nodes(lab)["cp1"], lab.secrets["password"]
     if lab.answers("password") != [password]:
-        raise Mistake("wrong password", """That's not the password. kubectl shows it in base64, but etcd stores the raw bytes: `pw-` followed by
-            twelve hex digits.""", ["answers.txt: ^password"])
+        raise Mistake(
+            "wrong password",
+            """That's not the password. kubectl shows it in base64, but etcd stores the raw bytes: `pw-` followed by
+            twelve hex digits.""",
+            ["answers.txt: ^password"],
+        )
     check_api_server(cp1)
     check_etcd(lab, cp1, password)
     status, stored = cp1.run("kubectl", "get", "secret", "database", "-o", "jsonpath={.data.password}")
     if status != 0 or stored != base64.b64encode(password.encode()).decode():
-        raise Mistake("the secret is lost", f"""kubectl can't read the password. Is the key that encrypted it still configured? kubectl printed:
-            {stored}""")
+        raise Mistake(
+            "the secret is lost",
+            f"""kubectl can't read the password. Is the key that encrypted it still configured? kubectl printed:
+            {stored}""",
+        )
     if lab.run("etcdutl", "snapshot", "status", str(cp1.path(CLEAN)))[0] != 0 or KEY not in cp1.read(CLEAN):
         raise Mistake("no snapshot", f"{CLEAN} does not exist yet, or is not a snapshot of this cluster.")
     if password in cp1.read(CLEAN):
-        raise Mistake("snapshot with the password", """etcd's database is clean now, but clean.db was saved while it still held the password. Take
+        raise Mistake(
+            "snapshot with the password",
+            """etcd's database is clean now, but clean.db was saved while it still held the password. Take
             a new snapshot.""",
-                      places("clean.db"))
+            places("clean.db"),
+        )
     return """The password is gone from etcd's database and from clean.db, and kubectl can still read it. It's still in last-night.db, though, and
         in etcd's write-ahead log until that segment is purged. Always change a password that has been stored unencrypted."""
 
@@ -68,44 +93,73 @@ def check(lab):
 def places(first):
     """The diagram of a mistake: the password has left the places before this one."""
     names = ["the current value", "the history", "free pages in the file", "clean.db"]
-    return "\n".join(f"{name:25}{'clean' if number < names.index(first) else 'has the password' if name == first else '?'}"
-                     for number, name in enumerate(names))
+    return "\n".join(
+        f"{name:25}{'clean' if number < names.index(first) else 'has the password' if name == first else '?'}"
+        for number, name in enumerate(names)
+    )
 
 
 def check_api_server(cp1):
     manifest = node.manifest_of(cp1, "kube-apiserver")
     path = manifest.flag("encryption-provider-config")
     if path and not manifest.host_path(path):
-        raise labs.Mistake("configuration not mounted", f"""The API server can't start because its container has no volume mounted at {path}. Add
+        raise labs.Mistake(
+            "configuration not mounted",
+            f"""The API server can't start because its container has no volume mounted at {path}. Add
             a volume and a volumeMount, or move the file to a directory that's already mounted.""",
-                           ["kube-apiserver.yaml: --encryption-provider-config <- in the container",
-                            "kube-apiserver.yaml: mountPath: .*/pki <- mounted"])
+            [
+                "kube-apiserver.yaml: --encryption-provider-config <- in the container",
+                "kube-apiserver.yaml: mountPath: .*/pki <- mounted",
+            ],
+        )
     node.require_ready(cp1, "kube-apiserver")
     if not path:
-        raise labs.Mistake("not encrypted", "kube-apiserver.yaml doesn't set --encryption-provider-config.", places("the current value"))
+        raise labs.Mistake(
+            "not encrypted",
+            "kube-apiserver.yaml doesn't set --encryption-provider-config.",
+            places("the current value"),
+        )
     file = cp1.path(manifest.host_path(path))
-    providers = [line.strip("- \t") for line in cp1.read(file).partition("providers:")[2].splitlines() if line.lstrip().startswith("-")]
+    providers = [
+        line.strip("- \t")
+        for line in cp1.read(file).partition("providers:")[2].splitlines()
+        if line.lstrip().startswith("-")
+    ]
     if providers and providers[0].startswith("identity"):
-        raise labs.Mistake("identity comes first", """Writes use the first provider in the list, and `identity` means no encryption. Move it to
-            the end and run `crictl stop kube-apiserver`.""", places("the current value"))
+        raise labs.Mistake(
+            "identity comes first",
+            """Writes use the first provider in the list, and `identity` means no encryption. Move it to
+            the end and run `crictl stop kube-apiserver`.""",
+            places("the current value"),
+        )
 
 
 def check_etcd(lab, cp1, password):
     Mistake = labs.Mistake
     node.require_ready(cp1, "etcd")
     if password in node.must_etcdctl(cp1, "get", KEY):
-        raise Mistake("secret not rewritten", """The API server only encrypts a secret when it writes it, and this one hasn't been written
+        raise Mistake(
+            "secret not rewritten",
+            """The API server only encrypts a secret when it writes it, and this one hasn't been written
             since you enabled encryption. Rewrite it with `kubectl replace`. If you already did, but edited the configuration while the API server
             was running, restart the API server and try again.""",
-                      places("the current value"))
+            places("the current value"),
+        )
     if password in node.etcdctl(cp1, "get", KEY, f"--rev={lab.secrets['revision']}")[1]:
-        raise Mistake("still in the history", f"""The current value is encrypted, but `etcdctl get {KEY} --rev={lab.secrets['revision']}` shows
-            the old one. Compact the history at the current revision.""", places("the history"))
+        raise Mistake(
+            "still in the history",
+            f"""The current value is encrypted, but `etcdctl get {KEY} --rev={lab.secrets["revision"]}` shows
+            the old one. Compact the history at the current revision.""",
+            places("the history"),
+        )
     etcd = node.manifest_of(cp1, "etcd")
     if password in cp1.read(f"{etcd.host_path(etcd.flag('data-dir'))}/member/snap/db"):
-        raise Mistake("still in the file", """Clients can no longer read the password from etcd, but it's still in member/snap/db, because
+        raise Mistake(
+            "still in the file",
+            """Clients can no longer read the password from etcd, but it's still in member/snap/db, because
             compaction frees pages without erasing them. Compact at the current revision with `--physical`, then run `etcdctl defrag`.""",
-                      places("free pages in the file"))
+            places("free pages in the file"),
+        )
 
 
 LAB = node.KubernetesLab(HINTS, start, check, TOUR)

@@ -1,4 +1,5 @@
 """Troubleshooting as in the CKA exam: after a move to another machine, the API server has the old address of etcd."""
+
 import re
 
 import labs
@@ -8,8 +9,17 @@ HINTS = [
     "`kubectl` talks to the API server. Does `crictl ps -a` show it as ready? Which address appears in `crictl logs kube-apiserver`?",
     "Compare --etcd-servers in kube-apiserver.yaml with --listen-client-urls in etcd.yaml.",
 ]
-TOUR = ["1", "still-using-the-old-address", "etcd-changed-instead-of-the-API-server", "peer-port-instead-of-client-port", "http-instead-of-https",
-        "no-etcd-at-this-address", "a-broken-manifest", "a-misspelled-flag", "2"]
+TOUR = [
+    "1",
+    "still-using-the-old-address",
+    "etcd-changed-instead-of-the-API-server",
+    "peer-port-instead-of-client-port",
+    "http-instead-of-https",
+    "no-etcd-at-this-address",
+    "a-broken-manifest",
+    "a-misspelled-flag",
+    "2",
+]
 
 
 def start(lab, choose):
@@ -18,48 +28,84 @@ def start(lab, choose):
     lab.values.update(old=cp1.cluster.translate(f"10.0.0.{choose.randrange(20, 250)}"))
     lab.secrets.update(listens=node.manifest_of(cp1, "etcd").flag("listen-client-urls"))
     manifest = cp1.path(f"{node.MANIFESTS}/kube-apiserver.yaml")
-    manifest.write_text(re.sub("--etcd-servers=.*", f"--etcd-servers=https://{lab.values['old']}:2379", manifest.read_text()))
+    manifest.write_text(
+        re.sub("--etcd-servers=.*", f"--etcd-servers=https://{lab.values['old']}:2379", manifest.read_text())
+    )
     node.manifest_of(cp1, "kube-apiserver")
     lab.write("answers.txt", "# Which component is misconfigured? etcd, kube-apiserver or kubelet\ncomponent:\n")
 
 
 def check(lab):
     Mistake, cp1 = labs.Mistake, node.nodes(lab)["cp1"]
-    component, = lab.answers("component")
+    (component,) = lab.answers("component")
     etcd = node.manifest_of(cp1, "etcd")
     if lab.values["old"] in etcd.flag("listen-client-urls"):
-        raise Mistake("etcd changed instead of the API server", f"""etcd was configured correctly, and the old address belongs to another machine.
-            Set --listen-client-urls in etcd.yaml back to {lab.secrets['listens']}.""",
-                      ["etcd.yaml: --listen-client-urls <- not this machine", "kube-apiserver.yaml: --etcd-servers <- change this one"])
+        raise Mistake(
+            "etcd changed instead of the API server",
+            f"""etcd was configured correctly, and the old address belongs to another machine.
+            Set --listen-client-urls in etcd.yaml back to {lab.secrets["listens"]}.""",
+            [
+                "etcd.yaml: --listen-client-urls <- not this machine",
+                "kube-apiserver.yaml: --etcd-servers <- change this one",
+            ],
+        )
     if servers := node.manifest_of(cp1, "kube-apiserver").flag("etcd-servers"):
         check_address(lab, servers, etcd)
     node.require_ready(cp1, "etcd")
     node.require_ready(cp1, "kube-apiserver")
     if "deployment.apps/shop" not in node.kubectl(cp1, "get", "deployments", "-o", "name").split():
-        raise Mistake("the deployment is gone", """kubectl works, but the `shop` deployment is missing. Is etcd still using its original data
-            directory?""")
+        raise Mistake(
+            "the deployment is gone",
+            """kubectl works, but the `shop` deployment is missing. Is etcd still using its original data
+            directory?""",
+        )
     is_right = "apiserver" in re.sub(r"\W", "", component)
-    verdict = "You identified the right component" if is_right else f"You answered `{component}`, but the problem was in kube-apiserver"
+    verdict = (
+        "You identified the right component"
+        if is_right
+        else f"You answered `{component}`, but the problem was in kube-apiserver"
+    )
     return f"""The API server now connects to {servers}. {verdict}. etcd was healthy the whole time, which you can check without Kubernetes by
         running `etcdctl endpoint health`."""
 
 
 def check_address(lab, servers, etcd):
     Mistake = labs.Mistake
-    addresses = ["etcd.yaml: --listen-client-urls <- etcd is here", "kube-apiserver.yaml: --etcd-servers <- the API server looks here"]
+    addresses = [
+        "etcd.yaml: --listen-client-urls <- etcd is here",
+        "kube-apiserver.yaml: --etcd-servers <- the API server looks here",
+    ]
     if lab.values["old"] in servers:
-        raise Mistake("still using the old address", f"""The API server is looking for etcd at {servers}, the old machine's address. You can see the
-            connection errors in `crictl logs kube-apiserver`.""", addresses)
+        raise Mistake(
+            "still using the old address",
+            f"""The API server is looking for etcd at {servers}, the old machine's address. You can see the
+            connection errors in `crictl logs kube-apiserver`.""",
+            addresses,
+        )
     if servers.startswith("http:"):
-        raise Mistake("http instead of https", f"--etcd-servers is {servers}, but this etcd accepts only encrypted connections.", addresses)
+        raise Mistake(
+            "http instead of https",
+            f"--etcd-servers is {servers}, but this etcd accepts only encrypted connections.",
+            addresses,
+        )
     if servers.rstrip("/").endswith(":2380"):
-        raise Mistake("peer port instead of client port", """Port 2380 is for traffic between etcd members (--listen-peer-urls). The API server is
-            a client, so it needs one of the URLs in --listen-client-urls.""", ["etcd.yaml: --listen-peer-urls <- for peers", *addresses])
-    named = re.sub(r"https://|/", "", re.sub(r"\blocalhost\b", "127.0.0.1", servers).replace("cp1:", "10.0.0.11:")).split(",")
+        raise Mistake(
+            "peer port instead of client port",
+            """Port 2380 is for traffic between etcd members (--listen-peer-urls). The API server is
+            a client, so it needs one of the URLs in --listen-client-urls.""",
+            ["etcd.yaml: --listen-peer-urls <- for peers", *addresses],
+        )
+    named = re.sub(
+        r"https://|/", "", re.sub(r"\blocalhost\b", "127.0.0.1", servers).replace("cp1:", "10.0.0.11:")
+    ).split(",")
     urls = etcd.flag("listen-client-urls")
     if "0.0.0.0" not in urls and not {f"https://{name}" for name in named} & set(urls.split(",")):
-        raise Mistake("no etcd at this address", f"""--etcd-servers is {servers}, but etcd isn't listening there. Compare the host and port with
-            --listen-client-urls in etcd.yaml.""", addresses)
+        raise Mistake(
+            "no etcd at this address",
+            f"""--etcd-servers is {servers}, but etcd isn't listening there. Compare the host and port with
+            --listen-client-urls in etcd.yaml.""",
+            addresses,
+        )
 
 
 LAB = node.KubernetesLab(HINTS, start, check, TOUR)

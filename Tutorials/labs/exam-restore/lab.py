@@ -2,6 +2,7 @@
 
 Two sets of deployments show which data is served: those in the older snapshot, and those of today.
 """
+
 import os
 import re
 
@@ -14,8 +15,20 @@ HINTS = [
     "In /etc/kubernetes/manifests/etcd.yaml, change the etcd-data volume's hostPath to /var/lib/etcd-restored. Leave everything else alone.",
     "Once etcd is back up, run `crictl stop kube-apiserver`. The kubelet will restart it.",
 ]
-TOUR = ["1", "no-certificates", "certificate-flags-taken-from-the-manifest", "2", "not-restored", "3", "API-server-not-restarted",
-        "host-path-without-the-restored-data", "data-dir-changed-instead-of-the-host-path", "3", "4", "a-copy-next-to-the-manifest"]
+TOUR = [
+    "1",
+    "no-certificates",
+    "certificate-flags-taken-from-the-manifest",
+    "2",
+    "not-restored",
+    "3",
+    "API-server-not-restarted",
+    "host-path-without-the-restored-data",
+    "data-dir-changed-instead-of-the-host-path",
+    "3",
+    "4",
+    "a-copy-next-to-the-manifest",
+]
 PREFIX = "/registry/deployments/default/"
 SAVED = "/opt/backup/etcd-snapshot.db"
 
@@ -31,21 +44,27 @@ def start(lab, choose):
     node.must_etcdctl(cp1, "snapshot", "save", cp1.path("/opt/backup/previous.db"))
     node.kubectl(cp1, "create", "deployment", names[2], "--image=nginx")
     node.kubectl(cp1, "delete", "deployment", names[0])
-    lab.write("answers.txt", "# Once etcd is serving the restored data, will kubectl list it right away? yes or no\nprediction:\n")
+    lab.write(
+        "answers.txt",
+        "# Once etcd is serving the restored data, will kubectl list it right away? yes or no\nprediction:\n",
+    )
 
 
 def check(lab):
     cp1 = node.nodes(lab)["cp1"]
-    prediction, = lab.yes_or_no("prediction")
+    (prediction,) = lab.yes_or_no("prediction")
     check_snapshot(lab, cp1)
     check_etcd(lab, cp1)
     node.require_ready(cp1, "kube-apiserver")
     status, shown = cp1.run("kubectl", "--request-timeout=60s", "get", "deployments", "-o", "name")
     if status != 0 or sorted(re.findall(r"deployment.apps/(\S+)", shown)) != lab.secrets["previous"]:
-        raise labs.Mistake("API server not restarted", """etcd has the restored deployments, but `kubectl get deployments` doesn't show them,
+        raise labs.Mistake(
+            "API server not restarted",
+            """etcd has the restored deployments, but `kubectl get deployments` doesn't show them,
             because the API server is answering from a cache that it filled before the restore. Restart it with `crictl stop kube-apiserver`. In a
             full cluster, you'd also restart the scheduler, the controller manager and the kubelets.""",
-                           f"etcd has:        {' '.join(lab.secrets['previous'])}\nkubectl shows:   {' '.join(shown.split())[:60]}")
+            f"etcd has:        {' '.join(lab.secrets['previous'])}\nkubectl shows:   {' '.join(shown.split())[:60]}",
+        )
     return f"""etcd and kubectl both show the deployments from previous.db. You predicted `{prediction}`. The API server caches objects in memory,
         so kubectl only sees restored data right away if you restore with --bump-revision and --mark-compacted."""
 
@@ -53,25 +72,51 @@ def check(lab):
 def check_etcd(lab, cp1):
     Mistake, manifest = labs.Mistake, node.manifest_of(cp1, "etcd")
     if not (data := manifest.host_path(manifest.flag("data-dir"))):
-        raise Mistake("data dir changed instead of the host path", """--data-dir in etcd.yaml is a path inside the container, and no volume is
+        raise Mistake(
+            "data dir changed instead of the host path",
+            """--data-dir in etcd.yaml is a path inside the container, and no volume is
             mounted there. etcd therefore started with an empty directory that will disappear along with the container. Set --data-dir back to
             /var/lib/etcd and change the etcd-data volume's hostPath instead.""",
-                      ["etcd.yaml: --data-dir <- no volume is mounted here", "etcd.yaml: mountPath: .*/var/lib <- but here"])
+            ["etcd.yaml: --data-dir <- no volume is mounted here", "etcd.yaml: mountPath: .*/var/lib <- but here"],
+        )
     node.require_ready(cp1, "etcd")
     served = node.must_etcdctl(cp1, "get", "--prefix", "--keys-only", PREFIX).replace(PREFIX, "").split()
     steps = [r"\$ .*snapshot restore", "etcd.yaml: path: (?!.*/pki|/livez|/readyz) <- etcd uses this directory"]
     if not served:
-        raise Mistake("host path without the restored data", f"""etcd has no deployments. etcd.yaml points it at {data}, which didn't exist, so
-            the DirectoryOrCreate volume type created an empty directory. Compare that path with the --data-dir you restored to.""", steps)
-    restores = [command for status, command in lab.trace() if status == 0 and "snapshot restore" in command and "previous.db" in command]
-    if served == lab.secrets["today"] and restores and re.search(rf"--data-dir[ =]{re.escape(data)}/?( |$)", restores[-1]):
-        raise Mistake("etcd not restarted", """The restored data is in the right place, but etcd still has the old files open. Its manifest didn't
-            change, so the kubelet had no reason to restart it. Run `crictl stop etcd`.""", steps)
+        raise Mistake(
+            "host path without the restored data",
+            f"""etcd has no deployments. etcd.yaml points it at {data}, which didn't exist, so
+            the DirectoryOrCreate volume type created an empty directory. Compare that path with the --data-dir you restored to.""",
+            steps,
+        )
+    restores = [
+        command
+        for status, command in lab.trace()
+        if status == 0 and "snapshot restore" in command and "previous.db" in command
+    ]
+    if (
+        served == lab.secrets["today"]
+        and restores
+        and re.search(rf"--data-dir[ =]{re.escape(data)}/?( |$)", restores[-1])
+    ):
+        raise Mistake(
+            "etcd not restarted",
+            """The restored data is in the right place, but etcd still has the old files open. Its manifest didn't
+            change, so the kubelet had no reason to restart it. Run `crictl stop etcd`.""",
+            steps,
+        )
     if served == lab.secrets["today"]:
-        raise Mistake("not restored", """etcd is still serving today's deployments. Restore /opt/backup/previous.db into a new directory, and
-            point the etcd-data volume's hostPath in etcd.yaml at it.""", steps)
+        raise Mistake(
+            "not restored",
+            """etcd is still serving today's deployments. Restore /opt/backup/previous.db into a new directory, and
+            point the etcd-data volume's hostPath in etcd.yaml at it.""",
+            steps,
+        )
     if served != lab.secrets["previous"]:
-        raise Mistake("wrong deployments", f"etcd is serving {', '.join(served)}, which doesn't match the deployments in previous.db.")
+        raise Mistake(
+            "wrong deployments",
+            f"etcd is serving {', '.join(served)}, which doesn't match the deployments in previous.db.",
+        )
 
 
 def check_snapshot(lab, cp1):
@@ -81,21 +126,34 @@ def check_snapshot(lab, cp1):
         if status != 0:
             raise Mistake("a corrupt snapshot", f"`etcdutl snapshot status` printed: {output}")
         if f"{PREFIX}{lab.secrets['new']}".encode() not in saved.read_bytes():
-            raise Mistake("snapshot after the restore", """etcd-snapshot.db doesn't contain today's deployments. Save it before you restore the
-                older snapshot, so that you don't lose the current data if the restore goes wrong.""")
+            raise Mistake(
+                "snapshot after the restore",
+                """etcd-snapshot.db doesn't contain today's deployments. Save it before you restore the
+                older snapshot, so that you don't lose the current data if the restore goes wrong.""",
+            )
         return
     attempt = [(status, command.strip()) for status, command in lab.trace() if "snapshot save" in command][-1:]
     explanation = f"You ran `{attempt[0][1]}`. " if attempt else ""
     if attempt and attempt[0][0] == 0:
         raise Mistake("no snapshot", f"{explanation}That saved a snapshot, but not as {SAVED}.")
     if re.search(r"--(cert-file|key-file|trusted-ca-file)", explanation):
-        raise Mistake("certificate flags taken from the manifest", explanation + """--cert-file, --key-file and --trusted-ca-file are server
+        raise Mistake(
+            "certificate flags taken from the manifest",
+            explanation
+            + """--cert-file, --key-file and --trusted-ca-file are server
             flags. The etcdctl equivalents are --cert, --key and --cacert.""",
-                      ["snapshot save <- it failed", "etcd.yaml: --cert-file <- a server flag"])
+            ["snapshot save <- it failed", "etcd.yaml: --cert-file <- a server flag"],
+        )
     if attempt and "--cacert" not in explanation:
-        raise Mistake("no certificates", explanation + "This etcd requires a client certificate. Add --cacert, --cert and --key.",
-                      ["snapshot save <- it failed", "etcd.yaml: --client-cert-auth"])
-    raise Mistake("no snapshot", f"{explanation}{SAVED} doesn't exist yet. Save the snapshot from a shell on the node: `nodes enter cp1`.")
+        raise Mistake(
+            "no certificates",
+            explanation + "This etcd requires a client certificate. Add --cacert, --cert and --key.",
+            ["snapshot save <- it failed", "etcd.yaml: --client-cert-auth"],
+        )
+    raise Mistake(
+        "no snapshot",
+        f"{explanation}{SAVED} doesn't exist yet. Save the snapshot from a shell on the node: `nodes enter cp1`.",
+    )
 
 
 LAB = node.KubernetesLab(HINTS, start, check, TOUR)

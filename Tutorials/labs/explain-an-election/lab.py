@@ -2,6 +2,7 @@
 
 The members record every event (Tutorials/reference/trace-format.md), so the check compares the answers with what really happened.
 """
+
 import glob
 import json
 import re
@@ -11,7 +12,7 @@ import labs
 HINTS = [
     "`etcdctl endpoint status -w table` shows the leader and the term, and `member status` maps endpoints to member names.",
     "Use `member kill NAME` to simulate a crash. `member stop NAME` shuts down gracefully, so the leader transfers leadership first.",
-    "`grep -h vote-counted traces/*/*.ndjson` shows every vote a candidate counted. Lines with \"pre\":true are pre-votes, which don't elect anyone.",
+    '`grep -h vote-counted traces/*/*.ndjson` shows every vote a candidate counted. Lines with "pre":true are pre-votes, which don\'t elect anyone.',
 ]
 MEMBERS = ["n1", "n2", "n3"]
 
@@ -19,8 +20,11 @@ MEMBERS = ["n1", "n2", "n3"]
 def start(lab, choose):
     del choose  # which member is the first leader, and which the second, already differs each time
     lab.create_members(MEMBERS, flags=["--trace-dir=traces/NAME"])
-    lab.write("answers.txt", "# Before you crash the leader: which term will the next leader have?\nprediction:\n"
-              "# The name of the new leader, and its term\nleader:\nterm:\n# The names of all members that voted for it, such as: n7 n8\nvotes:\n")
+    lab.write(
+        "answers.txt",
+        "# Before you crash the leader: which term will the next leader have?\nprediction:\n"
+        "# The name of the new leader, and its term\nleader:\nterm:\n# The names of all members that voted for it, such as: n7 n8\nvotes:\n",
+    )
 
 
 def elections(lab):
@@ -55,72 +59,129 @@ def elections(lab):
                 endings[led_terms[run]] = endings.get(led_terms[run]) or "resignation"
             elif event["event"] == "vote-counted" and event["granted"] and not event["pre"]:
                 votes.setdefault((member, event["term"]), set()).add(event["peer"])
-    return [(term, names[leader], {names[voter] for voter in votes.get((leader, term), ())}, endings.get(term))
-            for term, leader in sorted(leaders.items())]
+    return [
+        (term, names[leader], {names[voter] for voter in votes.get((leader, term), ())}, endings.get(term))
+        for term, leader in sorted(leaders.items())
+    ]
 
 
 def election_to_explain(lab, history):
     """Two successive leaders. Stops and starts cause elections, too, so this prefers the crash that the answer names, and then the last crash."""
     after_crashes = [(old, new) for old, new in zip(history, history[1:]) if old[-1] is None]
-    named = [(old, new) for old, new in after_crashes if re.search(rf"(?m)^term:\W*{new[0]}\b", lab.read("answers.txt"))]
+    named = [
+        (old, new) for old, new in after_crashes if re.search(rf"(?m)^term:\W*{new[0]}\b", lab.read("answers.txt"))
+    ]
     return (named or after_crashes or [history[-2:]])[-1]
 
 
 def check(lab):
     Mistake = labs.Mistake
-    prediction, = lab.answers("prediction")
+    (prediction,) = lab.answers("prediction")
     history = elections(lab)
     ended = [name for name in MEMBERS if not lab.process(name)]
     last_term, last, *_ = history[-1]
     if len(ended) > 1 and (last in ended or len(history) < 2):
-        raise Mistake("too few members for an election", f"""{' and '.join(ended)} aren't running. A candidate needs two votes, so no one can be
+        raise Mistake(
+            "too few members for an election",
+            f"""{" and ".join(ended)} aren't running. A candidate needs two votes, so no one can be
             elected. Start them again and crash only the leader.""",
-                      [f"{last} becomes leader in term {last_term}",
-                       f".*PreVote t{last_term + 1}\\b.*never received <- 1 of 3 votes is not a majority"])
+            [
+                f"{last} becomes leader in term {last_term}",
+                f".*PreVote t{last_term + 1}\\b.*never received <- 1 of 3 votes is not a majority",
+            ],
+        )
     if last in ended:
-        raise Mistake("no new leader yet", f"{last} has crashed, but the others haven't elected a leader yet. Check again in two seconds.")
+        raise Mistake(
+            "no new leader yet",
+            f"{last} has crashed, but the others haven't elected a leader yet. Check again in two seconds.",
+        )
     if len(history) < 2:
-        raise Mistake("no election yet", f"{history[0][1]} is still the leader in term {history[0][0]}. Crash it with `member kill {history[0][1]}`.")
+        raise Mistake(
+            "no election yet",
+            f"{history[0][1]} is still the leader in term {history[0][0]}. Crash it with `member kill {history[0][1]}`.",
+        )
     (old_term, old, _, ending), (term, new, voters, _) = election_to_explain(lab, history)
     elected = f"{new} becomes leader in term {term}"
     both = [f"{old} becomes leader in term {old_term} <- until the crash", f"{elected} <- the new leader"]
     if ending == "resignation":
-        raise Mistake("no crash yet", f"{old} did not crash while it was the leader. Crash {new} with `member kill {new}`.")
+        raise Mistake(
+            "no crash yet", f"{old} did not crash while it was the leader. Crash {new} with `member kill {new}`."
+        )
     if ending == "transfer":
-        raise Mistake("leadership transferred without a crash", f"""{old} transferred its leadership, which happens during a graceful shutdown or
+        raise Mistake(
+            "leadership transferred without a crash",
+            f"""{old} transferred its leadership, which happens during a graceful shutdown or
             when you run `etcdctl move-leader`. The others never had to detect a failure. Start all the members, then crash the leader with
             `member kill`.""",
-                      [f"{old} becomes leader in term {old_term}", f"{old} transfers leadership to {new}", elected, f"{old} stops"])
+            [
+                f"{old} becomes leader in term {old_term}",
+                f"{old} transfers leadership to {new}",
+                elected,
+                f"{old} stops",
+            ],
+        )
     if not voters:
-        raise Mistake("old traces deleted", f"""Members only keep about half a day of traces, and the votes for {new} have already been deleted.
-            Start {old} again, crash {new}, and explain that election instead.""")
+        raise Mistake(
+            "old traces deleted",
+            f"""Members only keep about half a day of traces, and the votes for {new} have already been deleted.
+            Start {old} again, crash {new}, and explain that election instead.""",
+        )
     leader, answered, votes = lab.answers("leader", "term", "votes")
     if leader == old:
-        raise Mistake("old leader named", f"""{old} was the leader in term {old_term}, until you crashed it. `etcdctl endpoint status` shows the
+        raise Mistake(
+            "old leader named",
+            f"""{old} was the leader in term {old_term}, until you crashed it. `etcdctl endpoint status` shows the
             current leader.""",
-                      [*both, "answers.txt: ^leader"])
+            [*both, "answers.txt: ^leader"],
+        )
     if leader != new:
-        raise Mistake("wrong leader", f"The traces don't show {leader} becoming the leader in term {term}.",
-                      [*both, "answers.txt: ^leader"])
+        raise Mistake(
+            "wrong leader",
+            f"The traces don't show {leader} becoming the leader in term {term}.",
+            [*both, "answers.txt: ^leader"],
+        )
     if answered == str(old_term):
-        raise Mistake("old term", f"""Term {old_term} was {old}'s term. A candidate increments the term before it asks for votes, so that no term
-            can have two leaders.""", [both[0], f"{new} becomes candidate in term {term}", both[1], "answers.txt: ^term"])
+        raise Mistake(
+            "old term",
+            f"""Term {old_term} was {old}'s term. A candidate increments the term before it asks for votes, so that no term
+            can have two leaders.""",
+            [both[0], f"{new} becomes candidate in term {term}", both[1], "answers.txt: ^term"],
+        )
     if answered != str(term):
-        raise Mistake("wrong term", f"{new} did not become the leader in term {answered}. See `etcdctl endpoint status -w table`.",
-                      [*both, "answers.txt: ^term"])
-    counted = [f"{new} becomes candidate in term {term}", *[f"{new} counts (its own vote|the vote from)" for _ in voters], elected,
-               "answers.txt: ^votes"]
+        raise Mistake(
+            "wrong term",
+            f"{new} did not become the leader in term {answered}. See `etcdctl endpoint status -w table`.",
+            [*both, "answers.txt: ^term"],
+        )
+    counted = [
+        f"{new} becomes candidate in term {term}",
+        *[f"{new} counts (its own vote|the vote from)" for _ in voters],
+        elected,
+        "answers.txt: ^votes",
+    ]
     given = set(re.findall(r"\bn\d\b", votes))
     if old in given - voters:
-        raise Mistake("vote of the crashed member counted", f"""{old} couldn't vote because it wasn't running. Its vote wasn't needed, since two
-            out of three is a majority.""", counted)
+        raise Mistake(
+            "vote of the crashed member counted",
+            f"""{old} couldn't vote because it wasn't running. Its vote wasn't needed, since two
+            out of three is a majority.""",
+            counted,
+        )
     if given == voters - {new}:
-        raise Mistake("own vote forgotten", f"""{new} also voted for itself. Without that vote it would have had {len(given)} out of 3, which
-            isn't a majority.""", counted)
+        raise Mistake(
+            "own vote forgotten",
+            f"""{new} also voted for itself. Without that vote it would have had {len(given)} out of 3, which
+            isn't a majority.""",
+            counted,
+        )
     if given != voters:
-        raise Mistake("wrong votes", f"""You answered `{votes}`, but those aren't the votes that {new} counted in term {term}. See the last
-            hint.""", counted)
-    return f"""{new} was elected in term {term} by {' and '.join(sorted(voters))}. You predicted term {prediction}. The term usually goes up by
+        raise Mistake(
+            "wrong votes",
+            f"""You answered `{votes}`, but those aren't the votes that {new} counted in term {term}. See the last
+            hint.""",
+            counted,
+        )
+    return f"""{new} was elected in term {term} by {" and ".join(sorted(voters))}. You predicted term {prediction}. The term usually goes up by
         one, but it can jump further if a split vote forces another election."""
 
 

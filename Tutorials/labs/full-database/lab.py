@@ -1,4 +1,5 @@
 """A full database: compact, defragment the followers and then the leader, and clear the alarm."""
+
 import json
 import re
 
@@ -21,9 +22,13 @@ def start(lab, choose):
         lab.etcdctl("put", key, value)
     # `etcdctl defrag` begins with n1, so the plain command has the wrong order.
     lab.etcdctl("move-leader", f"{lab.status_of('n1')['header']['member_id']:x}")
-    labs.wait_for(lambda: "space exceeded" in lab.run("etcdctl", "put", "/report", text="x" * 150_000)[1], "the database is full")
+    labs.wait_for(
+        lambda: "space exceeded" in lab.run("etcdctl", "put", "/report", text="x" * 150_000)[1], "the database is full"
+    )
     labs.wait_for(lambda: "NOSPACE" in lab.etcdctl("alarm", "list"), "the NOSPACE alarm is raised")
-    lab.secrets["revision"] = json.loads(lab.etcdctl("get", "/report", "--keys-only", "-w", "json"))["header"]["revision"]
+    lab.secrets["revision"] = json.loads(lab.etcdctl("get", "/report", "--keys-only", "-w", "json"))["header"][
+        "revision"
+    ]
     lab.write("answers.txt", "# Is compaction alone enough to let the shop write again? yes or no\nprediction:\n")
 
 
@@ -40,23 +45,36 @@ def last_defragmentation(lab, name):
 
 def check(lab):
     Mistake = labs.Mistake
-    prediction, = lab.yes_or_no("prediction")
+    (prediction,) = lab.yes_or_no("prediction")
     for name in MEMBERS:
         if lab.status_of(name).get("dbSizeQuota") != QUOTA:
-            raise Mistake("the quota was raised", f"""Raising the quota buys time in an emergency, but old values will eventually fill the larger
+            raise Mistake(
+                "the quota was raised",
+                f"""Raising the quota buys time in an emergency, but old values will eventually fill the larger
                 file too. Restart {name} with --quota-backend-bytes={QUOTA} and free up space instead.""",
-                          [f"{name}.flags: --quota-backend-bytes <- no space was freed"])
+                [f"{name}.flags: --quota-backend-bytes <- no space was freed"],
+            )
     if lab.keys("/orders/") != lab.secrets["keys"] or not lab.keys("/report"):
-        raise Mistake("keys were deleted", """Deleting keys doesn't free any space, because a deletion only adds to the history, and old values
-            are what's filling the database. Run `labs reset` to start over.""", [r"\$ etcdctl .*del <- the history remains"])
+        raise Mistake(
+            "keys were deleted",
+            """Deleting keys doesn't free any space, because a deletion only adds to the history, and old values
+            are what's filling the database. Run `labs reset` to start over.""",
+            [r"\$ etcdctl .*del <- the history remains"],
+        )
     # All commands that have worked, in their order, as one word each.
-    done = " ".join(word for status, command in lab.trace() if status == 0 for word in re.findall("compact|defrag|disarm", command))
+    done = " ".join(
+        word for status, command in lab.trace() if status == 0 for word in re.findall("compact|defrag|disarm", command)
+    )
     check_files(lab, done)
     if "NOSPACE" in lab.etcdctl("alarm", "list"):
-        raise Mistake("alarm not cleared", """There's free space now, but the members will keep rejecting writes until you clear the alarm. Run
-            `etcdctl alarm disarm`.""", ["raises the NOSPACE alarm", r"\$ etcdctl .*defrag <- the alarm remains"])
+        raise Mistake(
+            "alarm not cleared",
+            """There's free space now, but the members will keep rejecting writes until you clear the alarm. Run
+            `etcdctl alarm disarm`.""",
+            ["raises the NOSPACE alarm", r"\$ etcdctl .*defrag <- the alarm remains"],
+        )
     lab.etcdctl("put", "/check", "written")
-    return f"""The shop can write again, and each database file is about {lab.status_of('n1')['dbSize'] // 1000} kB. You predicted `{prediction}`.
+    return f"""The shop can write again, and each database file is about {lab.status_of("n1")["dbSize"] // 1000} kB. You predicted `{prediction}`.
         Compaction alone isn't enough, because the quota applies to the file size, and the alarm stays active until you clear it."""
 
 
@@ -67,28 +85,43 @@ def check_files(lab, done):
     missing = [name for name in MEMBERS if not last[name]]
     is_compacted = lab.run("etcdctl", "get", "/report", "--keys-only", f"--rev={lab.secrets['revision'] - 2}")[0] != 0
     if done.endswith("disarm") and (missing or not is_compacted):
-        raise Mistake("alarm cleared too early", """The alarm is only a symptom. As long as any member's file is full, the next large write will
+        raise Mistake(
+            "alarm cleared too early",
+            """The alarm is only a symptom. As long as any member's file is full, the next large write will
             raise it again. Compact, defragment all three members, and then clear the alarm.""",
-                      ["raises the NOSPACE alarm", r"\$ etcdctl .*disarm <- a file is still full"])
+            ["raises the NOSPACE alarm", r"\$ etcdctl .*disarm <- a file is still full"],
+        )
     if not is_compacted:
-        raise Mistake("history not compacted", f"""Defragmentation only reclaims free pages, and the pages holding old values of /report are still
-            in use. Run `etcdctl compaction {lab.secrets['revision']}` first.""",
-                      ["raises the NOSPACE alarm", r"\$ etcdctl .*(defrag|compact) <- old values remain"])
+        raise Mistake(
+            "history not compacted",
+            f"""Defragmentation only reclaims free pages, and the pages holding old values of /report are still
+            in use. Run `etcdctl compaction {lab.secrets["revision"]}` first.""",
+            ["raises the NOSPACE alarm", r"\$ etcdctl .*(defrag|compact) <- old values remain"],
+        )
     if missing:
-        raise Mistake("a member was not defragmented", f"""Compaction is replicated to every member through the Raft log, but defragmentation only
-            affects the endpoint you send it to. You still need to defragment {' and '.join(missing)}.""",
-                      [r"\$ etcdctl .*compact <- all members", r"\$ etcdctl .*defrag <- only this member"])
+        raise Mistake(
+            "a member was not defragmented",
+            f"""Compaction is replicated to every member through the Raft log, but defragmentation only
+            affects the endpoint you send it to. You still need to defragment {" and ".join(missing)}.""",
+            [r"\$ etcdctl .*compact <- all members", r"\$ etcdctl .*defrag <- only this member"],
+        )
     large = [name for name in MEMBERS if lab.status_of(name)["dbSize"] > QUOTA / 2]
     if large or "compact" in done and "defrag" not in done.partition("compact")[2]:
-        raise Mistake("defragmented before the compaction", """The files couldn't shrink because they had no free pages yet. Wait until `etcdctl
+        raise Mistake(
+            "defragmented before the compaction",
+            """The files couldn't shrink because they had no free pages yet. Wait until `etcdctl
             endpoint status -w table` shows that the space in use has dropped, then defragment again.""",
-                      [r"\$ etcdctl .*defrag <- nothing is free yet", r"\$ etcdctl .*compact <- frees pages inside the files"])
+            [r"\$ etcdctl .*defrag <- nothing is free yet", r"\$ etcdctl .*compact <- frees pages inside the files"],
+        )
     for name, (moment, leads) in last.items():
         if leads and moment < max(other for other, _ in last.values()):
-            raise Mistake("leader defragmented before a follower", f"""{name} was the leader, and in Go etcd all writes stall while the leader is
+            raise Mistake(
+                "leader defragmented before a follower",
+                f"""{name} was the leader, and in Go etcd all writes stall while the leader is
                 defragmenting. Start with the followers, so you learn how long it takes while the other two members keep serving. Use --endpoints
                 to defragment again in that order.""",
-                          [f"{name} becomes leader", rf"\$ etcdctl .*defrag <- {name} was not the last"])
+                [f"{name} becomes leader", rf"\$ etcdctl .*defrag <- {name} was not the last"],
+            )
 
 
 LAB = labs.LocalLab(HINTS, start, check)

@@ -4,6 +4,7 @@ The check runs the student's script four times: undisturbed after it has waited 
 the pause in the script, and twice with one that expires at the last moment, between the student's last read and the write. Then
 another worker deposits 100, except in the last run.
 """
+
 import os
 import shlex
 import time
@@ -15,7 +16,7 @@ HINTS = [
     "to stop your script.",
     "If you check the lock and then write, the lease can expire in between. Use a transaction to do both atomically. `etcdctl txn --help` has "
     "an example. Each of the transaction's three sections must end with a blank line.",
-    "The comparison `version(\"KEY\") > \"0\"` is true if the key exists. `etcdctl txn` prints SUCCESS or FAILURE, but exits with 0 either way.",
+    'The comparison `version("KEY") > "0"` is true if the key exists. `etcdctl txn` prints SUCCESS or FAILURE, but exits with 0 either way.',
 ]
 SLOW = """#!/bin/sh
 # Simulates a slow call to another service, which can outlast the lock's lease. With EXPIRE=1, the lease
@@ -52,9 +53,11 @@ def start(lab, choose):
     lab.write("slow", SLOW, executable=True)
     lab.write("deposit", DEPOSIT, executable=True)
     lab.write(".lab/late/etcdctl", LATE.format(program=shlex.quote(labs.program("etcdctl"))), executable=True)
-    lab.write(".lab/observed", "#!/bin/sh\n./deposit \"$@\"\necho $? >.lab/status\n", executable=True)
+    lab.write(".lab/observed", '#!/bin/sh\n./deposit "$@"\necho $? >.lab/status\n', executable=True)
     lab.write(".lab/queue", QUEUE, executable=True)
-    lab.write("answers.txt", "# The balance after the deposit with EXPIRE=1, before you change the script\nprediction:\n")
+    lab.write(
+        "answers.txt", "# The balance after the deposit with EXPIRE=1, before you change the script\nprediction:\n"
+    )
 
 
 def deposit(lab, *settings, script="observed"):
@@ -63,11 +66,16 @@ def deposit(lab, *settings, script="observed"):
     lab.etcdctl("put", "/balance", "1000")
     lab.write(".lab/status", "")
     lab.since = time.time()
-    _, output = lab.run("env", *settings, "etcdctl", "lock", "account", lab.path(f".lab/{script}"), str(lab.values["amount"]))
+    _, output = lab.run(
+        "env", *settings, "etcdctl", "lock", "account", lab.path(f".lab/{script}"), str(lab.values["amount"])
+    )
     after = lab.etcdctl("get", "--print-value-only", "/balance").strip()
     lab.etcdctl("put", "/balance", before)
     if not after.isdecimal():
-        raise labs.Mistake("deposit does not work", f"After `deposit {lab.values['amount']}`, the balance was `{after}`, which is not a number.")
+        raise labs.Mistake(
+            "deposit does not work",
+            f"After `deposit {lab.values['amount']}`, the balance was `{after}`, which is not a number.",
+        )
     return int(after) - 1000, lab.read(".lab/status").strip() == "0", output.strip()
 
 
@@ -80,51 +88,87 @@ def deposit_late(lab, expire):
 
 def check(lab):
     Mistake, amount = labs.Mistake, lab.values["amount"]
-    prediction, = lab.answers("prediction")
+    (prediction,) = lab.answers("prediction")
     lab.status_of("n1")
     lost = ["writes account/ <- `deposit` has the lock", "deletes account/ <- its lease expires"]
-    overwritten = [*lost, "writes /balance <- another worker deposits 100", "writes /balance <- your script overwrites that",
-                   "reads /balance <- from `labs check`"]
+    overwritten = [
+        *lost,
+        "writes /balance <- another worker deposits 100",
+        "writes /balance <- your script overwrites that",
+        "reads /balance <- from `labs check`",
+    ]
     change, success, output = deposit(lab, script="queue")
     if change != amount or not success:
-        raise Mistake("deposit does not work", f"""Your script waited for the lock and held it to the end, but `deposit {amount}` changed the
-            balance by {change} and {'reported success' if success else 'reported an error'}. If you're using a transaction, check that its
-            comparison is true while the lock exists. The output was: {output[:500] or 'empty'}""",
-                      ["writes account/ <- `deposit` has the lock", "request: (txn|put /balance) <- from your script",
-                       "deletes account/ <- it releases the lock"])
+        raise Mistake(
+            "deposit does not work",
+            f"""Your script waited for the lock and held it to the end, but `deposit {amount}` changed the
+            balance by {change} and {"reported success" if success else "reported an error"}. If you're using a transaction, check that its
+            comparison is true while the lock exists. The output was: {output[:500] or "empty"}""",
+            [
+                "writes account/ <- `deposit` has the lock",
+                "request: (txn|put /balance) <- from your script",
+                "deletes account/ <- it releases the lock",
+            ],
+        )
     change, success, _ = deposit(lab, "EXPIRE=1")
     if change == amount and "slow" not in lab.read("deposit"):
-        raise Mistake("the pause was removed", """Your script no longer runs ./slow. That makes it faster, but any process can stall long enough
+        raise Mistake(
+            "the pause was removed",
+            """Your script no longer runs ./slow. That makes it faster, but any process can stall long enough
             for its lease to expire, for example when it's suspended, waits for a slow disk or retries a request. Put ./slow back and make the
             write after it safe.""",
-                      ["writes account/ <- `deposit` has the lock", "writes /balance <- no pause, so the lease did not expire this time",
-                       "deletes account/ <- it releases the lock"])
+            [
+                "writes account/ <- `deposit` has the lock",
+                "writes /balance <- no pause, so the lease did not expire this time",
+                "deletes account/ <- it releases the lock",
+            ],
+        )
     if change == 100 + amount:
-        raise Mistake("balance read again without the lock", f"""The lease expired during ./slow, and another worker deposited 100. Your script
+        raise Mistake(
+            "balance read again without the lock",
+            f"""The lease expired during ./slow, and another worker deposited 100. Your script
             read the new balance, so nothing was lost this time, but it deposited {amount} without holding the lock. If another worker writes
             between your read and your write, its deposit will be lost.""",
-                      [*lost, "writes /balance <- another worker deposits 100", "reads /balance <- your script reads this",
-                       "writes /balance <- and writes without the lock", "reads /balance <- from `labs check`"])
+            [
+                *lost,
+                "writes /balance <- another worker deposits 100",
+                "reads /balance <- your script reads this",
+                "writes /balance <- and writes without the lock",
+                "reads /balance <- from `labs check`",
+            ],
+        )
     if change != 100:
-        raise Mistake("write without the lock", f"""The lease expired during ./slow, and another worker deposited 100. Your script then wrote a
+        raise Mistake(
+            "write without the lock",
+            f"""The lease expired during ./slow, and another worker deposited 100. Your script then wrote a
             value based on its stale read, so the balance changed by {change} instead of 100. A longer lease would only make this less likely.""",
-                      overwritten)
+            overwritten,
+        )
     if success:
-        raise Mistake("refused deposit reported as success", """The balance is correct, but your script exited with 0 without depositing anything.
+        raise Mistake(
+            "refused deposit reported as success",
+            """The balance is correct, but your script exited with 0 without depositing anything.
             `etcdctl txn` exits with 0 even when it prints FAILURE. Exit with 1 in that case, so the caller knows to retry.""",
-                      [*lost, "request: txn <- FAILURE, because the lock does not exist", "reads /balance <- from `labs check`"])
+            [*lost, "request: txn <- FAILURE, because the lock does not exist", "reads /balance <- from `labs check`"],
+        )
     change = deposit_late(lab, "1")
     if change != 100:
-        raise Mistake("lock checked before the write", f"""The lease expired after your script checked the lock but before it wrote, so the
+        raise Mistake(
+            "lock checked before the write",
+            f"""The lease expired after your script checked the lock but before it wrote, so the
             balance changed by {change} instead of 100. The check and the write must be in the same transaction.""",
-                      [lost[0], "reads account/ <- your script checks the lock", *overwritten[1:]])
+            [lost[0], "reads account/ <- your script checks the lock", *overwritten[1:]],
+        )
     if deposit_late(lab, "alone") != 0:
-        raise Mistake("another key compared instead of the lock", """The lease expired before your script wrote, and this time no one else made a
+        raise Mistake(
+            "another key compared instead of the lock",
+            """The lease expired before your script wrote, and this time no one else made a
             deposit. Your script had lost the lock but wrote anyway. Comparing /balance detects other deposits, but not a lost lock, and the next
             holder may be relying on the lock to protect other keys too. Compare the key in ETCD_LOCK_KEY in the same transaction.""",
-                      [*lost, "writes /balance <- your script writes without the lock", "reads /balance <- from `labs check`"])
+            [*lost, "writes /balance <- your script writes without the lock", "reads /balance <- from `labs check`"],
+        )
     return f"""No deposit is lost, even if the lease expires at the last moment. You predicted {prediction}. The original script left a balance of
-        {lab.values['balance'] + amount}, because it overwrote the other worker's 100. Now the write itself checks the lock and fails if the
+        {lab.values["balance"] + amount}, because it overwrote the other worker's 100. Now the write itself checks the lock and fails if the
         worker has lost it, a technique called fencing."""
 
 

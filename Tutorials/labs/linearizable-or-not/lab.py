@@ -1,4 +1,5 @@
 """Linearizable or not: the student checks five small histories. Each of them exposes one typical misunderstanding."""
+
 import json
 
 import labs
@@ -13,21 +14,41 @@ HINTS = [
 # moments that the diagram marks: the read that breaks the order, or when each operation can have taken effect. The value is 0 for
 # the one before, and 1 or 2 for a written one.
 HISTORIES = [
-    ("stale read accepted", """The write finished before the read started, so the read must return the new value. In etcd, a serializable read can
+    (
+        "stale read accepted",
+        """The write finished before the read started, so the read must return the new value. In etcd, a serializable read can
         return a stale value like this, but a linearizable read can't.""",
-     [("a", "write", 1, 0, 4), ("b", "read", 0, 6, 10)], {6: "breaks the order: must read {1}"}),
-    ("overlapping operations put in order", """The read overlaps the write, so it can take effect first, regardless of which one started or
+        [("a", "write", 1, 0, 4), ("b", "read", 0, 6, 10)],
+        {6: "breaks the order: must read {1}"},
+    ),
+    (
+        "overlapping operations put in order",
+        """The read overlaps the write, so it can take effect first, regardless of which one started or
         finished earlier.""",
-     [("a", "write", 1, 0, 6), ("b", "read", 0, 3, 9), ("b", "read", 1, 11, 14)], {3: "read {0}", 6: "write {1}", 11: "read {1}"}),
-    ("overlapping operations put in order", """The two writes overlap, so either one can take effect last. It doesn't have to be the one that
+        [("a", "write", 1, 0, 6), ("b", "read", 0, 3, 9), ("b", "read", 1, 11, 14)],
+        {3: "read {0}", 6: "write {1}", 11: "read {1}"},
+    ),
+    (
+        "overlapping operations put in order",
+        """The two writes overlap, so either one can take effect last. It doesn't have to be the one that
         finished last.""",
-     [("a", "write", 1, 0, 8), ("b", "write", 2, 1, 6), ("c", "read", 2, 10, 14)], {1: "write {1}", 5: "write {2}", 10: "read {2}"}),
-    ("timeout treated as failure", """The write got no response, but that doesn't mean it failed. It can still take effect after the client gives
+        [("a", "write", 1, 0, 8), ("b", "write", 2, 1, 6), ("c", "read", 2, 10, 14)],
+        {1: "write {1}", 5: "write {2}", 10: "read {2}"},
+    ),
+    (
+        "timeout treated as failure",
+        """The write got no response, but that doesn't mean it failed. It can still take effect after the client gives
         up, in this case between the two reads.""",
-     [("a", "write", 1, 0, None), ("b", "read", 0, 6, 9), ("b", "read", 1, 11, 14)], {6: "read {0}", 9: "write {1}", 12: "read {1}"}),
-    ("values that go back accepted", """The first read returned the new value, so the write had already taken effect. A later read can't go back
+        [("a", "write", 1, 0, None), ("b", "read", 0, 6, 9), ("b", "read", 1, 11, 14)],
+        {6: "read {0}", 9: "write {1}", 12: "read {1}"},
+    ),
+    (
+        "values that go back accepted",
+        """The first read returned the new value, so the write had already taken effect. A later read can't go back
         to the old value.""",
-     [("a", "write", 1, 0, 14), ("b", "read", 1, 1, 5), ("c", "read", 0, 7, 11)], {7: "breaks the order: must read {1}"}),
+        [("a", "write", 1, 0, 14), ("b", "read", 1, 1, 5), ("c", "read", 0, 7, 11)],
+        {7: "breaks the order: must read {1}"},
+    ),
 ]
 
 
@@ -35,14 +56,18 @@ def start(lab, choose):
     histories, page = {}, ""
     for number, kind in enumerate(choose.sample(range(len(HISTORIES)), len(HISTORIES)), 1):
         values = choose.sample(range(10, 99), 3)
-        operations = [dict(zip(("client", "kind", "value", "start", "end"), (client, action, values[value], begin, end)))
-                      for client, action, value, begin, end in HISTORIES[kind][2]]
+        operations = [
+            dict(zip(("client", "kind", "value", "start", "end"), (client, action, values[value], begin, end)))
+            for client, action, value, begin, end in HISTORIES[kind][2]
+        ]
         histories[f"history{number}"] = {"before": values[0], "operations": operations}
         lab.secrets[f"history{number}"] = kind
         page += f"history{number} (initial value: {values[0]})\n\n{draw(operations)}\n"
     lab.write("histories.txt", page)
     lab.write("histories.json", json.dumps(histories, indent=1))
-    lab.write("answers.txt", "# Is this history linearizable? yes or no\n" + "".join(f"{name}:\n" for name in histories))
+    lab.write(
+        "answers.txt", "# Is this history linearizable? yes or no\n" + "".join(f"{name}:\n" for name in histories)
+    )
 
 
 def draw(operations):
@@ -54,7 +79,9 @@ def draw(operations):
         if operation["end"] is None:
             lines[operation["client"]] = f"{line}|-{text}- no response"
         else:
-            lines[operation["client"]] = line + "|" + text.center(4 * (operation["end"] - operation["start"]) - 1, "-") + "|"
+            lines[operation["client"]] = (
+                line + "|" + text.center(4 * (operation["end"] - operation["start"]) - 1, "-") + "|"
+            )
     return "\n".join(lines.values()) + "\n"
 
 
@@ -73,8 +100,11 @@ def check(lab):
     for name, kind in sorted(lab.secrets.items(), key=lambda item: item[1]):
         is_linearizable = not any("breaks the order" in words for words in HISTORIES[kind][3].values())
         if (given[name] == "yes") != is_linearizable:
-            raise labs.Mistake(HISTORIES[kind][0], f"{name} is {'' if is_linearizable else 'not '}linearizable. {HISTORIES[kind][1]}",
-                               mark(json.loads(lab.read("histories.json"))[name], HISTORIES[kind][3]))
+            raise labs.Mistake(
+                HISTORIES[kind][0],
+                f"{name} is {'' if is_linearizable else 'not '}linearizable. {HISTORIES[kind][1]}",
+                mark(json.loads(lab.read("histories.json"))[name], HISTORIES[kind][3]),
+            )
     return "All five are correct. This project's tests apply the same rule to histories with thousands of operations."
 
 

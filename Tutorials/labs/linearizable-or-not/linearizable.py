@@ -4,6 +4,7 @@ A history is a list of operations: {"client": "a", "kind": "write", "value": 7, 
 client got no response. The history is linearizable if each operation can take effect at one moment between its start and
 its end, so that every read returns the last value written. This tries all orders, which is fast enough for a few operations.
 """
+
 import json
 import sys
 
@@ -18,7 +19,7 @@ def linearizable(operations, value):
             continue  # another operation ended before this one started, so this one cannot be the first
         if first["kind"] == "read" and first["value"] != value:
             continue
-        if linearizable(operations[:index] + operations[index + 1:], first["value"]):
+        if linearizable(operations[:index] + operations[index + 1 :], first["value"]):
             return True
     return False
 
@@ -27,8 +28,10 @@ def answers(path, change=lambda operations: operations):
     """The answers for all histories in a file. `change` can alter the operations first, to show what a wrong rule would answer."""
     with open(path, encoding="utf-8") as file:
         histories = json.load(file)
-    return "".join(f"{name}: {'yes' if linearizable(change(history['operations']), history['before']) else 'no'}\n"
-                   for name, history in histories.items())
+    return "".join(
+        f"{name}: {'yes' if linearizable(change(history['operations']), history['before']) else 'no'}\n"
+        for name, history in histories.items()
+    )
 
 
 if __name__ == "__main__":

@@ -1,4 +1,5 @@
 """Lost quorum: two of three members have lost their disks. The student rebuilds the cluster from the third one."""
+
 import shutil
 import signal
 
@@ -17,7 +18,9 @@ MEMBERS = ["n1", "n2", "n3"]
 
 def start(lab, choose):
     lab.create_members(MEMBERS, token="bank")
-    lab.secrets["accounts"] = {f"/accounts/{choose.randrange(100000, 999999)}": str(choose.randrange(10, 5000)) for _ in range(8)}
+    lab.secrets["accounts"] = {
+        f"/accounts/{choose.randrange(100000, 999999)}": str(choose.randrange(10, 5000)) for _ in range(8)
+    }
     for account, amount in lab.secrets["accounts"].items():
         lab.etcdctl("put", account, amount)
     names = [choose.choice(MEMBERS)]
@@ -28,54 +31,89 @@ def start(lab, choose):
     for name in names[1:]:
         lab.stop_program(name, signal.SIGKILL)
         shutil.rmtree(lab.path(f"{name}.etcd"))
-    lab.write("answers.txt", "# Does the survivor still respond to `get` with --consistency=s? yes or no\nprediction:\n")
+    lab.write(
+        "answers.txt", "# Does the survivor still respond to `get` with --consistency=s? yes or no\nprediction:\n"
+    )
 
 
 def check(lab):
     Mistake = labs.Mistake
-    prediction, = lab.yes_or_no("prediction")
+    (prediction,) = lab.yes_or_no("prediction")
     survivor = lab.values["survivor"]
     lab.status_of(survivor)
     status, output = lab.run("etcdctl", "--endpoints", lab.values[survivor], "--command-timeout=2s", "member", "list")
     if status != 0:
-        no_votes = [f"{survivor} reaches its election timeout", f"{survivor} counts its own (pre-)?vote",
-                    "PreVote .*never received", "PreVote .*never received <- 1 of 3 votes is not a majority"]
+        no_votes = [
+            f"{survivor} reaches its election timeout",
+            f"{survivor} counts its own (pre-)?vote",
+            "PreVote .*never received",
+            "PreVote .*never received <- 1 of 3 votes is not a majority",
+        ]
         lab.check_restarted(survivor)
         if any(status == 0 and "member add" in command for status, command in lab.trace()):
             for name in MEMBERS:
-                if not lab.process(name) and (lab.settings(name).get("initial-cluster-state") == "existing"
-                                              or "permanently removed" in lab.problem(name)):
+                if not lab.process(name) and (
+                    lab.settings(name).get("initial-cluster-state") == "existing"
+                    or "permanently removed" in lab.problem(name)
+                ):
                     lab.status_of(name)  # raises a Mistake with the reason
-            raise Mistake("added but not started", f"""A two-member cluster needs both members for quorum, so {survivor} can't accept writes until
+            raise Mistake(
+                "added but not started",
+                f"""A two-member cluster needs both members for quorum, so {survivor} can't accept writes until
                 the one you added is running. Copy the --initial-cluster and --initial-cluster-state that `member add` printed into the new
                 member's .flags file, and start it.""",
-                          [r"\$ etcdctl .*member add", "configuration: voters <- both are needed for quorum"])
+                [r"\$ etcdctl .*member add", "configuration: voters <- both are needed for quorum"],
+            )
         for name in MEMBERS:
             if not lab.process(name) and "has already been bootstrapped" in lab.problem(name):
-                raise Mistake("lost member started as if it were new", f"""{name} has an empty disk, but the survivor remembers that it has run
+                raise Mistake(
+                    "lost member started as if it were new",
+                    f"""{name} has an empty disk, but the survivor remembers that it has run
                     before. It refuses to start, because it could otherwise help elect a leader that's missing writes it once acknowledged. Turn
-                    the survivor into a single-member cluster, then add {name} as a new member.""", no_votes)
-        raise Mistake("no quorum", f"""{survivor} can't commit anything without a second member, not even the removal of the lost members. Run
-            `labs hint` if you're stuck.""", no_votes)
+                    the survivor into a single-member cluster, then add {name} as a new member.""",
+                    no_votes,
+                )
+        raise Mistake(
+            "no quorum",
+            f"""{survivor} can't commit anything without a second member, not even the removal of the lost members. Run
+            `labs hint` if you're stuck.""",
+            no_votes,
+        )
     if forced := [name for name in MEMBERS if "force-new-cluster" in lab.settings(name)]:
-        raise Mistake("force new cluster left in the flags", """A .flags file still contains --force-new-cluster, so the next time that member
+        raise Mistake(
+            "force new cluster left in the flags",
+            """A .flags file still contains --force-new-cluster, so the next time that member
             restarts, it will drop all the others from the cluster again. Use the flag once, then remove it.""",
-                      [f"{survivor} starts", f"{survivor} becomes leader <- without the votes of the others",
-                       *[f"{name}.flags: --force-new-cluster <- again at the next start" for name in forced]])
+            [
+                f"{survivor} starts",
+                f"{survivor} becomes leader <- without the votes of the others",
+                *[f"{name}.flags: --force-new-cluster <- again at the next start" for name in forced],
+            ],
+        )
     accounts = lab.keys("/accounts/", survivor)
     if accounts != lab.secrets["accounts"]:
-        raise Mistake("data thrown away", f"""{survivor} has {len(accounts)} of the {len(lab.secrets['accounts'])} accounts, and its data
+        raise Mistake(
+            "data thrown away",
+            f"""{survivor} has {len(accounts)} of the {len(lab.secrets["accounts"])} accounts, and its data
             directory was the only copy left. Always back up the surviving data before you repair a cluster.""",
-                      [f"{survivor} writes /accounts/ <- the last account", f"{survivor} restores term <- an empty disk"])
+            [f"{survivor} writes /accounts/ <- the last account", f"{survivor} restores term <- an empty disk"],
+        )
     members = len(output.splitlines())
     if members < 3:
-        raise Mistake("fewer than three members", f"""The cluster is working again, but it only has {members} of its 3 members, so it can't
+        raise Mistake(
+            "fewer than three members",
+            f"""The cluster is working again, but it only has {members} of its 3 members, so it can't
             survive another failure. Add the rest with `etcdctl member add`, one at a time.""",
-                      [f"{survivor} counts its own (pre-)?vote: 1 granted", f"{survivor} becomes leader <- alone"] if members == 1 else
-                      ["configuration: voters <- if either fails, quorum is lost"])
+            [f"{survivor} counts its own (pre-)?vote: 1 granted", f"{survivor} becomes leader <- alone"]
+            if members == 1
+            else ["configuration: voters <- if either fails, quorum is lost"],
+        )
     others = [lab.status_of(name) for name in MEMBERS]
     if len({one["header"]["cluster_id"] for one in others}) > 1:
-        raise Mistake("two clusters", "The members belong to different clusters. Start the added ones with --initial-cluster-state=existing.")
+        raise Mistake(
+            "two clusters",
+            "The members belong to different clusters. Start the added ones with --initial-cluster-state=existing.",
+        )
     labs.check_votes(output)
     for name in MEMBERS:
         if lab.keys("/accounts/", name) != accounts:

@@ -1,4 +1,5 @@
 """A single member whose WAL and database are both corrupt. Salvage gets all keys out of them, and reports which value it cannot verify."""
+
 import glob
 import os
 import sys
@@ -28,7 +29,9 @@ def start(lab, choose):
     replace(glob.glob(lab.path("n1.etcd/member/wal/*.wal"))[0], damaged, "?" * len(damaged))
     replace(database, damaged, f"{amounts.pop()}-teas")
     zero(database, list(orders)[2], 4096)
-    lab.write("answers.txt", "# Can you recover all the keys even though both files are corrupt? yes or no\nprediction:\n")
+    lab.write(
+        "answers.txt", "# Can you recover all the keys even though both files are corrupt? yes or no\nprediction:\n"
+    )
 
 
 def ask_customer(lab, key):
@@ -60,37 +63,69 @@ def zero(path, key, size):
 
 def check(lab):
     Mistake = labs.Mistake
-    prediction, = lab.yes_or_no("prediction")
-    if not glob.glob(lab.path("*/member/wal/*.wal")) or not os.path.exists(lab.path("n1.etcd/member/snap/db")) and not salvages(lab):
-        raise Mistake("deleted the only copy", """The corrupt files were the only copy of the orders. Never delete or edit files like these,
+    (prediction,) = lab.yes_or_no("prediction")
+    if (
+        not glob.glob(lab.path("*/member/wal/*.wal"))
+        or not os.path.exists(lab.path("n1.etcd/member/snap/db"))
+        and not salvages(lab)
+    ):
+        raise Mistake(
+            "deleted the only copy",
+            """The corrupt files were the only copy of the orders. Never delete or edit files like these,
             because a recovery tool can still read almost all of a file that the server refuses to open. Run `labs reset` to start over.""",
-                      ["n1 writes /orders/ <- only the deleted files had this"])
+            ["n1 writes /orders/ <- only the deleted files had this"],
+        )
     if not lab.process("n1") and not salvages(lab):
-        raise Mistake("not repaired yet", "n1 still has no data directory it can start from. Run `labs hint` if you're stuck.",
-                      ["n1 writes /orders/ <- this is still in the corrupt files"])
+        raise Mistake(
+            "not repaired yet",
+            "n1 still has no data directory it can start from. Run `labs hint` if you're stuck.",
+            ["n1 writes /orders/ <- this is still in the corrupt files"],
+        )
     if not lab.process("n1") and lab.settings("n1").get("data-dir") == "n1.etcd":
-        raise Mistake("still using the corrupt directory", """`etcdutl salvage` writes a new directory and leaves the old one untouched. Point
+        raise Mistake(
+            "still using the corrupt directory",
+            """`etcdutl salvage` writes a new directory and leaves the old one untouched. Point
             --data-dir in n1.flags at the new one and run `member start`.""",
-                      [r"\$ etcdutl salvage", "n1.flags: --data-dir <- not the new directory"])
+            [r"\$ etcdutl salvage", "n1.flags: --data-dir <- not the new directory"],
+        )
     lab.status_of("n1")
     orders = lab.keys("/orders/")
     if lab.secrets["orders"].keys() - orders.keys():
-        raise Mistake("salvaged only one file", f"""n1 has {len(orders)} of the {len(lab.secrets['orders'])} orders. The WAL has orders that the
+        raise Mistake(
+            "salvaged only one file",
+            f"""n1 has {len(orders)} of the {len(lab.secrets["orders"])} orders. The WAL has orders that the
             database lost, and vice versa, so pass the whole data directory to `etcdutl salvage`.""",
-                      [r"\$ etcdutl salvage <- its report shows what was lost"])
+            [r"\$ etcdutl salvage <- its report shows what was lost"],
+        )
     if orders != lab.secrets["orders"]:
-        raise Mistake("an unverified order is wrong", """All the keys are back, but not every order matches what the customer wrote. Only the WAL
+        raise Mistake(
+            "an unverified order is wrong",
+            """All the keys are back, but not every order matches what the customer wrote. Only the WAL
             has checksums. When a WAL record is corrupt, the value is taken from the database, where it may be corrupt too.""",
-                      [r"\$ etcdutl salvage <- its report names the keys to check"])
+            [r"\$ etcdutl salvage <- its report names the keys to check"],
+        )
     return f"""All {len(orders)} orders are back. You predicted `{prediction}`. Every key survived in at least one file, and only one value was
         corrupt in both. You were lucky, so your next step should be to take a backup."""
 
 
 def salvages(lab):
-    return [command for status, command in lab.trace() if status in (0, 6) and " salvage " in command and "--dry-run" not in command]
+    return [
+        command
+        for status, command in lab.trace()
+        if status in (0, 6) and " salvage " in command and "--dry-run" not in command
+    ]
 
 
-LAB = labs.LocalLab(HINTS, start, check, tools=[
-    labs.Tool("ask-customer", "Ask a customer what they ordered. You can ask at most three customers.", ask_customer,
-              {"key": "the order's key, such as /orders/1234"}),
-])
+LAB = labs.LocalLab(
+    HINTS,
+    start,
+    check,
+    tools=[
+        labs.Tool(
+            "ask-customer",
+            "Ask a customer what they ordered. You can ask at most three customers.",
+            ask_customer,
+            {"key": "the order's key, such as /orders/1234"},
+        ),
+    ],
+)

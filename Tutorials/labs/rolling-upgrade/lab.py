@@ -1,4 +1,5 @@
 """A rolling upgrade: roll back one that has failed, and repeat it while a client writes."""
+
 import datetime
 import json
 import os
@@ -18,51 +19,78 @@ DOWN = "-"
 
 def start(lab, choose):
     lab.create_members(MEMBERS, flags=["--cluster-version=3.6"])
-    labs.wait_for(lambda: all(lab.status_of(name).get("storageVersion") == "3.6.0" for name in MEMBERS), "the cluster has version 3.6")
+    labs.wait_for(
+        lambda: all(lab.status_of(name).get("storageVersion") == "3.6.0" for name in MEMBERS),
+        "the cluster has version 3.6",
+    )
     first, broken, last = choose.sample(MEMBERS, 3)
     lab.values.update(first=first, broken=broken, last=last)
     for name, more in (first, ""), (broken, "\n--feature-gates=InitialCorruptionCheck=true"):
         lab.wait_until_healthy()
-        lab.write(f"{name}.flags", lab.read(f"{name}.flags").replace("--cluster-version=3.6", "--cluster-version=3.7" + more))
+        lab.write(
+            f"{name}.flags", lab.read(f"{name}.flags").replace("--cluster-version=3.6", "--cluster-version=3.7" + more)
+        )
         lab.stop_program(name)
         lab.start_member(name)
     labs.wait_for(lambda: not lab.process(broken), f"{broken} has exited")
     # Not the etcdctl in bin, which would record these commands as the student's.
-    lab.start_program("client", ["sh", "-c", SHOP], PATH=f"{os.path.dirname(labs.program('etcdctl'))}:{os.environ['PATH']}")
+    lab.start_program(
+        "client", ["sh", "-c", SHOP], PATH=f"{os.path.dirname(labs.program('etcdctl'))}:{os.environ['PATH']}"
+    )
     lab.write("answers.txt", "# What is the cluster version, now that one member is running 3.7?\nprediction:\n")
 
 
 def check(lab):
     Mistake, first = labs.Mistake, lab.values["first"]
-    prediction, = lab.answers("prediction")
+    (prediction,) = lab.answers("prediction")
     lab.check_restarted(*MEMBERS)
     check_order(lab)
     for name in MEMBERS:
         if not lab.process(name) and "invalid downgrade" in lab.problem(name):
-            raise Mistake("rolled back too late", f"""The cluster version is already 3.7, so {name} refuses to run as 3.6. Start it as 3.7 again.
+            raise Mistake(
+                "rolled back too late",
+                f"""The cluster version is already 3.7, so {name} refuses to run as 3.6. Start it as 3.7 again.
                 Going back now requires a downgrade, which starts with `etcdctl downgrade enable 3.6`.""",
-                          diagram(lab.directory, f"{name} cannot roll back"))
+                diagram(lab.directory, f"{name} cannot roll back"),
+            )
         lab.status_of(name)  # raises a Mistake if it does not run
     old = [name for name in MEMBERS if not lab.status_of(name)["version"].startswith("3.7")]
     rows = [row for _, row in history(lab.directory)]
     if not re.search(r"3\.7.*3\.6", " ".join(row[first] for row in rows)):
-        raise Mistake("not rolled back", f"""You haven't rolled {first} back to 3.6. That only takes a restart, as long as the cluster version is
-            still 3.6. {'Do it now.' if old else 'It is too late for that, so run `labs reset` to start over.'}""",
-                      diagram(lab.directory, f"{first} stays at 3.7"))
+        raise Mistake(
+            "not rolled back",
+            f"""You haven't rolled {first} back to 3.6. That only takes a restart, as long as the cluster version is
+            still 3.6. {"Do it now." if old else "It is too late for that, so run `labs reset` to start over."}""",
+            diagram(lab.directory, f"{first} stays at 3.7"),
+        )
     status, output = lab.run("etcdutl", "snapshot", "status", "before.db", "-w", "json")
     if status != 0 or json.loads(output).get("version") != "3.6.0":
-        raise Mistake("no snapshot of the old version", f"""{'There is no snapshot named before.db' if status else 'before.db is a 3.7 snapshot'},
+        raise Mistake(
+            "no snapshot of the old version",
+            f"""{"There is no snapshot named before.db" if status else "before.db is a 3.7 snapshot"},
             so you have no backup that etcd 3.6 could restore. Save one while the cluster version is still 3.6. If it's too late for that, run
             `labs reset` to start over.""",
-                      diagram(lab.directory, "no 3.6 snapshot"))
+            diagram(lab.directory, "no 3.6 snapshot"),
+        )
     if old:
-        raise Mistake("a member was not upgraded", f"""The cluster version is the lowest version that any member runs, so it will stay at 3.6
-            until you restart {' and '.join(old)} with --cluster-version=3.7.""", diagram(lab.directory, f"waits for {', '.join(old)}"))
-    labs.wait_for(lambda: all(lab.status_of(name).get("storageVersion") == "3.7.0" for name in MEMBERS), "the cluster has version 3.7")
+        raise Mistake(
+            "a member was not upgraded",
+            f"""The cluster version is the lowest version that any member runs, so it will stay at 3.6
+            until you restart {" and ".join(old)} with --cluster-version=3.7.""",
+            diagram(lab.directory, f"waits for {', '.join(old)}"),
+        )
+    labs.wait_for(
+        lambda: all(lab.status_of(name).get("storageVersion") == "3.7.0" for name in MEMBERS),
+        "the cluster has version 3.7",
+    )
     confirmed = re.findall(r"(?m)^/orders/\d+(?=\n)", lab.read("logs/client.log"))
     if missing := set(confirmed) - set(lab.keys("/orders/")):
-        raise Mistake("orders were lost", f"""{len(missing)} acknowledged orders are missing. You don't need a restore to roll back, because the
-            members keep their data directories. Run `labs reset` to start over.""", diagram(lab.directory))
+        raise Mistake(
+            "orders were lost",
+            f"""{len(missing)} acknowledged orders are missing. You don't need a restore to roll back, because the
+            members keep their data directories. Run `labs reset` to start over.""",
+            diagram(lab.directory),
+        )
     return f"""The cluster is on 3.7 and has all {len(confirmed)} orders it acknowledged. You predicted `{prediction}`. The cluster version stayed
         at 3.6 until the last member was upgraded. Run `versions` to see the timeline."""
 
@@ -72,14 +100,18 @@ def check_order(lab):
     for moment, row in history(lab.directory):
         down = [name for name in MEMBERS if row[name] == DOWN]
         if len(down) > 1:
-            raise labs.Mistake("two members down at once", f"""{' and '.join(down)} were down at the same time, so the shop couldn't write. Before
+            raise labs.Mistake(
+                "two members down at once",
+                f"""{" and ".join(down)} were down at the same time, so the shop couldn't write. Before
                 you restart a member, use `etcdctl endpoint health` to check that the other two are healthy. Run `labs reset` to start over.""",
-                               diagram(lab.directory, "no quorum", until=moment))
+                diagram(lab.directory, "no quorum", until=moment),
+            )
         if row["cluster"] == "3.7":
             return
 
 
 # ---- The versions, from the logs of the members
+
 
 def changes(directory, name):
     """The times at which this member has begun or ceased to serve, or has learned of a new cluster version."""
@@ -102,7 +134,9 @@ def changes(directory, name):
 def history(directory):
     """Pairs of a time and the versions from then on, beginning when all members have first served."""
     rows, row = [], {**dict.fromkeys(MEMBERS, DOWN), "cluster": "3.6"}
-    for moment, name, version in sorted((change for name in MEMBERS for change in changes(directory, name)), key=lambda change: change[0]):
+    for moment, name, version in sorted(
+        (change for name in MEMBERS for change in changes(directory, name)), key=lambda change: change[0]
+    ):
         if row[name] != version:
             row = {**row, name: version}
             if rows or DOWN not in row.values():
@@ -113,7 +147,10 @@ def history(directory):
 def diagram(directory, remark="", until=float("inf")):
     lines = ["time      n1    n2    n3    cluster   (-: not serving)"]
     for moment, row in [(moment, row) for moment, row in history(directory) if moment <= until][-18:]:
-        lines.append(f"{datetime.datetime.fromtimestamp(moment):%H:%M:%S}  " + "".join(f"{version:6}" for version in row.values()).rstrip())
+        lines.append(
+            f"{datetime.datetime.fromtimestamp(moment):%H:%M:%S}  "
+            + "".join(f"{version:6}" for version in row.values()).rstrip()
+        )
     return "\n".join(lines) + (f"  <- {remark}" if remark else "")
 
 
@@ -121,6 +158,11 @@ def versions(lab):
     print(diagram(lab.directory))
 
 
-LAB = labs.LocalLab(HINTS, start, check, tools=[
-    labs.Tool("versions", "Show a timeline of the members' versions.", versions),
-])
+LAB = labs.LocalLab(
+    HINTS,
+    start,
+    check,
+    tools=[
+        labs.Tool("versions", "Show a timeline of the members' versions.", versions),
+    ],
+)

@@ -1,4 +1,5 @@
 """Undo one deletion, and nothing else. A backup and the WAL after it still have the orders, although the history is compacted."""
+
 import json
 
 import labs
@@ -44,30 +45,47 @@ def start(lab, choose):
 
 def check(lab):
     Mistake, wanted = labs.Mistake, lab.secrets["orders"]
-    prediction, = lab.yes_or_no("prediction")
+    (prediction,) = lab.yes_or_no("prediction")
     lab.check_restarted("n1")
     lab.status_of("n1")
     orders = lab.keys("/orders/")
     deletion = f"request: delete /orders/{lab.values['region']}/ --prefix"
     missing = [key for key in lab.secrets["deleted"] if key not in orders]
     if missing == lab.secrets["deleted"]:
-        raise Mistake("the orders are still deleted", """n1 has none of the deleted orders. If you recovered an earlier revision, remember that
-            the store at revision N already includes the change made in N.""", [f"{deletion} <- you need the store before this"])
+        raise Mistake(
+            "the orders are still deleted",
+            """n1 has none of the deleted orders. If you recovered an earlier revision, remember that
+            the store at revision N already includes the change made in N.""",
+            [f"{deletion} <- you need the store before this"],
+        )
     if missing:
-        raise Mistake("rolled back too far", f"""n1 is still missing {len(missing)} of the deleted orders. Today's orders are only in the WAL in
+        raise Mistake(
+            "rolled back too far",
+            f"""n1 is still missing {len(missing)} of the deleted orders. Today's orders are only in the WAL in
             n1.etcd. Recover the revision just before the mistake, and keep in mind that it wasn't the only deletion today.""",
-                      [f"writes {missing[-1]} <- this order is missing", deletion])
+            [f"writes {missing[-1]} <- this order is missing", deletion],
+        )
     if lost := [key for key in lab.secrets["later"] if key not in orders]:
-        raise Mistake("later orders lost", """The deleted orders are back, so you're halfway there, but rolling back also undid the orders placed
-            after the mistake. They're still in n1.etcd.""", [deletion, f"writes {lost[0]} <- acknowledged, now missing"])
+        raise Mistake(
+            "later orders lost",
+            """The deleted orders are back, so you're halfway there, but rolling back also undid the orders placed
+            after the mistake. They're still in n1.etcd.""",
+            [deletion, f"writes {lost[0]} <- acknowledged, now missing"],
+        )
     repeated = lab.secrets["repeated"]
     if orders.get(repeated) != wanted[repeated]:
-        raise Mistake("a newer order was replaced", f"""The customer wrote {repeated} again after the mistake, and you need to keep that newer
+        raise Mistake(
+            "a newer order was replaced",
+            f"""The customer wrote {repeated} again after the mistake, and you need to keep that newer
             value. You can find it in the history in n1.etcd.""",
-                      [deletion, f"writes {repeated} <- the customer", f"writes {repeated} <- the repair"])
+            [deletion, f"writes {repeated} <- the customer", f"writes {repeated} <- the repair"],
+        )
     if wrong := sorted(key for key in orders | wanted if orders.get(key) != wanted.get(key)):
-        raise Mistake("a wrong order", f"{wrong[0]} isn't the way the customer left it. Canceled orders must stay deleted.",
-                      [f"request: delete {wrong[0]} <- canceled", f"writes {wrong[0]}"])
+        raise Mistake(
+            "a wrong order",
+            f"{wrong[0]} isn't the way the customer left it. Canceled orders must stay deleted.",
+            [f"request: delete {wrong[0]} <- canceled", f"writes {wrong[0]}"],
+        )
     return f"""All {len(wanted)} orders are there, from both before and after the mistake. You predicted `{prediction}`. Compaction removes old
         revisions from the database, but the WAL still has the commands that created them."""
 

@@ -1,9 +1,10 @@
 """What happened: the student finds the causes of three recorded incidents, whose logs blame something else.
 
-    heartbeats   compression jobs with real-time priority starved the leader, master-1, of CPU for 16 s
-    clocks       the clock of node-3 was 7 s ahead
-    requests     four clients read all 60,000 keys under /registry/events/ from etcd-1, again and again
+heartbeats   compression jobs with real-time priority starved the leader, master-1, of CPU for 16 s
+clocks       the clock of node-3 was 7 s ahead
+requests     four clients read all 60,000 keys under /registry/events/ from etcd-1, again and again
 """
+
 import os
 import shutil
 
@@ -20,25 +21,40 @@ HINTS = [
 def start(lab, _):
     for name in ("heartbeats", "clocks", "requests"):
         shutil.copytree(os.path.join(lab.folder, "captures", name), lab.path(name))
-    lab.write("answers.txt", "# disk, network or cpu\nheartbeats:\n# the name of a member\nclocks:\n# a key or a prefix\nrequests:\n")
+    lab.write(
+        "answers.txt",
+        "# disk, network or cpu\nheartbeats:\n# the name of a member\nclocks:\n# a key or a prefix\nrequests:\n",
+    )
 
 
 def check(lab):
     delay, member, key = lab.answers("heartbeats", "clocks", "requests")
     if delay not in ("processor", "cpu"):
-        raise labs.Mistake("the disk was blamed" if delay == "disk" else "the network was blamed" if delay == "network" else "no answer",
-                           """The leader measures this delay before it sends the heartbeat, which rules out the network. The warning about the
+        raise labs.Mistake(
+            "the disk was blamed"
+            if delay == "disk"
+            else "the network was blamed"
+            if delay == "network"
+            else "no answer",
+            """The leader measures this delay before it sends the heartbeat, which rules out the network. The warning about the
                            disk is only a guess, and the metrics show that fsync accounts for almost none of the delay.""",
-                           "total heartbeat delay ############################  14.1 s\ntotal fsync time      #  0.4 s")
+            "total heartbeat delay ############################  14.1 s\ntotal fsync time      #  0.4 s",
+        )
     if member != "node-3":
-        raise labs.Mistake("the accused member was blamed", """A member reports clock drift when a peer's clock is behind its own. If one member
+        raise labs.Mistake(
+            "the accused member was blamed",
+            """A member reports clock drift when a peer's clock is behind its own. If one member
             complains about both of the others, it's the odd one out.""",
-                           "the same election, by each member's clock\n"
-                           "node-1  08:14:15.953\nnode-2  08:14:15.953\nnode-3  08:14:22.953  <- 7 s ahead")
+            "the same election, by each member's clock\n"
+            "node-1  08:14:15.953\nnode-2  08:14:15.953\nnode-3  08:14:22.953  <- 7 s ahead",
+        )
     if key.rstrip("/") != "/registry/events":
-        raise labs.Mistake("a waiting request was blamed", """Most of the slow requests read a single key and were only waiting for the CPU. Look
+        raise labs.Mistake(
+            "a waiting request was blamed",
+            """Most of the slow requests read a single key and were only waiting for the CPU. Look
             for the one with a large response.""",
-                           "keys returned       took\n                1   0.1 s  <- only waited\n            60000   1.4 s  <- the cause")
+            "keys returned       took\n                1   0.1 s  <- only waited\n            60000   1.4 s  <- the cause",
+        )
     return "All three are correct. The warnings only described symptoms, and you found the causes."
 
 

@@ -12,14 +12,17 @@ An excerpt is a code block with one of these info strings after its opening back
 
 Our Swift files are formatted with `swift format`, so we can assume a declaration ends at the first closing brace with the same indentation.
 """
+
 import pathlib
 import re
 import sys
 import textwrap
 
 TUTORIALS = pathlib.Path(__file__).resolve().parents[2]
-EXCERPT = re.compile(r"(?m)^(?P<words>```.* from=(?P<path>\S+)(?: name=(?P<name>.+))?)\n(?P<code>(?:.*\n)*?)```$"
-                     r"(?:\n\n(?P<link>\[.*, lines? \d.*\]\(.*\))$)?")
+EXCERPT = re.compile(
+    r"(?m)^(?P<words>```.* from=(?P<path>\S+)(?: name=(?P<name>.+))?)\n(?P<code>(?:.*\n)*?)```$"
+    r"(?:\n\n(?P<link>\[.*, lines? \d.*\]\(.*\))$)?"
+)
 
 
 class NoExcerpt(Exception):
@@ -38,9 +41,15 @@ def find(lines, label):
     path, _, parameters = label.partition("(")
     kind, _, name = path.rpartition(".")
     # Skip variables indented by more than one level, which we assume are local.
-    start = re.compile(rf"(?: *(?:[\w()@]+ )*(?:func|struct|enum|class|protocol)| {{0,4}}(?:[\w()@]+ )*(?:var|let)) {re.escape(name)}\b")
+    start = re.compile(
+        rf"(?: *(?:[\w()@]+ )*(?:func|struct|enum|class|protocol)| {{0,4}}(?:[\w()@]+ )*(?:var|let)) {re.escape(name)}\b"
+    )
     found = [number for number, line in enumerate(lines) if start.match(line)]
-    found = [number for number in found if " ".join(lines[number:number + 2]).partition("(")[2].lstrip().startswith(parameters.removesuffix(")"))]
+    found = [
+        number
+        for number in found
+        if " ".join(lines[number : number + 2]).partition("(")[2].lstrip().startswith(parameters.removesuffix(")"))
+    ]
     return [number for number in found if owner(lines, number) == kind] or found
 
 
@@ -53,7 +62,9 @@ def extent(lines, label):
     first = last = found[0]
     indentation = re.match(" *", lines[first])[0]
     # A parameter list can span several lines. A declaration without a body ends once its brackets are balanced.
-    while sum(map("".join(lines[first:last + 1]).count, "([")) > sum(map("".join(lines[first:last + 1]).count, ")]")):
+    while sum(map("".join(lines[first : last + 1]).count, "([")) > sum(
+        map("".join(lines[first : last + 1]).count, ")]")
+    ):
         last += 1
     if lines[last].endswith("{") or lines[last + 1].lstrip().startswith(("->", "throws", "{")):
         last = lines.index(indentation + "}", last)
@@ -66,13 +77,16 @@ def extent_of_quote(lines, code):
     quoted = "\n".join(line.strip() for line in code.splitlines())
     text = "\n".join(line.strip() for line in lines)
     if quoted not in text:
-        raise NoExcerpt(f"does not have the lines that begin with `{quoted.splitlines()[0]}`. Update the excerpt from the source")
-    first = text[:text.index(quoted)].count("\n")
+        raise NoExcerpt(
+            f"does not have the lines that begin with `{quoted.splitlines()[0]}`. Update the excerpt from the source"
+        )
+    first = text[: text.index(quoted)].count("\n")
     return first, first + quoted.count("\n")
 
 
 def refreshed(text, folder):
     """Returns a page's text with up-to-date excerpts and line numbers. Source paths are relative to `folder`."""
+
     def refresh(block):
         source, code = folder / block["path"], block["code"]
         try:
@@ -81,7 +95,7 @@ def refreshed(text, folder):
         except (NoExcerpt, OSError) as reason:
             raise NoExcerpt(f"{source.name} {reason}") from None
         if block["name"]:
-            code = textwrap.dedent("\n".join(lines[first:last + 1])) + "\n"
+            code = textwrap.dedent("\n".join(lines[first : last + 1])) + "\n"
         numbers = f"lines {first + 1} to {last + 1}" if last > first else f"line {first + 1}"
         return f"{block['words']}\n{code}```\n\n[{source.name}, {numbers}]({block['path']}#L{first + 1}-L{last + 1})"
 

@@ -1,4 +1,5 @@
 """links.py: checks that the links in a directory of HTML pages point to targets inside that directory."""
+
 import html
 import os
 import re

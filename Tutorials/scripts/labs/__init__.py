@@ -20,6 +20,7 @@ From the top layer down:
 
 READ NEXT  definition.py
 """
+
 from labs.config import CONTENT, COURSE, TIMEOUT, load, program
 from labs.definition import Tool
 from labs.lab import Lab, check_votes
@@ -27,4 +28,17 @@ from labs.local import LocalLab
 from labs.mistake import Mistake
 from labs.system import free_ports, wait_for
 
-__all__ = ["COURSE", "CONTENT", "TIMEOUT", "Lab", "LocalLab", "Mistake", "Tool", "check_votes", "free_ports", "load", "program", "wait_for"]
+__all__ = [
+    "COURSE",
+    "CONTENT",
+    "TIMEOUT",
+    "Lab",
+    "LocalLab",
+    "Mistake",
+    "Tool",
+    "check_votes",
+    "free_ports",
+    "load",
+    "program",
+    "wait_for",
+]

@@ -1,4 +1,5 @@
 """__main__.py: the entry point for `python3 -m labs` and for the launcher, Tutorials/labs/labs."""
+
 import sys
 
 from labs.cli import main

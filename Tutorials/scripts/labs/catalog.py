@@ -3,6 +3,7 @@
 An operator lab is a directory whose lab.py defines LAB. A source lab is one file in source/exercises. Handouts leave those files
 out, because they contain solutions.
 """
+
 import re
 import sys
 from pathlib import Path
@@ -35,5 +36,7 @@ def find(name: str) -> Definition:
         return load(f"{name}/lab.py").LAB
     if name in source_labs():
         return Exercise(name)
-    sys.exit(f"labs: there is no lab named `{name}`. Choose from: {', '.join(all_labs())}."
-             + ("" if source_labs() else " The source labs need a checkout of the repository."))
+    sys.exit(
+        f"labs: there is no lab named `{name}`. Choose from: {', '.join(all_labs())}."
+        + ("" if source_labs() else " The source labs need a checkout of the repository.")
+    )

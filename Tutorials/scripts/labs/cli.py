@@ -4,6 +4,7 @@ Arguments are parsed before a command runs, so `--help` or a typo never changes 
 commands.py. A larger one is a module with `add_arguments(parser)` and `main(options)`, listed in MODULES. Either sort can call
 `options.parser.error` to reject arguments that argparse can't validate on its own.
 """
+
 import argparse
 import signal
 import sys
@@ -27,59 +28,123 @@ def student_name(text: str) -> str:
     return text
 
 
-def add_command(subparsers: argparse._SubParsersAction, name: str, handler: Callable[[argparse.Namespace], int],
-                summary: str, details: str = "") -> argparse.ArgumentParser:
+def add_command(
+    subparsers: argparse._SubParsersAction,
+    name: str,
+    handler: Callable[[argparse.Namespace], int],
+    summary: str,
+    details: str = "",
+) -> argparse.ArgumentParser:
     parser = subparsers.add_parser(name, help=summary, description=f"{summary} {details}", allow_abbrev=False)
     parser.set_defaults(handler=handler, parser=parser)
     return parser
 
 
 def add_lab_commands(subparsers: argparse._SubParsersAction) -> None:
-    start = add_command(subparsers, "start", commands.start, "Start a new lab, or restart this lab's servers.",
-                        "A new lab gets its own directory, with the task in task.md. Run `labs` to list the labs.")
-    start.add_argument("lab", nargs="?", metavar="LAB", help="the lab to start; omit it to continue after `labs stop` or a reboot")
-    start.add_argument("--student", type=student_name, metavar="NAME",
-                       help="your name, which determines the values in the task (default: the name in the current lab, or $USER)")
+    start = add_command(
+        subparsers,
+        "start",
+        commands.start,
+        "Start a new lab, or restart this lab's servers.",
+        "A new lab gets its own directory, with the task in task.md. Run `labs` to list the labs.",
+    )
+    start.add_argument(
+        "lab", nargs="?", metavar="LAB", help="the lab to start; omit it to continue after `labs stop` or a reboot"
+    )
+    start.add_argument(
+        "--student",
+        type=student_name,
+        metavar="NAME",
+        help="your name, which determines the values in the task (default: the name in the current lab, or $USER)",
+    )
     for name, handler, summary, details in [
         ("hint", commands.hint, "Show the next hint.", "The number of hints you use is recorded with your result."),
-        ("check", commands.check, "Check your work and explain what's wrong.", "Exits with status 0 if the lab is solved and 1 if it isn't."),
-        ("solve", commands.solve, "Show a solution, leaving your work as it is.",
-         "An operator lab is solved in a copy named `solution`, and a source lab prints a diff. This counts as using every hint."),
-        ("reset", commands.reset, "Start the lab over.", "This deletes everything in the lab's directory, including your own files."),
+        (
+            "check",
+            commands.check,
+            "Check your work and explain what's wrong.",
+            "Exits with status 0 if the lab is solved and 1 if it isn't.",
+        ),
+        (
+            "solve",
+            commands.solve,
+            "Show a solution, leaving your work as it is.",
+            "An operator lab is solved in a copy named `solution`, and a source lab prints a diff. This counts as using every hint.",
+        ),
+        (
+            "reset",
+            commands.reset,
+            "Start the lab over.",
+            "This deletes everything in the lab's directory, including your own files.",
+        ),
         ("stop", commands.stop, "Stop the lab's servers and keep its files.", "Use `labs start` to continue later."),
-        ("cluster", commands.cluster, "Start three servers built from your code.", "Needs a source lab and Linux. Each run starts with no data."),
+        (
+            "cluster",
+            commands.cluster,
+            "Start three servers built from your code.",
+            "Needs a source lab and Linux. Each run starts with no data.",
+        ),
     ]:
         parser = add_command(subparsers, name, handler, summary, details)
-        parser.add_argument("directory", nargs="?", metavar="DIR", help="the lab's directory (default: the current lab)")
-    subparsers.choices["check"].add_argument("--all", action="store_true", help="instead, list the last recorded result of every lab under DIR")
+        parser.add_argument(
+            "directory", nargs="?", metavar="DIR", help="the lab's directory (default: the current lab)"
+        )
+    subparsers.choices["check"].add_argument(
+        "--all", action="store_true", help="instead, list the last recorded result of every lab under DIR"
+    )
     run = add_command(subparsers, "run", commands.run, "Run your own script against your code.", "Needs a source lab.")
     run.add_argument("file", metavar="FILE", help="the script; task.md says where its commands are documented")
 
 
 def add_tool_commands(subparsers: argparse._SubParsersAction) -> None:
-    member = add_command(subparsers, "member", commands.member, "Start, stop or inspect the lab's members.",
-                         "Each member reads NAME.flags when it starts and logs to logs/NAME.log. After `source ./env`, you can just type `member`.")
-    member.add_argument("action", choices=["start", "stop", "restart", "kill", "status"], help="`stop` is graceful, and `kill` simulates a crash")
+    member = add_command(
+        subparsers,
+        "member",
+        commands.member,
+        "Start, stop or inspect the lab's members.",
+        "Each member reads NAME.flags when it starts and logs to logs/NAME.log. After `source ./env`, you can just type `member`.",
+    )
+    member.add_argument(
+        "action",
+        choices=["start", "stop", "restart", "kill", "status"],
+        help="`stop` is graceful, and `kill` simulates a crash",
+    )
     member.add_argument("names", nargs="*", default=[], metavar="NAME", help="the members, such as n1 (default: all)")
-    tool = add_command(subparsers, "tool", commands.tool, "Run one of the lab's own tools.", "After `source ./env`, you can just type its name.")
+    tool = add_command(
+        subparsers,
+        "tool",
+        commands.tool,
+        "Run one of the lab's own tools.",
+        "After `source ./env`, you can just type its name.",
+    )
     tool.add_argument("name", metavar="NAME", help="a tool that task.md mentions, such as ask-customer")
     tool.add_argument("arguments", nargs=argparse.REMAINDER, help="the tool's arguments; try --help")
 
 
 def build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
-        prog="labs", description="Self-checking exercises with real etcd servers.\nRun `labs COMMAND --help` for details on a command.",
+        prog="labs",
+        description="Self-checking exercises with real etcd servers.\nRun `labs COMMAND --help` for details on a command.",
         epilog="labs:\n" + "\n".join(f"    {name:22} {topic}" for name, topic in catalog.summaries()),
-        formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False)
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+        allow_abbrev=False,
+    )
     subparsers = parser.add_subparsers(title="commands", metavar="COMMAND", required=True)
     add_lab_commands(subparsers)
     add_tool_commands(subparsers)
     for name, module, summary in MODULES:
         module.add_arguments(add_command(subparsers, name, module.main, summary))
-    test = add_command(subparsers, "test", commands.test, "Test the labs themselves.",
-                       "Each lab's check must accept its solutions and identify its typical mistakes.")
+    test = add_command(
+        subparsers,
+        "test",
+        commands.test,
+        "Test the labs themselves.",
+        "Each lab's check must accept its solutions and identify its typical mistakes.",
+    )
     test.add_argument("labs", nargs="*", metavar="LAB", help="the labs to test (default: all)")
-    test.add_argument("--solution", action="store_true", help="skip the mistakes, and an operator lab's alternative solutions")
+    test.add_argument(
+        "--solution", action="store_true", help="skip the mistakes, and an operator lab's alternative solutions"
+    )
     return parser
 
 
@@ -99,6 +164,8 @@ def main(arguments: Sequence[str]) -> int:
     except Mistake as mistake:  # Outside a check, this means that setup or a build failed.
         if isinstance(mistake.diagram, str):
             sys.exit(f"labs: {mistake.explanation}\n{mistake.diagram}")
-        sys.exit(f"labs: {mistake.explanation} Look in the lab's `logs` directory for the cause, or run `labs reset` in the lab to try again.")
+        sys.exit(
+            f"labs: {mistake.explanation} Look in the lab's `logs` directory for the cause, or run `labs reset` in the lab to try again."
+        )
     except OSError as error:
         sys.exit(f"labs: {error.filename}: {error.strerror}." if error.filename else f"labs: {error}.")

@@ -1,4 +1,5 @@
 """commands.py: the commands for working on a lab. Each takes the options that cli.py parsed and returns an exit status."""
+
 from __future__ import annotations
 
 import os
@@ -22,9 +23,13 @@ def open_lab(directory: str | None = None) -> tuple[Lab, Definition]:
         directory = os.environ.get("LAB", ".")
         # If the two disagree, guessing could make `labs reset` delete the wrong lab.
         if is_workspace(".") and os.path.realpath(".") != os.path.realpath(directory):
-            sys.exit(f"labs: this terminal still uses the lab in {directory}. Run `source ./env` to switch to the one in this directory.")
+            sys.exit(
+                f"labs: this terminal still uses the lab in {directory}. Run `source ./env` to switch to the one in this directory."
+            )
     if not is_workspace(directory):
-        sys.exit(f"labs: {os.path.realpath(directory)} isn't a lab directory. Change to one, or create one with `labs start LAB`.")
+        sys.exit(
+            f"labs: {os.path.realpath(directory)} isn't a lab directory. Change to one, or create one with `labs start LAB`."
+        )
     lab = Lab(directory)
     return lab, catalog.find(lab.name)
 
@@ -32,7 +37,9 @@ def open_lab(directory: str | None = None) -> tuple[Lab, Definition]:
 def require_host_shell(lab: Lab, command: str) -> None:
     """Commands that start or stop Kubernetes nodes can't run from a shell on one of them."""
     if os.environ.get("NODES") == lab.directory:
-        sys.exit(f"labs: this shell is on the node {os.environ['NODE']}. Leave it with `exit`, then run `labs {command}`.")
+        sys.exit(
+            f"labs: this shell is on the node {os.environ['NODE']}. Leave it with `exit`, then run `labs {command}`."
+        )
 
 
 def start(options: Namespace) -> int:
@@ -53,7 +60,11 @@ def resume(options: Namespace) -> int:
         options.parser.error("--student only applies to a new lab, so name the lab to start")
     lab, definition = open_lab()
     definition.resume(lab)
-    print("Started the servers. In a new terminal, run `source ./env` first." if lab.programs() else "This lab has no servers to start.")
+    print(
+        "Started the servers. In a new terminal, run `source ./env` first."
+        if lab.programs()
+        else "This lab has no servers to start."
+    )
     return 0
 
 
@@ -81,7 +92,10 @@ def reset(options: Namespace) -> int:
 def hint(options: Namespace) -> int:
     lab, definition = open_lab(options.directory)
     if lab.hints_used >= len(definition.hints):
-        print("There are no more hints." + (" `labs solve` shows the solution." if definition.has_solution(lab.name) else ""))
+        print(
+            "There are no more hints."
+            + (" `labs solve` shows the solution." if definition.has_solution(lab.name) else "")
+        )
         return 0
     text = definition.translate(lab, definition.hints[lab.hints_used])
     lab.hints_used += 1
@@ -177,13 +191,17 @@ def tool(options: Namespace) -> int:
 def test(options: Namespace) -> int:
     definitions = {name: catalog.find(name) for name in options.labs or catalog.all_labs()}
     if missing := [name for name, definition in definitions.items() if not definition.has_solution(name)]:
-        sys.exit(f"labs: can't test {missing[0]}, because this copy has no solution for it. Use a checkout of the repository.")
+        sys.exit(
+            f"labs: can't test {missing[0]}, because this copy has no solution for it. Use a checkout of the repository."
+        )
     passed = failed = 0
     with tempfile.TemporaryDirectory(prefix="labs-") as directory:
         for name, definition in definitions.items():
             since = time.monotonic()
             for case, problem in definition.try_cases(name, os.path.join(directory, name), options.solution):
-                print(f"{'FAILED' if problem else 'ok':6} {name}: {case} ({time.monotonic() - since:.1f} s)", flush=True)
+                print(
+                    f"{'FAILED' if problem else 'ok':6} {name}: {case} ({time.monotonic() - since:.1f} s)", flush=True
+                )
                 if problem:
                     print("       " + problem.replace("\n", "\n       "), flush=True)
                 passed, failed, since = passed + (not problem), failed + bool(problem), time.monotonic()

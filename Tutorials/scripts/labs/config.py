@@ -3,6 +3,7 @@
 Paths are relative to this file, so they work the same in a checkout, a handout and the release archive. We look for etcd, etcdctl,
 etcdutl and the visualizer in the directory that ../programs.sh prints, and then on PATH.
 """
+
 import importlib.util
 import os
 import re
@@ -24,8 +25,11 @@ def program(name: str) -> str:
     """Returns the path to a binary, or exits with advice on how to get it."""
     if ours := shutil.which(name, path=PROGRAMS):
         return os.path.realpath(ours)
-    advice = ("Install it, for example with `sudo apt-get install openssl`." if name == "openssl" else
-              "Set ETCD_PROGRAMS to the directory that contains it.")
+    advice = (
+        "Install it, for example with `sudo apt-get install openssl`."
+        if name == "openssl"
+        else "Set ETCD_PROGRAMS to the directory that contains it."
+    )
     return shutil.which(name) or sys.exit(f"labs: can't find the {name} binary. {advice}")
 
 

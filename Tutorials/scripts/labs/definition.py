@@ -10,6 +10,7 @@ use only this interface, so they never need to ask which kind of lab they have:
 
 READ NEXT  local.py
 """
+
 import json
 import os
 import random
@@ -36,6 +37,7 @@ class Verdict(NamedTuple):
 
 class Tool(NamedTuple):
     """A command that only one lab has. `run` is called with the Lab, plus one keyword for each positional argument."""
+
     name: str
     description: str
     run: Callable[..., None]
@@ -132,7 +134,9 @@ class Definition(ABC):
                 explanation += " (This check also looks at your commands, but none were recorded. Run `source ./env` in each terminal you use.)"
             verdict = Verdict(False, mistake.name, explanation, mistake.diagram)
         except self.check_errors as error:
-            verdict = Verdict(False, "the check failed", f"{type(error).__name__}: {error}. Run `labs reset` to start over.")
+            verdict = Verdict(
+                False, "the check failed", f"{type(error).__name__}: {error}. Run `labs reset` to start over."
+            )
 
         # Checking again after `labs stop` mustn't replace "solved" with "a member is not running".
         if not (self.checks_servers and lab.is_stopped()):

@@ -22,6 +22,7 @@ sets `lab.since` to its start time, which excludes anything earlier.
 
 The list may start with `revisions of KEY`, which draws that key's history with `visualizer mvcc`.
 """
+
 import collections
 import datetime
 import glob
@@ -53,8 +54,8 @@ def draw(lab: Lab, steps: Diagram) -> str:
             names, events = timeline(lab, members, directory)
             tables = [line for key in keys for line in revisions(key, members, directory)]
         records = [line for line in events + commands(lab) if line[0] >= lab.since]
-        chosen = choose(lab, sorted(records, key=lambda line: line[0]), steps[len(keys):])
-        missing = [step for step, line in zip(steps[len(keys):], chosen) if line is None]
+        chosen = choose(lab, sorted(records, key=lambda line: line[0]), steps[len(keys) :])
+        missing = [step for step, line in zip(steps[len(keys) :], chosen) if line is None]
         # It takes a member a few election timeouts to notice its peers are gone, and only then do its events show a lost message.
         patience = 15 if any("never received" in step for step in missing) else 1
         if not missing or time.monotonic() > since + patience:
@@ -64,13 +65,16 @@ def draw(lab: Lab, steps: Diagram) -> str:
 
 # ---- The records
 
+
 def copy_events(lab, directory):
     """Copies each member's events into one file, dropping most heartbeats. Returns the time of each member's last event.
 
     A member can get a new ID when it starts with different data, and members restored without a name all share one ID.
     Students think in names, though, so the copy gives each name a single ID and treats each run of its server as an epoch.
     """
-    paths = sorted(glob.glob(lab.path(".lab/events/*/*.ndjson")) + glob.glob(lab.path("traces/*/*.ndjson")), key=os.path.getmtime)
+    paths = sorted(
+        glob.glob(lab.path(".lab/events/*/*.ndjson")) + glob.glob(lab.path("traces/*/*.ndjson")), key=os.path.getmtime
+    )
     names = sorted({path.split("/")[-2] for path in paths})
     members = {name: f"{number:x}" for number, name in enumerate(names, 1)}
     owners = {os.path.basename(path).split("-")[0]: members[path.split("/")[-2]] for path in paths}
@@ -82,7 +86,9 @@ def copy_events(lab, directory):
         identities, number = {**owners, old: members[name]}, len(epochs[name])
         with open(path, encoding="utf-8") as file, open(f"{directory}/{name}", "a", encoding="utf-8") as copy:
             for line in shortened(line for line in file if line.endswith("\n")):
-                line = re.sub(r'"([0-9a-f]+)"', lambda found, known=identities: f'"{known.get(found[1], found[1])}"', line)
+                line = re.sub(
+                    r'"([0-9a-f]+)"', lambda found, known=identities: f'"{known.get(found[1], found[1])}"', line
+                )
                 copy.write(re.sub(r'"epoch":\d+', f'"epoch":{number}', line, count=1))
     return {name: max(os.path.getmtime(path) for path in paths if path.split("/")[-2] == name) for name in names}
 
@@ -110,7 +116,15 @@ def visualizer(diagram, members, directory, *options):
     """Returns the visualizer's output lines, or an empty list if no server has recorded anything."""
     if not members:
         return []
-    command = [program("visualizer"), diagram, *options, "--color", "never", "--from", *(f"{directory}/{name}" for name in members)]
+    command = [
+        program("visualizer"),
+        diagram,
+        *options,
+        "--color",
+        "never",
+        "--from",
+        *(f"{directory}/{name}" for name in members),
+    ]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     if result.returncode == 2:
         sys.exit(f"labs: {result.stderr}")
@@ -129,7 +143,9 @@ def timeline(lab, members, directory):
         if line.startswith("    ms  "):
             names = line[8:]
         elif event and "  heartbeat " not in line:
-            moment = datetime.datetime.strptime(start + "Z", "%Y-%m-%dT%H:%M:%S.%f%z").timestamp() + float(event[1]) / 1000
+            moment = (
+                datetime.datetime.strptime(start + "Z", "%Y-%m-%dT%H:%M:%S.%f%z").timestamp() + float(event[1]) / 1000
+            )
             columns = list(event[2])
             for number, (name, end) in enumerate(members.items()):
                 offset = number * len(columns) // len(members)
@@ -162,7 +178,9 @@ def lines_of(lab, name):
 
 def revisions(key, members, directory):
     """Returns a table of a key's revisions, with a shorter legend than the visualizer's."""
-    parts = "\n".join(visualizer("mvcc", members, directory, "--details", "--width", str(WIDTH), "--keys", key)).split("\n\n")
+    parts = "\n".join(visualizer("mvcc", members, directory, "--details", "--width", str(WIDTH), "--keys", key)).split(
+        "\n\n"
+    )
     legend = "v3: version 3 of the key   (in parentheses): compacted   ×: deleted\n"
     compaction = re.search(r"revisions before (\d+)", " ".join(parts))
     title = f"The revisions of {key}, " + (f"compacted at {compaction[1]}" if compaction else "not compacted")
@@ -174,6 +192,7 @@ def revisions(key, members, directory):
 
 # ---- The diagram
 
+
 def choose(lab, records, steps):
     """Returns (time, columns, description, remark) for each step, or None for a step with no match."""
     chosen = []
@@ -181,7 +200,9 @@ def choose(lab, records, steps):
         pattern, _, remark = step.partition(" <- ")
         if in_file := re.fullmatch(r"([\w./-]+\.\w+): (.*)", pattern):
             lines = [line for line in lines_of(lab, in_file[1]) if re.search(in_file[2], line)]
-            chosen.append((None, "", f"{in_file[1].rpartition('/var/log/')[2]}: {lines[-1]}", remark) if lines else None)
+            chosen.append(
+                (None, "", f"{in_file[1].rpartition('/var/log/')[2]}: {lines[-1]}", remark) if lines else None
+            )
             continue
         last = next((index for index in reversed(range(len(records))) if re.search(pattern, records[index][2])), None)
         chosen.append(None if last is None else (*records[last], remark))

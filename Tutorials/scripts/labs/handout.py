@@ -8,6 +8,7 @@ Each of the three filters is built so that forgetting about it leaves something 
 
 Tutorials/teaching/README.md lists what students can still find. Tutorials/project/archive.sh adds the binaries.
 """
+
 import argparse
 import re
 import shutil
@@ -21,7 +22,8 @@ import labs
 CHECKOUT = Path(labs.CONTENT).parents[1]
 CLUSTER_PAGE = "Visualizer/Pictures/cluster.html"
 #: The labs and the Raft course keep their solutions next to their tasks, so we name their files one by one.
-STUDENT_FILES = re.compile(r"""
+STUDENT_FILES = re.compile(
+    r"""
       Tutorials/(README\.md | SUMMARY\.md | quickstart\.sh)
     | Tutorials/(concepts | deploy | how-to | internals | project | reference | scripts | tutorials | visualizer)/.+
     | Tutorials/teaching/(README | grading | labs | six-weeks | your-own-story)\.md
@@ -31,20 +33,30 @@ STUDENT_FILES = re.compile(r"""
     | Tutorials/labs/assignments/(deleted-orders | quorum-loss)\.md
     | Visualizer/Pictures/.+
     | Tests/Processes/harness/ui/browser\.py  # The grader replays challenges with it.
-""", re.VERBOSE)
+""",
+    re.VERBOSE,
+)
 #: Matches only the innermost of nested blocks. A Raft stage's "The goal" block is part of its task.
-ANSWER = re.compile(r"(?s)<details\b[^>]*>(?!<summary>The goal:)(?:\s*<summary>(?P<summary>[^\n]*?)</summary>)?(?:(?!<details\b).)*?</details>")
+ANSWER = re.compile(
+    r"(?s)<details\b[^>]*>(?!<summary>The goal:)(?:\s*<summary>(?P<summary>[^\n]*?)</summary>)?(?:(?!<details\b).)*?</details>"
+)
 LINK = re.compile(r"\[(?P<text>[^][]*)\]\((?P<file>[\w./+-]+)(#[^)]*)?\)")
 #: cluster.html embeds its JavaScript modules as URLs.
 MODULE = re.compile(r'(?<="data:text/javascript;charset=utf-8,)[^"]*hint\([^"]*')
 HINT_LIST = re.compile(r"(?m)^( +)hints: \[(.*|\n(\1 .*\n)+\1)\],$")
-HINT_HELPER = re.compile(r"(?m)^function \w+\(.*\n  return \[\n +hint\(.*\n( .*\n)+\}\n"
-                         r"|^  const \w+ = \[\n(?=(    .*\n)*    hint\()(    .*\n)+  \];\n")
+HINT_HELPER = re.compile(
+    r"(?m)^function \w+\(.*\n  return \[\n +hint\(.*\n( .*\n)+\}\n"
+    r"|^  const \w+ = \[\n(?=(    .*\n)*    hint\()(    .*\n)+  \];\n"
+)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("directory", type=Path, nargs="?", default="handout", help="the directory to create (default: handout)")
-    parser.add_argument("--self-study", action="store_true", help="keep the book's collapsed answers and the challenges' hints")
+    parser.add_argument(
+        "directory", type=Path, nargs="?", default="handout", help="the directory to create (default: handout)"
+    )
+    parser.add_argument(
+        "--self-study", action="store_true", help="keep the book's collapsed answers and the challenges' hints"
+    )
 
 
 def main(options: argparse.Namespace) -> int:
@@ -83,10 +95,16 @@ def write(checkout: Path, directory: Path, self_study: bool = False) -> None:
 def student_files(checkout: Path, *command: str) -> list[str]:
     """Runs a Git command that lists files, and returns those that students may have."""
     # In a container, the checkout often belongs to another user. We're already running its code, so Git can trust it too.
-    git = subprocess.run(["git", "-c", f"safe.directory={checkout}", *command, "-z", "--", "."],
-                         cwd=checkout, capture_output=True, encoding="utf-8")
+    git = subprocess.run(
+        ["git", "-c", f"safe.directory={checkout}", *command, "-z", "--", "."],
+        cwd=checkout,
+        capture_output=True,
+        encoding="utf-8",
+    )
     if git.returncode != 0:
-        raise ValueError(f"run this in a Git clone of the project, so that it can tell your own files from the course's.\n{git.stderr.strip()}")
+        raise ValueError(
+            f"run this in a Git clone of the project, so that it can tell your own files from the course's.\n{git.stderr.strip()}"
+        )
     return [name for name in git.stdout.split("\0") if STUDENT_FILES.fullmatch(name)]
 
 
@@ -106,6 +124,7 @@ def without_dead_links(text: str, directory: Path) -> str:
 
 def without_hints(html: str) -> str:
     """Returns cluster.html without the Hint button or the code behind it. Rebuilding the page would need a WebAssembly toolchain."""
+
     def strip(module: re.Match) -> str:
         code = HINT_LIST.sub(r"\1hints: [],", urllib.parse.unquote(module[0]))
         return urllib.parse.quote(HINT_HELPER.sub("", code))

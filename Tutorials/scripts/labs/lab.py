@@ -3,6 +3,7 @@
 The file n1.flags holds the command line for member n1, much as a systemd unit would. The student edits it and runs
 `member restart n1`. We keep a copy of the flags each member started with, so a check can tell when that restart was forgotten.
 """
+
 from __future__ import annotations
 
 import json
@@ -27,14 +28,31 @@ class Lab(Workspace):
         peers = {name: f"http://127.0.0.1:{ports.pop()}" for name in names}
         clients = {name: f"http://127.0.0.1:{ports.pop()}" for name in names}
         cluster = ",".join(f"{name}={url}" for name, url in peers.items())
-        self.values.update({f"{name}_peer": url for name, url in peers.items()}, **clients, cluster=cluster,
-                           etcdctl_endpoints=",".join(clients.values()))
+        self.values.update(
+            {f"{name}_peer": url for name, url in peers.items()},
+            **clients,
+            cluster=cluster,
+            etcdctl_endpoints=",".join(clients.values()),
+        )
         for name in names:
-            self.write(f"{name}.flags", "\n".join([
-                f"--name={name}", f"--data-dir={name}.etcd", f"--listen-client-urls={clients[name]}", f"--advertise-client-urls={clients[name]}",
-                f"--listen-peer-urls={peers[name]}", f"--initial-advertise-peer-urls={peers[name]}", f"--initial-cluster={cluster}",
-                f"--initial-cluster-token={token}", "--initial-cluster-state=new",
-                *(flag.replace("NAME", name) for flag in flags)]) + "\n")
+            self.write(
+                f"{name}.flags",
+                "\n".join(
+                    [
+                        f"--name={name}",
+                        f"--data-dir={name}.etcd",
+                        f"--listen-client-urls={clients[name]}",
+                        f"--advertise-client-urls={clients[name]}",
+                        f"--listen-peer-urls={peers[name]}",
+                        f"--initial-advertise-peer-urls={peers[name]}",
+                        f"--initial-cluster={cluster}",
+                        f"--initial-cluster-token={token}",
+                        "--initial-cluster-state=new",
+                        *(flag.replace("NAME", name) for flag in flags),
+                    ]
+                )
+                + "\n",
+            )
             self.start_member(name)
         self.wait_until_healthy()
 
@@ -51,7 +69,11 @@ class Lab(Workspace):
         """Returns the variables that make a server record its events for diagrams (Tutorials/reference/trace-format.md).
 
         Members restored from the same snapshot can share an ID, so each one gets its own directory."""
-        return {"ETCD_TRACE_DIR": self.path(f".lab/events/{name}"), "ETCD_TRACE_FILE_BYTES": "8000000", "ETCD_TRACE_TOTAL_BYTES": "64000000"}
+        return {
+            "ETCD_TRACE_DIR": self.path(f".lab/events/{name}"),
+            "ETCD_TRACE_FILE_BYTES": "8000000",
+            "ETCD_TRACE_TOTAL_BYTES": "64000000",
+        }
 
     def wait_until_healthy(self) -> None:
         wait_for(lambda: self.run("etcdctl", "endpoint", "health")[0] == 0, "all members are healthy")
@@ -69,13 +91,23 @@ class Lab(Workspace):
 
     def check_restarted(self, *names: str) -> None:
         """Raises a Mistake if a running member's .flags file has a flag that the member wasn't started with."""
-        changed = {name: flag for name in names for flag in reversed(self.flags(name))
-                   if self.process(name) and flag not in self.read(f".lab/{name}.flags").split()}
+        changed = {
+            name: flag
+            for name in names
+            for flag in reversed(self.flags(name))
+            if self.process(name) and flag not in self.read(f".lab/{name}.flags").split()
+        }
         if changed:
-            raise Mistake("changed but not restarted", f"""A server reads its flags only when it starts, so the new ones have no effect yet. Run
-                `member restart {' '.join(changed)}`.""",
-                          [step for name, flag in changed.items()
-                           for step in (f"{name} starts", f"{name}.flags: ^[^#]*{re.escape(flag)} <- changed later")][:2])
+            raise Mistake(
+                "changed but not restarted",
+                f"""A server reads its flags only when it starts, so the new ones have no effect yet. Run
+                `member restart {" ".join(changed)}`.""",
+                [
+                    step
+                    for name, flag in changed.items()
+                    for step in (f"{name} starts", f"{name}.flags: ^[^#]*{re.escape(flag)} <- changed later")
+                ][:2],
+            )
 
     # ---- Inspecting the cluster
 
@@ -83,7 +115,9 @@ class Lab(Workspace):
         """Returns etcdctl's output. Raises a Mistake if it fails."""
         status, output = self.run("etcdctl", *arguments, text=text)
         if status != 0:
-            raise Mistake("the cluster does not respond", f"`etcdctl {' '.join(arguments)}` printed: {output.strip()[:500]}")
+            raise Mistake(
+                "the cluster does not respond", f"`etcdctl {' '.join(arguments)}` printed: {output.strip()[:500]}"
+            )
         return output
 
     def problem(self, name: str) -> str:
@@ -103,16 +137,27 @@ class Lab(Workspace):
     def status_of(self, name: str) -> dict[str, Any]:
         """Returns a member's `endpoint status`. Raises a Mistake if it doesn't respond."""
         if not self.process(name) and "permanently removed" in self.problem(name):
-            raise Mistake("started with the data of a removed member", f"""{name} was started before it had --initial-cluster-state=existing, so
+            raise Mistake(
+                "started with the data of a removed member",
+                f"""{name} was started before it had --initial-cluster-state=existing, so
                 it took the identity of a member you had removed and stored it in its data directory. Set the flag, delete that directory,
                 and start {name} again.""",
-                          [f"proposes entry .*: remove {name}", "proposes entry .*: add",
-                           f"{name} starts <- with the data directory of the removed member"])
+                [
+                    f"proposes entry .*: remove {name}",
+                    "proposes entry .*: add",
+                    f"{name} starts <- with the data directory of the removed member",
+                ],
+            )
         if not self.process(name):
-            raise Mistake("a member is not running", f"{name} is not running. Start it with `member start {name}`. {self.problem(name)}")
+            raise Mistake(
+                "a member is not running",
+                f"{name} is not running. Start it with `member start {name}`. {self.problem(name)}",
+            )
         status, output = self.run("etcdctl", "--endpoints", self.values[name], "endpoint", "status", "-w", "json")
         if status != 0:
-            raise Mistake("a member does not respond", f"{name} is running but isn't responding to etcdctl. {self.problem(name)}")
+            raise Mistake(
+                "a member does not respond", f"{name} is running but isn't responding to etcdctl. {self.problem(name)}"
+            )
         return json.loads(output.splitlines()[0])[0]["Status"]
 
     def keys(self, prefix: str, name: str | None = None) -> dict[str, str]:
@@ -126,6 +171,9 @@ def check_votes(member_list: str) -> None:
     """Raises a Mistake if the output of `etcdctl member list` contains a learner."""
     for identity, _, name, *_, is_learner in (line.split(", ") for line in member_list.splitlines()):
         if is_learner == "true":
-            raise Mistake("a learner was not promoted", f"""{name} is a learner: it receives all writes, but doesn't vote, so the cluster
+            raise Mistake(
+                "a learner was not promoted",
+                f"""{name} is a learner: it receives all writes, but doesn't vote, so the cluster
                 has only two voters and needs both. Promote it with `etcdctl member promote {identity}`.""",
-                          ["configuration: voters .* learners <- a learner has no vote"])
+                ["configuration: voters .* learners <- a learner has no vote"],
+            )

@@ -14,6 +14,7 @@ Each lab is a directory in Tutorials/labs:
 
 READ NEXT  ../../labs/backup-and-restore/lab.py
 """
+
 from __future__ import annotations
 
 import os
@@ -50,8 +51,13 @@ exit $status
 class LocalLab(Definition):
     solution_summary = "a solution to compare with yours, and an answer to `Think further`"
 
-    def __init__(self, hints: Sequence[str], start: Callable[[Lab, random.Random], None], check: Callable[[Lab], str | None],
-                 tools: Sequence[Tool] = ()) -> None:
+    def __init__(
+        self,
+        hints: Sequence[str],
+        start: Callable[[Lab, random.Random], None],
+        check: Callable[[Lab], str | None],
+        tools: Sequence[Tool] = (),
+    ) -> None:
         self.hints, self._start, self._check, self.tools = hints, start, check, tools
 
     def check_requirements(self) -> None:
@@ -60,7 +66,11 @@ class LocalLab(Definition):
 
     def start(self, lab: Lab, choose: random.Random) -> None:
         for client in CLIENTS:
-            lab.write(f"bin/{client}", WRAPPER.format(program=quote(program(client)), name=client, directory=quote(lab.directory)), executable=True)
+            lab.write(
+                f"bin/{client}",
+                WRAPPER.format(program=quote(program(client)), name=client, directory=quote(lab.directory)),
+                executable=True,
+            )
         self._start(lab, choose)
 
     def task(self, lab: Lab) -> str:
@@ -83,7 +93,9 @@ class LocalLab(Definition):
         if self.run_script(fresh, "solution.sh").returncode != 0 or not self.evaluate(Lab(copy)).solved:
             print("\nlabs: the solution failed. See the logs in solution/logs.")
             return 1
-        print("\nThis solved a copy of the lab. To explore it: cd solution; source ./env\nTo return to your own: cd ..; source ./env")
+        print(
+            "\nThis solved a copy of the lab. To explore it: cd solution; source ./env\nTo return to your own: cd ..; source ./env"
+        )
         return 0
 
     # ---- Scripts
@@ -95,16 +107,25 @@ class LocalLab(Definition):
         """Returns the command that starts bash where the student would work."""
         return ["timeout", str(2 * TIMEOUT), "bash"]
 
-    def run_script(self, lab: Lab, script: str, quiet: bool = False, step: int | None = None) -> subprocess.CompletedProcess[str]:
+    def run_script(
+        self, lab: Lab, script: str, quiet: bool = False, step: int | None = None
+    ) -> subprocess.CompletedProcess[str]:
         """Runs one of the lab's scripts. With `step`, runs only its preamble and the section that starts with `# STEP. `."""
         text = self.content(lab, script)
         if step:
             preamble, *steps = re.split(r"(?m)^(?=# \d\. )", text)
             text = preamble + steps[step - 1]
-        return subprocess.run([*self.shell(lab), "-e" if quiet else "-ev", "-c", text, script],
-                              cwd=lab.directory, env={**lab.environment(), "FOLDER": lab.folder}, stdin=subprocess.DEVNULL,
-                              stdout=subprocess.PIPE if quiet else None, stderr=subprocess.STDOUT if quiet else None,
-                              text=True, errors="replace", check=False)
+        return subprocess.run(
+            [*self.shell(lab), "-e" if quiet else "-ev", "-c", text, script],
+            cwd=lab.directory,
+            env={**lab.environment(), "FOLDER": lab.folder},
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE if quiet else None,
+            stderr=subprocess.STDOUT if quiet else None,
+            text=True,
+            errors="replace",
+            check=False,
+        )
 
     # ---- Testing the lab itself
 
@@ -140,7 +161,9 @@ class LocalLab(Definition):
         verdict = self.evaluate(lab)
         expected = "solved" if case.startswith("solution") else Path(case).stem.replace("-", " ")
         if verdict.result != expected:
-            return f"expected `{expected}`, but the check says `{verdict.result}`: {verdict.explanation}\n{script.stdout}"
+            return (
+                f"expected `{expected}`, but the check says `{verdict.result}`: {verdict.explanation}\n{script.stdout}"
+            )
         return None if verdict.solved else diagram_problem(lab, case, draw(lab, verdict.diagram))
 
 

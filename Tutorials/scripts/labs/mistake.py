@@ -1,4 +1,5 @@
 """mistake.py: how a check reports that a lab isn't solved yet."""
+
 from collections.abc import Sequence
 from typing import Union
 

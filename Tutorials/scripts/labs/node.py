@@ -7,6 +7,7 @@ import this module, so the others don't depend on its Linux-specific code.
 A check reads the manifests first, because that identifies a mistake immediately, while an API server with the wrong endpoint takes
 twenty seconds to give up. It only accepts a solution once the real components have responded.
 """
+
 from __future__ import annotations
 
 import os
@@ -40,10 +41,17 @@ class KubernetesLab(LocalLab):
 
     `tour` is that student's path: the names of mistakes, interleaved with the step numbers of solution.sh.
     """
+
     check_errors = (*LocalLab.check_errors, Problem)
 
-    def __init__(self, hints: Sequence[str], start: Callable[[Lab, random.Random], None], check: Callable[[Lab], str | None],
-                 tour: Sequence[str], tools: Sequence[Tool] = ()) -> None:
+    def __init__(
+        self,
+        hints: Sequence[str],
+        start: Callable[[Lab, random.Random], None],
+        check: Callable[[Lab], str | None],
+        tour: Sequence[str],
+        tools: Sequence[Tool] = (),
+    ) -> None:
         super().__init__(hints, start, check, tools)
         self.tour = tour
 
@@ -84,7 +92,10 @@ class KubernetesLab(LocalLab):
         last_step = max(index for index, part in enumerate(self.tour) if part.isdigit())
         for index, part in enumerate(self.tour):
             if part.isdigit():
-                case, problem = f"step {part} of solution.sh", self.try_case(lab, "solution.sh", int(part), is_checked=index == last_step)
+                case, problem = (
+                    f"step {part} of solution.sh",
+                    self.try_case(lab, "solution.sh", int(part), is_checked=index == last_step),
+                )
             else:
                 case, problem = f"mistakes/{part}.sh", self.try_case(lab, f"mistakes/{part}.sh")
             yield case, problem
@@ -115,15 +126,30 @@ def nodes(lab: Lab) -> dict[str, Node]:
 
 def etcdctl(node: Node, *arguments: object) -> tuple[int, str]:
     """Runs etcdctl against this node's member, ignoring the student's environment. Returns the exit status and the output."""
-    flags = ["--endpoints=https://127.0.0.1:2379", f"--cacert={PKI}/ca.crt", f"--cert={PKI}/server.crt", f"--key={PKI}/server.key"]
-    return node.run("env", "-i", program("etcdctl"), *map(node.cluster.translate, flags), "--dial-timeout=30s", "--command-timeout=30s",
-                    *arguments)
+    flags = [
+        "--endpoints=https://127.0.0.1:2379",
+        f"--cacert={PKI}/ca.crt",
+        f"--cert={PKI}/server.crt",
+        f"--key={PKI}/server.key",
+    ]
+    return node.run(
+        "env",
+        "-i",
+        program("etcdctl"),
+        *map(node.cluster.translate, flags),
+        "--dial-timeout=30s",
+        "--command-timeout=30s",
+        *arguments,
+    )
 
 
 def must_etcdctl(node: Node, *arguments: object) -> str:
     status, output = etcdctl(node, *arguments)
     if status != 0:
-        raise Mistake("etcd does not respond", f"On {node.name}, `etcdctl {' '.join(map(str, arguments))}` printed: {output[:500]}")
+        raise Mistake(
+            "etcd does not respond",
+            f"On {node.name}, `etcdctl {' '.join(map(str, arguments))}` printed: {output[:500]}",
+        )
     return output
 
 
@@ -136,6 +162,7 @@ def kubectl(node: Node, *arguments: str, text: str = "") -> str:
 
 def manifest_of(node: Node, name: str) -> Manifest:
     """Returns a pod's manifest, once the kubelet has seen the student's latest edits."""
+
     def is_seen():
         if not (status := node.status()):
             raise Mistake("the nodes are switched off", "Run `labs start`.")
@@ -144,17 +171,28 @@ def manifest_of(node: Node, name: str) -> Manifest:
     wait_for(is_seen, "the kubelet reads the manifests")
     files = node.manifests()
     for file, text in files.items():
-        if not file.endswith(".yaml") and f"\n  name: {name}\n" in text or file != f"{name}.yaml" and file.startswith(name):
-            raise Mistake("a copy next to the manifest", f"""The kubelet reads every file in {MANIFESTS}, including {file}. If two files define
+        if (
+            not file.endswith(".yaml")
+            and f"\n  name: {name}\n" in text
+            or file != f"{name}.yaml"
+            and file.startswith(name)
+        ):
+            raise Mistake(
+                "a copy next to the manifest",
+                f"""The kubelet reads every file in {MANIFESTS}, including {file}. If two files define
                 the same pod, it runs only one, which may be the old one. Move the copy to another directory.""",
-                          [f"{file}: kind: Pod <- the kubelet reads this, too"])
+                [f"{file}: kind: Pod <- the kubelet reads this, too"],
+            )
     try:
         if f"{name}.yaml" not in files:
             raise Invalid("it does not exist. If you moved it away, move it back")
         return Manifest(files[f"{name}.yaml"])
     except Invalid as error:
-        raise Mistake("a broken manifest", f"The kubelet on {node.name} cannot use {name}.yaml: {error}.",
-                      f"{name}.yaml --> kubelet --x {name}") from None
+        raise Mistake(
+            "a broken manifest",
+            f"The kubelet on {node.name} cannot use {name}.yaml: {error}.",
+            f"{name}.yaml --> kubelet --x {name}",
+        ) from None
 
 
 def require_ready(node: Node, name: str) -> dict[str, Any]:
@@ -165,12 +203,22 @@ def require_ready(node: Node, name: str) -> dict[str, Any]:
     def outcome():
         pod = node.pods().get(name)
         if not pod:
-            raise Mistake(f"{name} does not run", f"The kubelet on {node.name} has no such pod. See `journalctl -u kubelet`.")
-        has_failed = not pod["process"] and pod["started"] > since and not (pod["problem"] or "was stopped").endswith("was stopped")
+            raise Mistake(
+                f"{name} does not run", f"The kubelet on {node.name} has no such pod. See `journalctl -u kubelet`."
+            )
+        has_failed = (
+            not pod["process"]
+            and pod["started"] > since
+            and not (pod["problem"] or "was stopped").endswith("was stopped")
+        )
         if has_failed:
-            raise Mistake("a misspelled flag" if "unknown flag" in pod["problem"] or "not defined" in pod["problem"] else f"{name} does not run",
-                          f"The kubelet on {node.name} says: {pod['problem'].rstrip('.')}. `crictl logs {name}` shows more.",
-                          [f"{node.name}/var/log/kubelet.log: {name} (has ended|cannot start|was stopped)"])
+            raise Mistake(
+                "a misspelled flag"
+                if "unknown flag" in pod["problem"] or "not defined" in pod["problem"]
+                else f"{name} does not run",
+                f"The kubelet on {node.name} says: {pod['problem'].rstrip('.')}. `crictl logs {name}` shows more.",
+                [f"{node.name}/var/log/kubelet.log: {name} (has ended|cannot start|was stopped)"],
+            )
         return pod if pod["ready"] else None
 
     return wait_for(outcome, f"{name} on {node.name} is ready. `crictl logs {name}` may say why")

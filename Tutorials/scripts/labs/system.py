@@ -1,4 +1,5 @@
 """system.py: helpers for working with real processes: polling, detecting an exit and picking ports."""
+
 import os
 import random
 import socket

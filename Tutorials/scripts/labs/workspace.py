@@ -15,6 +15,7 @@ The student can edit all of these, which is why a teacher sees lab results as se
 
 READ NEXT  lab.py
 """
+
 from __future__ import annotations
 
 import base64
@@ -44,7 +45,11 @@ def is_workspace(directory: str) -> bool:
 def initialize(directory: str, name: str, student: str) -> None:
     """Turns a new or empty directory into a workspace."""
     if os.path.exists(directory) and os.listdir(directory):
-        advice = "Change to it to continue, or run `labs reset` there to start over." if is_workspace(directory) else "Move it out of the way first."
+        advice = (
+            "Change to it to continue, or run `labs reset` there to start over."
+            if is_workspace(directory)
+            else "Move it out of the way first."
+        )
         sys.exit(f"labs: {os.path.realpath(directory)} already exists. {advice}")
     os.makedirs(os.path.join(directory, ".lab"))
     with open(os.path.join(directory, STATE), "w", encoding="utf-8") as file:
@@ -69,7 +74,9 @@ class Workspace:
             self.name: str = state["lab"]
             self.student: str = state["student"]
             self.hints_used = int(state["hints"])
-            self.values: dict[str, Any] = dict(state["values"])  # Shown to the student, in task.md and as variables in `env`.
+            self.values: dict[str, Any] = dict(
+                state["values"]
+            )  # Shown to the student, in task.md and as variables in `env`.
             self.secrets = unscramble(state["secrets"])  # What the check expects.
             self.folder = os.path.join(CONTENT, self.name)  # The lab's content, which all students share.
         except (ValueError, LookupError, TypeError, zlib.error):
@@ -98,7 +105,13 @@ class Workspace:
             os.chmod(self.path(name), 0o755)
 
     def save(self) -> None:
-        state = {"lab": self.name, "student": self.student, "hints": self.hints_used, "values": self.values, "secrets": scramble(self.secrets)}
+        state = {
+            "lab": self.name,
+            "student": self.student,
+            "hints": self.hints_used,
+            "values": self.values,
+            "secrets": scramble(self.secrets),
+        }
         self.write(STATE, json.dumps(state, indent=1))
 
     def clear(self) -> None:
@@ -108,28 +121,46 @@ class Workspace:
     def write_env(self) -> None:
         exports = "".join(f"export {key.upper()}={quote(str(value))}\n" for key, value in self.values.items())
         # Variables left over from another lab would send commands to the wrong cluster.
-        self.write("env", "unset ETCDCTL_API $(env | sed -n 's/^\\(ETCDCTL_[A-Z_]*\\)=.*/\\1/p')\n"
-                   f"export PATH={quote(self.directory)}/bin:{quote(binaries_directory())}:\"$PATH\" ETCDCTL_API=3\n{exports}")
+        self.write(
+            "env",
+            "unset ETCDCTL_API $(env | sed -n 's/^\\(ETCDCTL_[A-Z_]*\\)=.*/\\1/p')\n"
+            f'export PATH={quote(self.directory)}/bin:{quote(binaries_directory())}:"$PATH" ETCDCTL_API=3\n{exports}',
+        )
 
     def add_tool(self, name: str, command: str) -> None:
         """Puts `name` on the student's PATH as a shortcut for `labs COMMAND` in this lab."""
-        self.write(f"bin/{name}", f"#!/bin/sh\nexport LAB={quote(self.directory)} ETCD_PROGRAMS={quote(binaries_directory())}\n"
-                   f"exec {quote(sys.executable)} {quote(CONTENT)}/labs {command} \"$@\"\n", executable=True)
+        self.write(
+            f"bin/{name}",
+            f"#!/bin/sh\nexport LAB={quote(self.directory)} ETCD_PROGRAMS={quote(binaries_directory())}\n"
+            f'exec {quote(sys.executable)} {quote(CONTENT)}/labs {command} "$@"\n',
+            executable=True,
+        )
 
     # ---- What the student did
 
     def trace(self) -> list[tuple[int, str]]:
         """Returns the exit status and command line of each recorded command, oldest first."""
         self.needs_commands = True
-        return [(int(line.split("\t")[0]), line.split("\t")[1]) for line in self.read(".lab/trace").splitlines() if "\t" in line]
+        return [
+            (int(line.split("\t")[0]), line.split("\t")[1])
+            for line in self.read(".lab/trace").splitlines()
+            if "\t" in line
+        ]
 
     def answers(self, *names: str) -> list[str]:
         """Returns the named answers from answers.txt in lowercase. Raises a Mistake if one is missing."""
         given = dict(re.findall(r"^(\w+):[ \t]*[\"'`]?(.*?)[\"'`]?[ \t]*$", self.read("answers.txt"), re.M))
         for name in names:
             if not given.get(name):
-                raise Mistake("no answer", f"answers.txt has no answer to `{name}`. Write it after the colon. " +
-                              ("It's fine to guess wrong, but make your prediction before you try it." if name == "prediction" else ""))
+                raise Mistake(
+                    "no answer",
+                    f"answers.txt has no answer to `{name}`. Write it after the colon. "
+                    + (
+                        "It's fine to guess wrong, but make your prediction before you try it."
+                        if name == "prediction"
+                        else ""
+                    ),
+                )
         return [{"y": "yes", "n": "no"}.get(given[name].lower(), given[name].lower()) for name in names]
 
     def yes_or_no(self, *names: str) -> list[str]:
@@ -137,7 +168,9 @@ class Workspace:
         answers = self.answers(*names)
         for name, answer in zip(names, answers):
             if answer not in ("yes", "no"):
-                raise Mistake("no answer", f"Write `yes` or `no` after `{name}:` in answers.txt. It currently says `{answer}`.")
+                raise Mistake(
+                    "no answer", f"Write `yes` or `no` after `{name}:` in answers.txt. It currently says `{answer}`."
+                )
         return answers
 
     # ---- Processes
@@ -145,21 +178,46 @@ class Workspace:
     def environment(self) -> dict[str, str]:
         names = {name.upper(): str(value) for name, value in self.values.items()}
         # The student's shell may be configured for another cluster, with variables like ETCD_NAME or ETCDCTL_USER.
-        others = {name: value for name, value in os.environ.items() if not name.startswith("ETCD") or name == "ETCD_TEST_SLOWER"}
-        return {**others, **names, "ETCDCTL_API": "3", "PATH": f"{self.path('bin')}:{binaries_directory()}:{os.environ['PATH']}"}
+        others = {
+            name: value
+            for name, value in os.environ.items()
+            if not name.startswith("ETCD") or name == "ETCD_TEST_SLOWER"
+        }
+        return {
+            **others,
+            **names,
+            "ETCDCTL_API": "3",
+            "PATH": f"{self.path('bin')}:{binaries_directory()}:{os.environ['PATH']}",
+        }
 
     def run(self, *command: str, text: str | None = None) -> tuple[int, str]:
         """Runs a command with `text` as its input. Returns its exit status, and its stdout followed by its stderr."""
-        result = subprocess.run([program(command[0]), *command[1:]], cwd=self.directory, input=text, capture_output=True, text=True,
-                                errors="replace", env=self.environment(), timeout=3 * TIMEOUT, check=False)
+        result = subprocess.run(
+            [program(command[0]), *command[1:]],
+            cwd=self.directory,
+            input=text,
+            capture_output=True,
+            text=True,
+            errors="replace",
+            env=self.environment(),
+            timeout=3 * TIMEOUT,
+            check=False,
+        )
         return result.returncode, result.stdout + result.stderr
 
     def start_program(self, name: str, command: Sequence[str], **variables: str) -> None:
         """Starts a background process that outlives this command. Its output goes to logs/NAME.log."""
         os.makedirs(self.path("logs"), exist_ok=True)
         with open(self.path(f"logs/{name}.log"), "ab") as log:
-            process = subprocess.Popen(command, cwd=self.directory, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                       env={**self.environment(), **variables}, start_new_session=True)
+            process = subprocess.Popen(
+                command,
+                cwd=self.directory,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                env={**self.environment(), **variables},
+                start_new_session=True,
+            )
         self.write(f".lab/{name}.pid", str(process.pid))
 
     def programs(self) -> list[str]:

@@ -10,6 +10,7 @@ addresses in manifests and tasks with some that an ordinary user can have.
 
 READ NEXT  machine.py
 """
+
 import contextlib
 import json
 import os
@@ -70,7 +71,11 @@ class Cluster:
             raise Problem(f"There are no nodes in {self.directory}. `nodes start` creates them.") from None
         self.has_namespaces = self.settings["loopback"] is None
         self.has_kubernetes = bool(self.settings["components"])
-        names = [f"cp{number + 1}" for number in range(self.settings["count"])] if self.has_kubernetes else MACHINES_OF_RECIPES
+        names = (
+            [f"cp{number + 1}" for number in range(self.settings["count"])]
+            if self.has_kubernetes
+            else MACHINES_OF_RECIPES
+        )
         self.nodes = {name: Node(self, name, number) for number, name in enumerate(names, 1)}
         self.first = self.nodes[names[0]]
 
@@ -82,8 +87,12 @@ class Cluster:
     def translate(self, text):
         if self.has_namespaces:
             return text
-        text = re.sub(r"(?<![\w.-])/(?=(etc/kubernetes|var/lib|var/log|opt)\b(?!\S*/cp1/))", lambda _: f"{self.first.disk}/", text)
-        return re.sub(r"(?<!-address=)\b(?:127|10)\.0\.0\.(?=\d)|(?<=bind-address=)127\.0\.0\.", self.settings["loopback"], text)
+        text = re.sub(
+            r"(?<![\w.-])/(?=(etc/kubernetes|var/lib|var/log|opt)\b(?!\S*/cp1/))", lambda _: f"{self.first.disk}/", text
+        )
+        return re.sub(
+            r"(?<!-address=)\b(?:127|10)\.0\.0\.(?=\d)|(?<=bind-address=)127\.0\.0\.", self.settings["loopback"], text
+        )
 
 
 class Node:
@@ -123,12 +132,23 @@ class Node:
         """The text of each manifest. Like the real kubelet, this includes etcd.bak, but not the short-lived files of sed and vim."""
         directory = self.path(MANIFESTS)
         names = sorted(os.listdir(directory)) if directory.is_dir() else []
-        return {name: text for name in names if not re.match(r"\.|\d+$|sed\w{6}$", name) and (text := self.read(f"{MANIFESTS}/{name}"))}
+        return {
+            name: text
+            for name in names
+            if not re.match(r"\.|\d+$|sed\w{6}$", name) and (text := self.read(f"{MANIFESTS}/{name}"))
+        }
 
     def run(self, *command, text=""):
         """Runs a command on this node. Returns its exit status and all that it prints."""
-        done = subprocess.run([*PROGRAM, f"--dir={self.cluster.directory}", "enter", self.name, *map(str, command)], input=text,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", timeout=PATIENCE_SECONDS)
+        done = subprocess.run(
+            [*PROGRAM, f"--dir={self.cluster.directory}", "enter", self.name, *map(str, command)],
+            input=text,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            errors="replace",
+            timeout=PATIENCE_SECONDS,
+        )
         return done.returncode, done.stdout
 
     def must_run(self, *command, text=""):

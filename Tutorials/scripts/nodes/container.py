@@ -10,6 +10,7 @@ The kubelet starts this file as a script, which prepares the mounts and then bec
 
 READ NEXT  probes.py
 """
+
 import json
 import os
 import re
@@ -26,17 +27,28 @@ def start(node, manifest, log):
     name, *arguments = manifest.command
     if not (program := cluster.settings["programs"].get(os.path.basename(name))):
         raise Invalid(f"there is no program `{name}`. This kubelet can run {', '.join(cluster.settings['programs'])}")
-    volumes = [(source, mount.inside, mount.read_only) for mount in manifest.mounts if (source := prepare_volume(node, mount))]
+    volumes = [
+        (source, mount.inside, mount.read_only) for mount in manifest.mounts if (source := prepare_volume(node, mount))
+    ]
     shutil.rmtree(root, ignore_errors=True)
     root.mkdir(parents=True)
     if not cluster.has_namespaces:
+
         def translate(found):
             return str(node.path(host)) if (host := manifest.host_path(found[0])) else f"{root}{found[0]}"
+
         arguments = [re.sub(r"(?<==)/.*", translate, argument) for argument in arguments]
     image = [(path, path, True) for path in cluster.settings["image"] + ["/etc/hosts"]]
-    plan = {"root": str(root), "mounts": image + sorted(volumes, key=lambda volume: volume[1]) if cluster.has_namespaces else None}
-    return subprocess.Popen([sys.executable, "-BS", __file__, json.dumps(plan), program, *arguments], stdin=subprocess.DEVNULL, stdout=log,
-                            stderr=log)
+    plan = {
+        "root": str(root),
+        "mounts": image + sorted(volumes, key=lambda volume: volume[1]) if cluster.has_namespaces else None,
+    }
+    return subprocess.Popen(
+        [sys.executable, "-BS", __file__, json.dumps(plan), program, *arguments],
+        stdin=subprocess.DEVNULL,
+        stdout=log,
+        stderr=log,
+    )
 
 
 def prepare_volume(node, mount):
@@ -76,7 +88,9 @@ def main(plan, command):
             enter(plan["root"], plan["mounts"])
         os.execve(command[0], command, {"PATH": "/usr/bin:/bin"})
     except OSError as error:
-        sys.exit(f"Error: the container cannot be created: {error.strerror}: {str(error.filename).removeprefix(plan['root'])}")
+        sys.exit(
+            f"Error: the container cannot be created: {error.strerror}: {str(error.filename).removeprefix(plan['root'])}"
+        )
 
 
 if __name__ == "__main__":

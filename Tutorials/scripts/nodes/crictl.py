@@ -7,6 +7,7 @@
 
 READ NEXT  Tutorials/tutorials/21-kubernetes.md
 """
+
 import argparse
 import contextlib
 import os
@@ -67,7 +68,9 @@ def stop(pod):
 
 
 def journalctl(node, arguments):
-    parser = argparse.ArgumentParser(prog="journalctl", description="This journalctl shows only the log of the kubelet.")
+    parser = argparse.ArgumentParser(
+        prog="journalctl", description="This journalctl shows only the log of the kubelet."
+    )
     parser.add_argument("-n", "--lines", type=int, default=0)
     print_end(node.read(kubelet.LOG), parser.parse_known_args(arguments)[0].lines)
 

@@ -6,6 +6,7 @@
 
 READ NEXT  crictl.py
 """
+
 import json
 import os
 import pathlib
@@ -30,8 +31,12 @@ On Ubuntu, allow them with `sudo sysctl kernel.apparmor_restrict_unprivileged_us
 
 def find_kubernetes():
     """The script asks before it downloads anything, and says itself what is missing."""
-    path = ":".join(folder for folder in os.environ["PATH"].split(":") if not folder.endswith("/.nodes/bin"))  # not those of other nodes
-    found = subprocess.run(["bash", HERE.parent / "kubernetes.sh"], stdout=subprocess.PIPE, text=True, env=os.environ | {"PATH": path})
+    path = ":".join(
+        folder for folder in os.environ["PATH"].split(":") if not folder.endswith("/.nodes/bin")
+    )  # not those of other nodes
+    found = subprocess.run(
+        ["bash", HERE.parent / "kubernetes.sh"], stdout=subprocess.PIPE, text=True, env=os.environ | {"PATH": path}
+    )
     if found.returncode != 0:
         raise Problem("The nodes need the Kubernetes binaries.")
     return pathlib.Path(found.stdout.strip())
@@ -43,10 +48,18 @@ def create(directory, etcd, count=1, only_api_server=False):
     has_namespaces = machine.find_ip() and namespaces.are_allowed()
     if count > 1 and not has_namespaces:
         raise Problem(NEEDS_NAMESPACES)
-    programs = {"etcd": os.path.realpath(etcd)} | {f"kube-{name}": os.path.realpath(kubernetes / f"kube-{name}") for name in COMPONENTS}
+    programs = {"etcd": os.path.realpath(etcd)} | {
+        f"kube-{name}": os.path.realpath(kubernetes / f"kube-{name}") for name in COMPONENTS
+    }
     tools = {name: os.path.realpath(kubernetes / name) for name in ("kubeadm", "kubectl")}
-    cluster = write_settings(directory, programs, tools, count=count, components=COMPONENTS[:1] if only_api_server else COMPONENTS,
-                             loopback=None if has_namespaces else f"127.{random.randrange(1, 255)}.{random.randrange(255)}.")
+    cluster = write_settings(
+        directory,
+        programs,
+        tools,
+        count=count,
+        components=COMPONENTS[:1] if only_api_server else COMPONENTS,
+        loopback=None if has_namespaces else f"127.{random.randrange(1, 255)}.{random.randrange(255)}.",
+    )
     for node in cluster.nodes.values():
         machine.create_disk(node)
     write_commands(cluster, tools)
@@ -55,15 +68,20 @@ def create(directory, etcd, count=1, only_api_server=False):
 
 def create_for_recipes(directory, etcd):
     systemd.create_image()
-    cluster = write_settings(pathlib.Path(directory).resolve(), {"etcd": os.path.realpath(etcd)}, {}, components=[], loopback=None)
+    cluster = write_settings(
+        pathlib.Path(directory).resolve(), {"etcd": os.path.realpath(etcd)}, {}, components=[], loopback=None
+    )
     for node in cluster.nodes.values():
         systemd.create_disk(node)
 
 
 def write_settings(directory, programs, tools, **settings):
     image = files_of(programs.values())
-    settings |= {"programs": programs, "image": image,
-                 "needed": sorted({str(directory), str(HERE.parents[2]), sys.prefix, sys.base_prefix, *tools.values(), *image})}
+    settings |= {
+        "programs": programs,
+        "image": image,
+        "needed": sorted({str(directory), str(HERE.parents[2]), sys.prefix, sys.base_prefix, *tools.values(), *image}),
+    }
     (directory / ".nodes/bin").mkdir(parents=True)
     (directory / ".nodes").chmod(0o700)
     (directory / ".nodes/cluster.json").write_text(json.dumps(settings, indent=1))
@@ -75,16 +93,28 @@ def files_of(programs):
     listed = subprocess.run(["ldd", *programs], capture_output=True, text=True).stdout
     folders = {os.path.dirname(path) for path in [*programs, *re.findall(r"(/.+) \(0x", listed)]}
     folders |= {os.path.normpath(f"{folder}/../lib") for folder in folders if os.path.isdir(f"{folder}/../lib/loader")}
-    folders |= {path for path in ("/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64") if os.path.isdir(path)}
-    return sorted(folder for folder in folders if not any(other != folder and namespaces.is_below(folder, other) for other in folders))
+    folders |= {
+        path for path in ("/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64") if os.path.isdir(path)
+    }
+    return sorted(
+        folder
+        for folder in folders
+        if not any(other != folder and namespaces.is_below(folder, other) for other in folders)
+    )
 
 
 def write_commands(cluster, tools):
     ours = shlex.join([*PROGRAM, f"--dir={cluster.directory}"])
     scripts = {name: f'exec {shlex.quote(path)} "$@"' for name, path in tools.items()}
-    scripts |= {"nodes": f'exec {ours} "$@"', "crictl": f'exec {ours} crictl "$@"', "journalctl": f'exec {ours} journalctl "$@"'}
+    scripts |= {
+        "nodes": f'exec {ours} "$@"',
+        "crictl": f'exec {ours} crictl "$@"',
+        "journalctl": f'exec {ours} journalctl "$@"',
+    }
     scripts["sudo"] = 'while [ "${1#-}" != "$1" ]; do shift; done; exec env "$@"'  # The user of a node is root already.
-    scripts["systemctl"] = "echo 'These nodes have no systemd. The kubelet always runs, and notices changed manifests itself.' >&2; exit 1"
+    scripts["systemctl"] = (
+        "echo 'These nodes have no systemd. The kubelet always runs, and notices changed manifests itself.' >&2; exit 1"
+    )
     if not cluster.has_namespaces:
         scripts["kubeadm"] = "echo 'Without private namespaces, kubeadm would change the real machine.' >&2; exit 1"
     (cluster.private / "kubeadm").symlink_to(tools["kubeadm"])
@@ -99,36 +129,56 @@ def differences(cluster):
     if cluster.has_namespaces:
         return []
     names = ["/etc/kubernetes", "/var/lib", "/opt", "127.0.0.1", cluster.first.address]
-    return ["This system allows no private namespaces, or lacks `ip`. The node therefore has other paths and addresses:",
-            *(f"    instead of {name:16} type {cluster.translate(name)}" for name in names)]
+    return [
+        "This system allows no private namespaces, or lacks `ip`. The node therefore has other paths and addresses:",
+        *(f"    instead of {name:16} type {cluster.translate(name)}" for name in names),
+    ]
 
 
 # ---- kubeadm
 
+
 def kubeadm_configuration(cluster):
     node = cluster.first
     version = subprocess.check_output([cluster.private / "kubeadm", "version", "-o", "short"], text=True).strip()
-    first = {"kind": "InitConfiguration", "localAPIEndpoint": {"advertiseAddress": node.address},
-             "nodeRegistration": {"name": node.name, "criSocket": "unix:///none", "taints": []}}
-    common = {"kind": "ClusterConfiguration", "kubernetesVersion": re.match(r"v[\d.]+", version)[0], "encryptionAlgorithm": "ECDSA-P256"}
+    first = {
+        "kind": "InitConfiguration",
+        "localAPIEndpoint": {"advertiseAddress": node.address},
+        "nodeRegistration": {"name": node.name, "criSocket": "unix:///none", "taints": []},
+    }
+    common = {
+        "kind": "ClusterConfiguration",
+        "kubernetesVersion": re.match(r"v[\d.]+", version)[0],
+        "encryptionAlgorithm": "ECDSA-P256",
+    }
     if len(cluster.nodes) > 1:
         common["controlPlaneEndpoint"] = f"{COMMON_NAME}:6443"
     if not cluster.has_namespaces:
         addresses = [cluster.translate(address) for address in ("127.0.0.1", node.address)]
-        common |= {"certificatesDir": str(node.path("/etc/kubernetes/pki")), "controlPlaneEndpoint": f"{addresses[1]}:6443",
-                   "etcd": {"local": {"dataDir": str(node.path("/var/lib/etcd")), "serverCertSANs": addresses}},
-                   "apiServer": {"extraArgs": [{"name": "bind-address", "value": addresses[1]}]}}
-    return "\n---\n".join(json.dumps({"apiVersion": "kubeadm.k8s.io/v1beta4"} | part, indent=2) for part in (first, common))
+        common |= {
+            "certificatesDir": str(node.path("/etc/kubernetes/pki")),
+            "controlPlaneEndpoint": f"{addresses[1]}:6443",
+            "etcd": {"local": {"dataDir": str(node.path("/var/lib/etcd")), "serverCertSANs": addresses}},
+            "apiServer": {"extraArgs": [{"name": "bind-address", "value": addresses[1]}]},
+        }
+    return "\n---\n".join(
+        json.dumps({"apiVersion": "kubeadm.k8s.io/v1beta4"} | part, indent=2) for part in (first, common)
+    )
 
 
 def phase(cluster, *words, variables=()):
     node = cluster.first
-    node.must_run("env", *variables, cluster.private / "kubeadm", "init", "phase", *words, f"--config={node.path(CONFIGURATION)}")
+    node.must_run(
+        "env", *variables, cluster.private / "kubeadm", "init", "phase", *words, f"--config={node.path(CONFIGURATION)}"
+    )
 
 
 def install(cluster):
     """The kubelets must run. Returns when all pods of the first node are ready."""
-    node, manifests = cluster.first, [["etcd", "local"], *(["control-plane", name] for name in cluster.settings["components"])]
+    node, manifests = (
+        cluster.first,
+        [["etcd", "local"], *(["control-plane", name] for name in cluster.settings["components"])],
+    )
     node.path(CONFIGURATION).write_text(kubeadm_configuration(cluster))
     phase(cluster, "certs", "all")
     phase(cluster, "kubeconfig", "all", f"--kubeconfig-dir={node.path('/etc/kubernetes')}")

@@ -13,6 +13,7 @@ process 2 seconds after asking it to stop instead of 30, and pauses for at most 
 
 READ NEXT  manifest.py
 """
+
 import hashlib
 import json
 import os
@@ -101,8 +102,16 @@ class Pod:
 
     def status(self):
         """`problem` is the reason why the last process has ended, so it remains while the next one runs."""
-        return {"id": self.id, "file": self.file, "process": self.process and identify(self.process.pid), "starts": self.starts,
-                "ready": bool(self.process and self.prober.is_ready), "started": self.started, "problem": self.problem, "log": str(self.log)}
+        return {
+            "id": self.id,
+            "file": self.file,
+            "process": self.process and identify(self.process.pid),
+            "starts": self.starts,
+            "ready": bool(self.process and self.prober.is_ready),
+            "started": self.started,
+            "problem": self.problem,
+            "log": str(self.log),
+        }
 
 
 class Kubelet:
@@ -145,8 +154,11 @@ class Kubelet:
 
     def publish(self):
         """Writes what `crictl` and the labs read. By `manifests`, they see whether the kubelet has noticed a change yet."""
-        status = {"kubelet": identify(os.getpid()), "manifests": digest(self.manifests),
-                  "pods": {name: pod.status() for name, pod in self.pods.items()}}
+        status = {
+            "kubelet": identify(os.getpid()),
+            "manifests": digest(self.manifests),
+            "pods": {name: pod.status() for name, pod in self.pods.items()},
+        }
         if status != self.published:
             write_at_once(self.node.status_file, json.dumps(status))
             self.published = status

@@ -10,6 +10,7 @@ No cable leads to the real machine, so the nodes cannot reach its network or tak
 
 READ NEXT  kubelet.py
 """
+
 import contextlib
 import os
 import shutil
@@ -41,7 +42,11 @@ def create_disk(node):
     if not node.cluster.has_namespaces:
         return
     hosts = "".join(f"{other.address} {other.name} {COMMON_NAME}\n" for other in node.cluster.nodes.values())
-    for name, text in {"hosts": f"127.0.0.1 localhost\n{hosts}", "hostname": f"{node.name}\n", "host.conf": "multi on\n"}.items():
+    for name, text in {
+        "hosts": f"127.0.0.1 localhost\n{hosts}",
+        "hostname": f"{node.name}\n",
+        "host.conf": "multi on\n",
+    }.items():
         node.path(f"/etc/{name}").write_text(text)
     for name in set(os.listdir("/etc")) - set(os.listdir(node.path("/etc"))):
         node.path(f"/etc/{name}").symlink_to(f"{REAL_ETC}/{name}")
@@ -50,13 +55,17 @@ def create_disk(node):
 def run_switch(cluster):
     """Starts the kubelets, and runs until a signal ends it or one of them ends."""
     if cluster.has_namespaces:
-        namespaces.create(*(["user", "net"] if cluster.has_kubernetes else ["net"]))  # systemd needs more than one user.
+        namespaces.create(
+            *(["user", "net"] if cluster.has_kubernetes else ["net"])
+        )  # systemd needs more than one user.
         ip("link add name switch type bridge", "address add 10.0.0.1/24 dev switch", "link set switch up")
     kubelets = []
     first_process = "kubelet" if cluster.has_kubernetes else "systemd"
     try:
         write_at_once(cluster.private / "switch", " ".join(map(str, identify(os.getpid()))))
-        kubelets += (subprocess.Popen([*PROGRAM, f"--dir={cluster.directory}", first_process, name]) for name in cluster.nodes)
+        kubelets += (
+            subprocess.Popen([*PROGRAM, f"--dir={cluster.directory}", first_process, name]) for name in cluster.nodes
+        )
         os.wait()
     finally:
         for kubelet in kubelets:
@@ -80,8 +89,13 @@ def boot(node):
     switch = os.open("/proc/self/ns/net", os.O_RDONLY)
     namespaces.create("net", "uts", "mnt")
     socket.sethostname(node.name)
-    ip("link set lo up", f"link add name eth0 type veth peer name {node.name} netns {os.getppid()}",
-       f"address add {node.address}/24 dev eth0", "link set eth0 up", "route add default via 10.0.0.1")
+    ip(
+        "link set lo up",
+        f"link add name eth0 type veth peer name {node.name} netns {os.getppid()}",
+        f"address add {node.address}/24 dev eth0",
+        "link set eth0 up",
+        "route add default via 10.0.0.1",
+    )
     own = os.open("/proc/self/ns/net", os.O_RDONLY)
     namespaces.call("setns", switch, 0)
     ip(f"link set {node.name} master switch up")
@@ -92,12 +106,20 @@ def boot(node):
 
 def mount_disk(node):
     """The mounts hide what is at their paths, so everything that is still needed is opened before the first one."""
+
     def opened(path):
         return f"/proc/self/fd/{os.open(path, os.O_PATH)}"
 
-    hidden = [path for path in node.cluster.settings["needed"] if any(namespaces.is_below(path, own) for own in [*OWN_DIRECTORIES, "/run"])]
-    mounts = [(opened("/etc"), REAL_ETC), *((opened(node.path(own)), own) for own in OWN_DIRECTORIES if os.path.isdir(own)),
-              *((opened(path), path) for path in sorted(hidden))]
+    hidden = [
+        path
+        for path in node.cluster.settings["needed"]
+        if any(namespaces.is_below(path, own) for own in [*OWN_DIRECTORIES, "/run"])
+    ]
+    mounts = [
+        (opened("/etc"), REAL_ETC),
+        *((opened(node.path(own)), own) for own in OWN_DIRECTORIES if os.path.isdir(own)),
+        *((opened(path), path) for path in sorted(hidden)),
+    ]
     namespaces.mount_empty("/run")  # It has the sockets with which kubeadm would reach the real systemd.
     for source, target in mounts:
         namespaces.bind(source, target)
@@ -116,10 +138,21 @@ def enter(node, command):
         namespaces.join(status["kubelet"][0])
         os.chdir(directory if os.path.isdir(directory) else cluster.directory)
     # With the real home directory, kubeadm's advice to copy admin.conf would overwrite the user's own ~/.kube/config.
-    os.environ.update(NODE=node.name, NODES=str(cluster.directory), HOME=str(node.disk / "root"), PWD=os.getcwd(),
-                      KUBECONFIG=cluster.translate("/etc/kubernetes/admin.conf"), PATH=f"{cluster.private}/bin:{os.environ['PATH']}")
+    os.environ.update(
+        NODE=node.name,
+        NODES=str(cluster.directory),
+        HOME=str(node.disk / "root"),
+        PWD=os.getcwd(),
+        KUBECONFIG=cluster.translate("/etc/kubernetes/admin.conf"),
+        PATH=f"{cluster.private}/bin:{os.environ['PATH']}",
+    )
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and the command would inherit that.
-    shell = ["bash", "--rcfile", str(cluster.private / "bashrc"), *(["--noediting"] if os.environ.get("TERM") == "dumb" else [])]
+    shell = [
+        "bash",
+        "--rcfile",
+        str(cluster.private / "bashrc"),
+        *(["--noediting"] if os.environ.get("TERM") == "dumb" else []),
+    ]
     try:
         os.execvp((command or shell)[0], command or shell)
     except OSError as error:

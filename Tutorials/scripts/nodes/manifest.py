@@ -5,6 +5,7 @@ comments. Every value stays a string.
 
 READ NEXT  container.py
 """
+
 import collections
 import re
 
@@ -32,7 +33,9 @@ class Manifest:
             raise Invalid(f"the name `{self.name}` may only contain lowercase letters, digits, dots and dashes")
         containers = field(spec, "containers", list)
         if len(containers) != 1:
-            raise Invalid(f"it has {len(containers)} containers, and this kubelet runs pods with one. Check the indentation of each `-`")
+            raise Invalid(
+                f"it has {len(containers)} containers, and this kubelet runs pods with one. Check the indentation of each `-`"
+            )
         self.container = containers[0]
         self.image = field(self.container, "image", str)
         self.command = field(self.container, "command", list) + field(self.container, "args", list, [])
@@ -40,7 +43,11 @@ class Manifest:
             raise Invalid("each line of `command` must be one word, such as `- --name=value`")
         volumes = {field(volume, "name", str): volume for volume in field(spec, "volumes", list, [])}
         self.mounts = [read_mount(mount, volumes) for mount in field(self.container, "volumeMounts", list, [])]
-        self.probes = {kind: self.read_probe(kind) for kind in ("startup", "liveness", "readiness") if f"{kind}Probe" in self.container}
+        self.probes = {
+            kind: self.read_probe(kind)
+            for kind in ("startup", "liveness", "readiness")
+            if f"{kind}Probe" in self.container
+        }
 
     def flag(self, name):
         """The value of a flag, or nothing. The last one counts."""
@@ -50,21 +57,31 @@ class Manifest:
         """Where a path of the container is on the node, or None if no volume is mounted there."""
         for mount in sorted(self.mounts, key=lambda mount: -len(mount.inside)):
             if is_below(path, mount.inside):
-                return mount.host + path[len(mount.inside):]
+                return mount.host + path[len(mount.inside) :]
         return None
 
     def read_probe(self, kind):
         probe = field(self.container, f"{kind}Probe", dict)
         request = field(probe, "httpGet", dict)
-        ports = {field(port, "name", str, ""): field(port, "containerPort", str) for port in field(self.container, "ports", list, [])}
+        ports = {
+            field(port, "name", str, ""): field(port, "containerPort", str)
+            for port in field(self.container, "ports", list, [])
+        }
         port = field(request, "port", str)
         defaults = {"initialDelaySeconds": "0", "periodSeconds": "10", "timeoutSeconds": "1", "failureThreshold": "3"}
-        numbers = {name: field(probe, name, str, default) for name, default in defaults.items()} | {"port": ports.get(port, port)}
+        numbers = {name: field(probe, name, str, default) for name, default in defaults.items()} | {
+            "port": ports.get(port, port)
+        }
         for name, number in numbers.items():
             if not re.fullmatch("[0-9]{1,5}", number):
                 raise Invalid(f"`{name}` of its {kind} probe must be a number, and is `{number}`")
-        scheme, host, path = (field(request, *names) for names in (("scheme", str, "HTTP"), ("host", str, "127.0.0.1"), ("path", str, "/")))
-        return {"url": f"{scheme.lower()}://{host}:{numbers['port']}{path}"} | {name: int(number) for name, number in numbers.items()}
+        scheme, host, path = (
+            field(request, *names)
+            for names in (("scheme", str, "HTTP"), ("host", str, "127.0.0.1"), ("path", str, "/"))
+        )
+        return {"url": f"{scheme.lower()}://{host}:{numbers['port']}{path}"} | {
+            name: int(number) for name, number in numbers.items()
+        }
 
 
 def read_mount(mount, volumes):
@@ -88,6 +105,7 @@ def field(mapping, name, kind, default=None):
 
 
 # ---- YAML
+
 
 def parse(text):
     lines = collections.deque()
@@ -149,7 +167,9 @@ def value(text, line):
     try:
         return bracketed(tokens)
     except (IndexError, TypeError, ValueError):
-        raise Invalid(f"the brackets in line {line.number} do not contain a list or a mapping that ends in this line") from None
+        raise Invalid(
+            f"the brackets in line {line.number} do not contain a list or a mapping that ends in this line"
+        ) from None
 
 
 def bracketed(tokens):

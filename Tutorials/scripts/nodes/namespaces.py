@@ -9,6 +9,7 @@ A namespace is one process's view of a part of the system. Containers are made o
 
 READ NEXT  machine.py
 """
+
 import ctypes
 import os
 import signal
@@ -39,8 +40,11 @@ def create(*kinds):
 
 def join(process):
     """Moves this process into the namespaces of another one. The working directory becomes /."""
-    others = [os.open(f"/proc/{process}/ns/{kind}", os.O_RDONLY) for kind in KINDS
-              if not os.path.samefile(f"/proc/{process}/ns/{kind}", f"/proc/self/ns/{kind}")]
+    others = [
+        os.open(f"/proc/{process}/ns/{kind}", os.O_RDONLY)
+        for kind in KINDS
+        if not os.path.samefile(f"/proc/{process}/ns/{kind}", f"/proc/self/ns/{kind}")
+    ]
     for other in others:
         call("setns", other, 0)
         os.close(other)
@@ -49,7 +53,12 @@ def join(process):
 def are_allowed():
     """Docker and Ubuntu forbid them by default. Ubuntu lets a process create them, but not use them, so this also tries a mount."""
     attempt = "import namespaces as n; n.create('user', 'net', 'uts', 'mnt'); n.mount_empty('/run')"
-    return subprocess.run([sys.executable, "-B", "-c", attempt], cwd=os.path.dirname(__file__), capture_output=True).returncode == 0
+    return (
+        subprocess.run(
+            [sys.executable, "-B", "-c", attempt], cwd=os.path.dirname(__file__), capture_output=True
+        ).returncode
+        == 0
+    )
 
 
 def end_with_parent():

@@ -9,6 +9,7 @@ The real kubelet waits ten seconds before the first probe. This one begins at on
 
 READ NEXT  reports.py
 """
+
 import http.client
 import ssl
 import threading
@@ -38,7 +39,11 @@ class Prober:
 
     def run(self):
         if startup := self.probes.get("startup"):
-            deadline = time.monotonic() + startup["initialDelaySeconds"] + startup["periodSeconds"] * startup["failureThreshold"]
+            deadline = (
+                time.monotonic()
+                + startup["initialDelaySeconds"]
+                + startup["periodSeconds"] * startup["failureThreshold"]
+            )
             while self.is_needed() and not succeeds(startup):
                 if time.monotonic() > deadline:
                     self.failure = f"its startup probe {startup['url']} has never succeeded"

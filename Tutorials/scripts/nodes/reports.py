@@ -8,6 +8,7 @@ A real kubelet that joins exchanges its token for a certificate of its own. This
 
 READ NEXT  installation.py
 """
+
 import hashlib
 import http.server
 import json
@@ -63,12 +64,18 @@ class Reporter(PretendNode):
         """Compares with the API server each time, because a restore of etcd can bring back any older state."""
         if not (self.read() or self.register()):
             return
-        listed = json.loads(self.api.call("GET", f"{PODS}?fieldSelector=spec.nodeName%3D{self.name}") or '{"items": []}')["items"]
+        listed = json.loads(
+            self.api.call("GET", f"{PODS}?fieldSelector=spec.nodeName%3D{self.name}") or '{"items": []}'
+        )["items"]
         mirrors = {pod["metadata"]["name"]: pod for pod in listed if MIRROR in pod["metadata"].get("annotations", {})}
         wanted = {f"{name}-{self.name}": pod for name, pod in pods.items()}
         for name, mirror in mirrors.items():
             metadata = mirror["metadata"]
-            if name not in wanted or metadata["annotations"][MIRROR] != version(wanted[name]) or "deletionTimestamp" in metadata:
+            if (
+                name not in wanted
+                or metadata["annotations"][MIRROR] != version(wanted[name])
+                or "deletionTimestamp" in metadata
+            ):
                 self.api.call("DELETE", f"{PODS}/{name}", {"gracePeriodSeconds": 0})
         for name, pod in wanted.items():
             mirror = mirrors.get(name) or json.loads(self.api.call("POST", PODS, self.mirror_of(name, pod)) or "{}")
@@ -79,9 +86,19 @@ class Reporter(PretendNode):
     def mirror_of(self, name, pod):
         manifest = pod.manifest
         annotations = given if isinstance(given := manifest.metadata.get("annotations"), dict) else {}
-        return {"metadata": {"name": name, "labels": manifest.metadata.get("labels"), "annotations": annotations | {MIRROR: version(pod)}},
-                "spec": {"nodeName": self.name, "hostNetwork": True, "tolerations": [{"operator": "Exists"}],
-                         "containers": [{"name": manifest.name, "image": manifest.image, "command": manifest.command}]}}
+        return {
+            "metadata": {
+                "name": name,
+                "labels": manifest.metadata.get("labels"),
+                "annotations": annotations | {MIRROR: version(pod)},
+            },
+            "spec": {
+                "nodeName": self.name,
+                "hostNetwork": True,
+                "tolerations": [{"operator": "Exists"}],
+                "containers": [{"name": manifest.name, "image": manifest.image, "command": manifest.command}],
+            },
+        }
 
 
 def version(pod):
@@ -91,7 +108,17 @@ def version(pod):
 def status_of(pod):
     status = pod.status()
     state = {"running": {"startedAt": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(pod.started))}}
-    container = {"name": pod.manifest.name, "image": pod.manifest.image, "imageID": "", "ready": status["ready"], "lastState": {},
-                 "restartCount": max(pod.starts - 1, 0), "state": state if status["process"] else {"waiting": {"reason": "CrashLoopBackOff"}}}
-    return {"phase": "Running", "containerStatuses": [container],
-            "conditions": [{"type": "Ready", "status": str(status["ready"]), "lastTransitionTime": now()}]}
+    container = {
+        "name": pod.manifest.name,
+        "image": pod.manifest.image,
+        "imageID": "",
+        "ready": status["ready"],
+        "lastState": {},
+        "restartCount": max(pod.starts - 1, 0),
+        "state": state if status["process"] else {"waiting": {"reason": "CrashLoopBackOff"}},
+    }
+    return {
+        "phase": "Running",
+        "containerStatuses": [container],
+        "conditions": [{"type": "Ready", "status": str(status["ready"]), "lastTransitionTime": now()}],
+    }

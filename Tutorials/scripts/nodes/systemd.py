@@ -11,6 +11,7 @@ root can log in from every machine to every other one, and finds our unit file i
 
 READ NEXT  Tutorials/how-to/README.md
 """
+
 import contextlib
 import fcntl
 import json
@@ -59,7 +60,9 @@ def create_disk(node):
     (node.disk / "usr").mkdir(parents=True)
     subprocess.run(["cp", "-a", *(path for path in IMAGE.iterdir() if path.name != "usr"), node.disk], check=True)
     node.path("/etc/hostname").write_text(f"{node.name}\n")
-    node.path("/etc/hosts").write_text("127.0.0.1 localhost\n" + "".join(f"{n.address} {n.name}\n" for n in node.cluster.nodes.values()))
+    node.path("/etc/hosts").write_text(
+        "127.0.0.1 localhost\n" + "".join(f"{n.address} {n.name}\n" for n in node.cluster.nodes.values())
+    )
     node.path("/etc/resolv.conf").write_text("")
     shutil.copy(HERE.parents[1] / "deploy/etcd.service", node.disk / "root")
 
@@ -80,7 +83,9 @@ def install_binaries(node, directory, name):
         for file in files:
             if not (target / os.path.basename(file)).exists():
                 shutil.copy(file, target)
-    if (directory.parent / "lib/loader").is_dir():  # In our archive, bin only contains scripts that start the binaries in lib.
+    if (
+        directory.parent / "lib/loader"
+    ).is_dir():  # In our archive, bin only contains scripts that start the binaries in lib.
         shutil.copytree(directory.parent / "lib", node.path(f"/opt/{name}/lib"), symlinks=True)
 
 
@@ -103,9 +108,27 @@ def run_machine(node):
 
     # The outer PID namespace takes the whole machine down with nspawn, even if nspawn is killed.
     nspawn = subprocess.Popen(
-        ["unshare", "--pid", "--mount-proc", "--kill-child", "systemd-nspawn", "--boot", "--quiet", "--directory", node.disk, "--register=no",
-         "--keep-unit", "--console=passive", "--link-journal=no", "--resolv-conf=off", "--capability=CAP_NET_ADMIN", "systemd.show_status=no"],
-        env=os.environ | {"SYSTEMD_NSPAWN_API_VFS_WRITABLE": "network"}, preexec_fn=join_cgroup)
+        [
+            "unshare",
+            "--pid",
+            "--mount-proc",
+            "--kill-child",
+            "systemd-nspawn",
+            "--boot",
+            "--quiet",
+            "--directory",
+            node.disk,
+            "--register=no",
+            "--keep-unit",
+            "--console=passive",
+            "--link-journal=no",
+            "--resolv-conf=off",
+            "--capability=CAP_NET_ADMIN",
+            "systemd.show_status=no",
+        ],
+        env=os.environ | {"SYSTEMD_NSPAWN_API_VFS_WRITABLE": "network"},
+        preexec_fn=join_cgroup,
+    )
     try:
         init = wait_for(lambda: booted_init(nspawn, cgroup), f"{node.name} boots")
         write_at_once(node.status_file, json.dumps({"kubelet": identify(init)}))  # `nodes enter` joins this process.
@@ -129,5 +152,15 @@ def booted_init(nspawn, cgroup):
 def login_command(init, command):
     """Like ssh, this passes on none of the caller's environment except the terminal type."""
     shell = ["PS1=", "PS2=", "bash", "--norc", "--noediting"] if os.environ.get("TERM") == "dumb" else ["bash"]
-    return ["nsenter", "--all", f"--target={init}", "/usr/bin/env", "-i", "--chdir=/root", "HOME=/root",
-            f"TERM={os.environ.get('TERM', 'dumb')}", "PATH=/usr/local/bin:/usr/sbin:/usr/bin", *(command or shell)]
+    return [
+        "nsenter",
+        "--all",
+        f"--target={init}",
+        "/usr/bin/env",
+        "-i",
+        "--chdir=/root",
+        "HOME=/root",
+        f"TERM={os.environ.get('TERM', 'dumb')}",
+        "PATH=/usr/local/bin:/usr/sbin:/usr/bin",
+        *(command or shell),
+    ]

@@ -8,6 +8,7 @@ An entry names the file, the function and the clause, so it stays valid when lin
 
 Tests/mutation.md explains which reasons are acceptable.
 """
+
 from pathlib import Path
 
 DIRECTORY = Path(__file__).parent / "exemptions"
@@ -43,7 +44,9 @@ def parse(module, text):
     reasons = {key: " ".join(lines) for key, lines in lines_by_key.items()}
     for (_, file, name), reason in reasons.items():
         if not reason.startswith(REASONS):
-            raise ValueError(f"exemptions/{module}.txt: the reason for `{name}` in {file} must start with one of {REASONS}")
+            raise ValueError(
+                f"exemptions/{module}.txt: the reason for `{name}` in {file} must start with one of {REASONS}"
+            )
     return reasons
 
 

@@ -14,6 +14,7 @@ Clauses that bind a variable can't be dropped, since the code that follows needs
 
 This isn't a Swift parser. It relies on the layout that `swift format` enforces.
 """
+
 import re
 from collections import Counter
 from dataclasses import dataclass
@@ -113,7 +114,7 @@ def clauses(code):
             continue
         spans = list(split_condition(code, keyword.end()))
         end_of_previous = spans[-1][1]
-        if IGNORED_CODE.search(code[keyword.end():code.index("\n", end_of_previous)]):
+        if IGNORED_CODE.search(code[keyword.end() : code.index("\n", end_of_previous)]):
             continue
 
         for start, end in spans:
@@ -131,7 +132,7 @@ def split_condition(code, start):
     depth = 0
     for token in re.compile(r"[][(){},]|\belse\b").finditer(code, start):
         if depth == 0 and token[0] in (",", "{", "else"):
-            text = code[start:token.start()]
+            text = code[start : token.start()]
             yield token.start() - len(text.lstrip()), start + len(text.rstrip())
             if token[0] != ",":
                 return
@@ -145,11 +146,16 @@ def split_condition(code, start):
 def statements(code):
     """Like `clauses`, for each one-line call or assignment. The compiler will reject a few of these mutants."""
     for match in STATEMENT.finditer(code):
-        before = code[:match.start()].rstrip()
-        after = code[match.end():].lstrip()
+        before = code[: match.start()].rstrip()
+        after = code[match.end() :].lstrip()
         may_be_result = before.endswith("{") and after.startswith("}")
         is_fragment = before.endswith(("(", ",", "=")) or match[1].count("(") != match[1].count(")")
-        if not (may_be_result or is_fragment or IGNORED_CODE.search(match[1]) or enclosing_function(code, match.start(1)) == "init"):
+        if not (
+            may_be_result
+            or is_fragment
+            or IGNORED_CODE.search(match[1])
+            or enclosing_function(code, match.start(1)) == "init"
+        ):
             yield "delete", match.span(1), "if mutantProbe(NUMBER, false, true) { CODE }"
 
 

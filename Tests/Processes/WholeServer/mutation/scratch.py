@@ -3,6 +3,7 @@
 The copy uses the debug build, like the README's test command. We only write the files that changed, so after you edit a test, only its
 module is compiled again.
 """
+
 import json
 import os
 import re
@@ -18,8 +19,14 @@ COPY = CHECKOUT / ".build/planted"
 BINARIES = COPY / ".build/debug"
 
 #: The Swift tests that exercise the core directly.
-TEST_PATTERNS = [f"{layer}/*Tests" for layer in CORE_LAYERS] + ["Simulation/*Tests", "Recovery/*Tests", "Server/StorageThreadsTests"]
-TEST_MODULES = {path.name: path for pattern in TEST_PATTERNS for path in sorted((CHECKOUT / "Tests/Modules").glob(pattern))}
+TEST_PATTERNS = [f"{layer}/*Tests" for layer in CORE_LAYERS] + [
+    "Simulation/*Tests",
+    "Recovery/*Tests",
+    "Server/StorageThreadsTests",
+]
+TEST_MODULES = {
+    path.name: path for pattern in TEST_PATTERNS for path in sorted((CHECKOUT / "Tests/Modules").glob(pattern))
+}
 
 #: Every mutated module gets a probe. MUTANT picks the active mutant. MUTANT_RECORD names a directory with a file per module, in which the probe
 #: sets byte N whenever mutant N would have changed what happens. The names don't start with ETCD, since tests hide such variables from servers.
@@ -62,8 +69,15 @@ def build(mutants, binaries):
     environment = os.environ | {"CI": "", "ETCD_TEST_PROGRAMS": "1"}
     while True:
         copy_checkout(mutated_files(mutants, binaries))
-        done = subprocess.run(["swift", "build", "--build-tests"], cwd=COPY, env=environment, text=True, check=False,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        done = subprocess.run(
+            ["swift", "build", "--build-tests"],
+            cwd=COPY,
+            env=environment,
+            text=True,
+            check=False,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+        )
         if done.returncode == 0:
             return mutants
         rejected = rejected_mutants(done.stdout, mutants)
@@ -78,7 +92,11 @@ def rejected_mutants(compiler_output, mutants):
     """Blames each error on the nearest deleted statement in its file. The other mutants always compile."""
     rejected = set()
     for path, line in re.findall(r"planted/(\S+\.swift):(\d+):\d+: \S*error", compiler_output):
-        distances = {mutant: abs(mutant.line - int(line)) for mutant in mutants if mutant.path == path and mutant.kind == "delete"}
+        distances = {
+            mutant: abs(mutant.line - int(line))
+            for mutant in mutants
+            if mutant.path == path and mutant.kind == "delete"
+        }
         if distances:
             rejected.add(min(distances, key=distances.get))
     return rejected
@@ -102,7 +120,9 @@ def mutated_files(mutants, binaries):
 
 
 def copy_checkout(mutated):
-    listed = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=CHECKOUT, text=True)
+    listed = subprocess.check_output(
+        ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=CHECKOUT, text=True
+    )
     paths = {path for path in listed.split("\0") if path and (CHECKOUT / path).exists()} | set(mutated)
 
     for old in [*COPY.glob("Sources/**/*"), *COPY.glob("Tests/**/*"), *COPY.glob("Visualizer/**/*")]:

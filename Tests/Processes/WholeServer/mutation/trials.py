@@ -5,6 +5,7 @@ mutants would have mattered. That's the test's baseline, and it's saved until th
 
 For each mutant, we then run only the tests that it matters in, quickest first, and stop at the first failure.
 """
+
 import hashlib
 import json
 import os
@@ -48,7 +49,9 @@ def record_baselines(pattern, pool):
     print(f"Recording which mutants matter in each of {len(tests)} tests ...", flush=True)
 
     shared = "".join(digest(COPY / directory) for directory in SHARED_INPUTS)
-    versions = {module: shared + digest(COPY / directory.relative_to(CHECKOUT)) for module, directory in TEST_MODULES.items()}
+    versions = {
+        module: shared + digest(COPY / directory.relative_to(CHECKOUT)) for module, directory in TEST_MODULES.items()
+    }
     BASELINES.mkdir(exist_ok=True)
 
     def saved_or_new(test):
@@ -63,7 +66,12 @@ def record_baselines(pattern, pool):
 def record_baseline(test):
     with tempfile.TemporaryDirectory() as directory:
         failure, cpu_seconds = run_swift_tests([test], TIMEOUT_SECONDS, MUTANT_RECORD=directory)
-        switches = [f"{file.name}:{number}" for file in Path(directory).iterdir() for number, byte in enumerate(file.read_bytes()) if byte]
+        switches = [
+            f"{file.name}:{number}"
+            for file in Path(directory).iterdir()
+            for number, byte in enumerate(file.read_bytes())
+            if byte
+        ]
 
     # A test that only reads the source code may object to the probes, but no mutant matters in it anyway.
     if failure and switches:
@@ -110,9 +118,21 @@ def run_swift_tests(tests, cpu_limit, **variables):
     """Runs the tests one at a time until one fails. Returns a description of that failure or None, and the CPU time used."""
     limits = ["prlimit", "--core=0", f"--cpu={int(cpu_limit)}", f"--data={MEMORY_LIMIT}"]
     pattern = "^(?:" + "|".join(re.escape(test) for test in tests) + ")"
-    environment = os.environ | variables | {"ETCD_REFRESH": "", "NO_COLOR": "1", "POISON_STALE_VIEWS": "1", "SWIFT_BACKTRACE": "enable=no"}
-    with subprocess.Popen([*limits, *SWIFT_TESTS, "--no-parallel", "--filter", pattern], cwd=COPY, env=environment, text=True, errors="replace",
-                          stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as process:
+    environment = (
+        os.environ
+        | variables
+        | {"ETCD_REFRESH": "", "NO_COLOR": "1", "POISON_STALE_VIEWS": "1", "SWIFT_BACKTRACE": "enable=no"}
+    )
+    with subprocess.Popen(
+        [*limits, *SWIFT_TESTS, "--no-parallel", "--filter", pattern],
+        cwd=COPY,
+        env=environment,
+        text=True,
+        errors="replace",
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.PIPE,
+    ) as process:
         timer = threading.Timer(TIMEOUT_SECONDS, os.kill, [process.pid, signal.SIGKILL])
         timer.start()
         title, issue = read_until_issue(process.stderr)
@@ -138,7 +158,9 @@ def read_until_issue(lines):
             title = started[1]
         elif started := re.search(r'Test case passing .*? → (.{,80}).* to (".*") started', line):
             title = f"{started[2]} with {started[1]}"
-        elif issue := re.search(r"recorded an issue.*?at (\w+\.swift:.{,200})|(\w+\.swift:\d+: (?:Fatal error|\w+ failed).{,200})", line):
+        elif issue := re.search(
+            r"recorded an issue.*?at (\w+\.swift:.{,200})|(\w+\.swift:\d+: (?:Fatal error|\w+ failed).{,200})", line
+        ):
             return title, issue[1] or issue[2]
     return title, None
 
@@ -146,8 +168,14 @@ def read_until_issue(lines):
 def process_failure(switch, arguments):
     """Runs pytest against the mutated binaries, and returns the first test that fails or None."""
     environment = os.environ | {"ETCD_PROGRAMS": str(BINARIES), "MUTANT": switch}
-    done = subprocess.run([CHECKOUT / ".venv/bin/pytest", "-x", "-rfE", f"--timeout={TIMEOUT_SECONDS}", *arguments], cwd=CHECKOUT, env=environment,
-                          capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [CHECKOUT / ".venv/bin/pytest", "-x", "-rfE", f"--timeout={TIMEOUT_SECONDS}", *arguments],
+        cwd=CHECKOUT,
+        env=environment,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     failed = re.search(r"(?m)^(?:FAILED|ERROR) (\S+)", done.stdout)
     if done.returncode != 0 and not failed:
         sys.exit(done.stdout + done.stderr)

@@ -12,6 +12,7 @@ a key that every stream watches. All earlier events must have arrived before the
 At the end, all keys are read and hashed at every available revision, before and after a compaction, and the whole database
 files are compared.
 """
+
 import collections
 import hashlib
 import os
@@ -87,8 +88,8 @@ class WatchCall:
                 if count > 0:
                     older = pb.WatchResponse(header=response.header, watch_id=watch_id, events=response.events[:count])
                     del response.events[:count]
-                    responses[index:index + 1] = older.SerializeToString(), response.SerializeToString()
-                return responses[start:index + (count > 0)]
+                    responses[index : index + 1] = older.SerializeToString(), response.SerializeToString()
+                return responses[start : index + (count > 0)]
             return responses[start:]
 
     def wait(self, condition, patience=None):
@@ -151,30 +152,77 @@ def count_events(responses):
 class Coverage:
     """Counts which requests, options and errors occurred."""
 
-    REQUESTS = ["RangeRequest", "PutRequest", "DeleteRangeRequest", "TxnRequest", "Compare", "RequestOp", "CompactionRequest",
-                "LeaseGrantRequest", "LeaseTimeToLiveRequest", "WatchCreateRequest", "WatchCancelRequest", "WatchRequest", "HashKVRequest",
-                "MemberListRequest", "AlarmRequest"]
-    CALLS = ["Range", "Put", "DeleteRange", "Txn", "Compact", "Watch", "Status", "HashKV", "MemberList", "Alarm", "Snapshot", "Hash",
-             "LeaseGrant", "LeaseRevoke", "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases",
-             "Lock", "Unlock", "Campaign", "Proclaim", "Leader", "Resign", "Defragment",
-             "UserAdd", "UserGrantRole", "RoleAdd", "RoleGrantPermission", "RoleGet"]
+    REQUESTS = [
+        "RangeRequest",
+        "PutRequest",
+        "DeleteRangeRequest",
+        "TxnRequest",
+        "Compare",
+        "RequestOp",
+        "CompactionRequest",
+        "LeaseGrantRequest",
+        "LeaseTimeToLiveRequest",
+        "WatchCreateRequest",
+        "WatchCancelRequest",
+        "WatchRequest",
+        "HashKVRequest",
+        "MemberListRequest",
+        "AlarmRequest",
+    ]
+    CALLS = [
+        "Range",
+        "Put",
+        "DeleteRange",
+        "Txn",
+        "Compact",
+        "Watch",
+        "Status",
+        "HashKV",
+        "MemberList",
+        "Alarm",
+        "Snapshot",
+        "Hash",
+        "LeaseGrant",
+        "LeaseRevoke",
+        "LeaseKeepAlive",
+        "LeaseTimeToLive",
+        "LeaseLeases",
+        "Lock",
+        "Unlock",
+        "Campaign",
+        "Proclaim",
+        "Leader",
+        "Resign",
+        "Defragment",
+        "UserAdd",
+        "UserGrantRole",
+        "RoleAdd",
+        "RoleGrantPermission",
+        "RoleGet",
+    ]
     ERRORS = [
-        "INVALID_ARGUMENT: etcdserver: key is not provided", "INVALID_ARGUMENT: etcdserver: key not found",
-        "INVALID_ARGUMENT: etcdserver: value is provided", "INVALID_ARGUMENT: etcdserver: lease is provided",
+        "INVALID_ARGUMENT: etcdserver: key is not provided",
+        "INVALID_ARGUMENT: etcdserver: key not found",
+        "INVALID_ARGUMENT: etcdserver: value is provided",
+        "INVALID_ARGUMENT: etcdserver: lease is provided",
         "INVALID_ARGUMENT: etcdserver: too many operations in txn request",
         "INVALID_ARGUMENT: etcdserver: duplicate key given in txn request",
         "INVALID_ARGUMENT: etcdserver: request is too large",
-        "NOT_FOUND: etcdserver: requested lease not found", "FAILED_PRECONDITION: etcdserver: lease already exists",
+        "NOT_FOUND: etcdserver: requested lease not found",
+        "FAILED_PRECONDITION: etcdserver: lease already exists",
         "OUT_OF_RANGE: etcdserver: too large lease TTL",
-        "RESOURCE_EXHAUSTED: etcdserver: mvcc: database space exceeded", "DATA_LOSS: etcdserver: corrupt cluster",
+        "RESOURCE_EXHAUSTED: etcdserver: mvcc: database space exceeded",
+        "DATA_LOSS: etcdserver: corrupt cluster",
         "OUT_OF_RANGE: etcdserver: mvcc: required revision has been compacted",
         "OUT_OF_RANGE: etcdserver: mvcc: required revision is a future revision",
         "RESOURCE_EXHAUSTED: grpc: received message larger than max",
-        "UNIMPLEMENTED: unknown service", "UNIMPLEMENTED: unknown method",
+        "UNIMPLEMENTED: unknown service",
+        "UNIMPLEMENTED: unknown method",
         "INTERNAL: grpc: error unmarshalling request",
         "watch cancelled: mvcc: watcher range is empty",
         "watch cancelled: mvcc: duplicate watch ID provided on the WatchStream",
-        "watch cancelled: compacted", "watch cancelled: on request",
+        "watch cancelled: compacted",
+        "watch cancelled: on request",
     ]
 
     def __init__(self):
@@ -219,12 +267,19 @@ class Coverage:
         compares = [(target, result) for target in range(5) for result in range(4)]
         events = ["PUT", "DELETE", "PUT with prev_kv", "DELETE with prev_kv", "progress"]
         missing = []
-        for what, wanted, met in (("methods", self.CALLS, self.calls), ("options", options, self.options), ("sorts", sorts, self.sorts),
-                                  ("compares", compares, self.compares), ("kinds of event", events, self.events)):
+        for what, wanted, met in (
+            ("methods", self.CALLS, self.calls),
+            ("options", options, self.options),
+            ("sorts", sorts, self.sorts),
+            ("compares", compares, self.compares),
+            ("kinds of event", events, self.events),
+        ):
             missing += [f"{what}: {one}" for one in wanted if not met[one]]
         missing += [f"errors: {text}" for text in self.ERRORS if not any(seen.startswith(text) for seen in self.errors)]
         if self.cuts > 3 + self.lists // differences.MOST_CUTS:
-            missing.append(f"watch responses: old events are grouped differently in {self.cuts} lists, and in the same way in {self.lists}")
+            missing.append(
+                f"watch responses: old events are grouped differently in {self.cuts} lists, and in the same way in {self.lists}"
+            )
         return missing
 
 
@@ -240,9 +295,14 @@ class Run:
         self.creations = collections.Counter()
         self.work = make(seed, compacts)
         # Disk syncs do not affect the replies, so etcd runs without them.
-        self.servers = [Server(kind, name=f"{'ab'[index]}-{kind.replace('!', '-')}",
-                               flags=[*flags, *self.work.flags, *(["--unsafe-no-fsync"] if kind.startswith("real") else [])])
-                        for index, kind in enumerate(kinds)]
+        self.servers = [
+            Server(
+                kind,
+                name=f"{'ab'[index]}-{kind.replace('!', '-')}",
+                flags=[*flags, *self.work.flags, *(["--unsafe-no-fsync"] if kind.startswith("real") else [])],
+            )
+            for index, kind in enumerate(kinds)
+        ]
         self.restarted = False
         self.differs_in_file = self.servers[0].kind != self.servers[1].kind
         self.sides = [Side(server.start(), self.work) for server in self.servers]
@@ -284,7 +344,12 @@ class Run:
         while True:
             futures = [side.begin(call) for side in self.sides]
             a, b = (Side.finish(future) for future in futures)
-            if call.name != "HashKV" or call.request is None or str in (type(a), type(b)) or time.monotonic() > deadline:
+            if (
+                call.name != "HashKV"
+                or call.request is None
+                or str in (type(a), type(b))
+                or time.monotonic() > deadline
+            ):
                 return a, b
             compacting = [pb.HashKVResponse.FromString(raw).compact_revision == call.request.revision for raw in (a, b)]
             if compacting[0] == compacting[1]:
@@ -304,12 +369,15 @@ class Run:
     def differ(self, call, a, b):
         def text(reply):
             return reply if isinstance(reply, str) else show(call.method.response.FromString(reply))
+
         request = show(call.request) if call.request is not None else call.bytes.hex()
         self.found_one(f"{call.name} {request}", text(a), text(b))
 
     def found_one(self, what, a, b):
-        report = (f"seed {self.seed}, step {self.step}: {what}\n    {self.servers[0].label:5} {a}\n"
-                  f"    {self.servers[1].label:5} {b}")
+        report = (
+            f"seed {self.seed}, step {self.step}: {what}\n    {self.servers[0].label:5} {a}\n"
+            f"    {self.servers[1].label:5} {b}"
+        )
         self.found.append(report)
         if len(self.found) >= self.allowed:
             raise Difference(report)
@@ -329,10 +397,17 @@ class Run:
             stream.outgoing.put(step.request.SerializeToString())
         for side, stream, count in zip(self.sides, pair, wanted):
             if not stream.wait(lambda: stream.replies >= count or stream.ended):
-                self.found_one(f"watch stream {step.stream}: {show(step.request)}", f"(waited {PATIENCE} s)",
-                               f"{side.server.label} does not respond")
+                self.found_one(
+                    f"watch stream {step.stream}: {show(step.request)}",
+                    f"(waited {PATIENCE} s)",
+                    f"{side.server.label} does not respond",
+                )
             if stream.ended:
-                self.found_one(f"watch stream {step.stream}: {show(step.request)}", "", f"{side.server.label} ended it: {stream.ended}")
+                self.found_one(
+                    f"watch stream {step.stream}: {show(step.request)}",
+                    "",
+                    f"{side.server.label} ended it: {stream.ended}",
+                )
         if step.waits == "past":
             deadline = time.monotonic() + PATIENCE
             while time.monotonic() < deadline:
@@ -359,15 +434,21 @@ class Run:
         streams = [(name, [side.streams[name] for side in self.sides]) for name in sorted(self.work.streams)]
         if not streams:
             return
-        replies = [self.both(Call("Put", pb.PutRequest(key=BARRIER, value=b"%d %d" % (self.step, number)))) for number in range(2)]
+        replies = [
+            self.both(Call("Put", pb.PutRequest(key=BARRIER, value=b"%d %d" % (self.step, number))))
+            for number in range(2)
+        ]
         if None in replies:
             return
         first, second = (reply.header.revision for reply in replies)
         for name, pair in streams:
             for side, stream in zip(self.sides, pair):
                 if not stream.wait(lambda: stream.barrier >= second or stream.ended):
-                    self.found_one(f"watch stream {name}: an event of revision {second}", f"(waited {PATIENCE} s)",
-                                   f"was not received from {side.server.label}")
+                    self.found_one(
+                        f"watch stream {name}: an event of revision {second}",
+                        f"(waited {PATIENCE} s)",
+                        f"was not received from {side.server.label}",
+                    )
             self.compare_streams(name, pair, first)
 
     def compare_streams(self, name, pair, newest):
@@ -394,7 +475,9 @@ class Run:
                 self.coverage.identical += len(a)
                 self.coverage.lists += len(a) > 0
             else:
-                self.compare_pasts(f"watch stream {name}, watcher {watch_id}", differences.joined(a), differences.joined(b))
+                self.compare_pasts(
+                    f"watch stream {name}, watcher {watch_id}", differences.joined(a), differences.joined(b)
+                )
             for stream, part in zip(pair, (a, b)):
                 stream.compared[watch_id] += len(part)
 
@@ -431,7 +514,9 @@ class Run:
         if not thorough:
             revisions = self.work.random.sample(revisions, min(3, len(revisions)))
         elif len(revisions) > 400:
-            revisions = revisions[:100] + revisions[100:-100:max(1, (len(revisions) - 200) // 200)] + revisions[-100:]
+            revisions = (
+                revisions[:100] + revisions[100 : -100 : max(1, (len(revisions) - 200) // 200)] + revisions[-100:]
+            )
         self.both(Call("Range", pb.RangeRequest(**everything)))
         self.both(Call("HashKV", pb.HashKVRequest()))
         for revision in revisions:
@@ -458,23 +543,35 @@ class Run:
         self.coverage.calls["Snapshot"] += 1
         files = []
         for side in self.sides:
-            parts = list(side.channel.unary_stream(METHODS["Snapshot"].path)(b"", timeout=60, metadata=self.work.stream_metadata))
+            parts = list(
+                side.channel.unary_stream(METHODS["Snapshot"].path)(b"", timeout=60, metadata=self.work.stream_metadata)
+            )
             parts = [pb.SnapshotResponse.FromString(part) for part in parts]
             data = b"".join(part.blob for part in parts)
             if hashlib.sha256(data[:-32]).digest() != data[-32:] or parts[-1].remaining_bytes != 0:
-                self.found_one("Snapshot", "a file and its SHA-256", f"{side.server.label} sends {len(data)} bytes that are not")
+                self.found_one(
+                    "Snapshot", "a file and its SHA-256", f"{side.server.label} sends {len(data)} bytes that are not"
+                )
             self.compare_remainders(side, parts, len(data) - 32)
             files.append(boltfile.contents(data[:-32]))
             # The hashes of two servers may differ (see differences.py), but each must match the server's own file.
             self.coverage.calls["Hash"] += 1
             reply, wanted = side.ask("Hash", pb.HashRequest()), boltfile.hash_of_all(files[-1])
             if isinstance(reply, str) or reply.hash != wanted:
-                self.found_one("Hash", f"{wanted}, which is the hash of the content of the snapshot", f"{side.server.label}: {reply}")
+                self.found_one(
+                    "Hash",
+                    f"{wanted}, which is the hash of the content of the snapshot",
+                    f"{side.server.label}: {reply}",
+                )
         if not self.differs_in_file:
             self.both(Call("Hash", pb.HashRequest()))
         for path in sorted(set(files[0]) | set(files[1])):
-            a, b = (differences.mask_entry(path, file.get(path), self.differs_in_file, self.restarted or self.work.logs_differ)
-                    for file in files)
+            a, b = (
+                differences.mask_entry(
+                    path, file.get(path), self.differs_in_file, self.restarted or self.work.logs_differ
+                )
+                for file in files
+            )
             if a != b:
                 self.found_one(f"the file: {path}", str(a)[:300], str(b)[:300])
 
@@ -483,7 +580,9 @@ class Run:
         for part in parts[:-1]:
             size -= len(part.blob)
             if part.remaining_bytes != max(0, size):
-                return self.found_one("Snapshot", f"{size} bytes are left", f"{side.server.label} says {part.remaining_bytes}")
+                return self.found_one(
+                    "Snapshot", f"{size} bytes are left", f"{side.server.label} says {part.remaining_bytes}"
+                )
 
     def known_differences(self):
         """Checks known differences: each server must give exactly its own expected reply."""
@@ -492,15 +591,24 @@ class Run:
                 right = case.ours if server.kind == "ours" else case.real
                 reply = case.ask(side)
                 if reply != right:
-                    self.found_one(f"{case.name} ({case.why})", f"{case.real} or {case.ours}", f"{server.label}: {reply}")
+                    self.found_one(
+                        f"{case.name} ({case.why})", f"{case.real} or {case.ours}", f"{server.label}: {reply}"
+                    )
 
     def pause(self):
         """Lets the servers send large events, and this test read them."""
         wait_idle(0.3, *(server.pid for server in self.servers), os.getpid())
 
     def take(self, step):
-        {Call: self.both, Open: lambda _: self.open(), Send: self.send, Close: self.close_stream,
-         Settle: lambda _: self.settle(), Check: lambda _: self.check(), Pause: lambda _: self.pause()}[type(step)](step)
+        {
+            Call: self.both,
+            Open: lambda _: self.open(),
+            Send: self.send,
+            Close: self.close_stream,
+            Settle: lambda _: self.settle(),
+            Check: lambda _: self.check(),
+            Pause: lambda _: self.pause(),
+        }[type(step)](step)
 
     def go(self, steps):
         """Executes all steps and the final comparison. Raises an error when too many differences were found."""

@@ -1,9 +1,10 @@
 """consistency.py: what must be true after clients have used a cluster, whatever happened to its members.
 
-    C1  All members compute the same hash of the data, before and after a compaction.
-    C2  The watchers of all members have received the same events, and these match what was acknowledged (K1 to K4 in events.py).
-    C3  The operations on each key are linearizable (linearizable.py).
+C1  All members compute the same hash of the data, before and after a compaction.
+C2  The watchers of all members have received the same events, and these match what was acknowledged (K1 to K4 in events.py).
+C3  The operations on each key are linearizable (linearizable.py).
 """
+
 import grpc
 
 from harness.api import pb
@@ -14,6 +15,7 @@ from harness.members import PATIENCE, wait_for
 
 def check_hashes(cluster, revision):
     """C1: compares the hashes of all members when they have reached this revision."""
+
     def hashes():
         found = {}
         for member in cluster.voters:
@@ -23,6 +25,7 @@ def check_hashes(cluster, revision):
                 return None
             found[member.name] = (reply.hash, reply.compact_revision)
         return found
+
     found = wait_for(hashes, f"the hashes of all members at revision {revision}")
     try:
         # A member can still be about to apply a compaction.
@@ -35,9 +38,15 @@ def check_events(load, last):
     """C2: compares the events of all watchers with each other and with the replies."""
     current, watchers = load.current_watchers(), load.watchers
     try:
-        wait_for(lambda: all(watcher.seen >= last or watcher.error for watcher in current), f"the events up to revision {last}")
+        wait_for(
+            lambda: all(watcher.seen >= last or watcher.error for watcher in current),
+            f"the events up to revision {last}",
+        )
     except AssertionError as error:
-        states = ", ".join(f"{watcher.server.name} has sent {watcher.seen} after {watcher.resumed} reconnections" for watcher in current)
+        states = ", ".join(
+            f"{watcher.server.name} has sent {watcher.seen} after {watcher.resumed} reconnections"
+            for watcher in current
+        )
         raise AssertionError(f"C2: {error}: {states}")
     for watcher in watchers.values():
         watcher.stop()
@@ -47,8 +56,11 @@ def check_events(load, last):
             raise AssertionError(f"C2: {member.name}: {watcher.error}")
         # A member that joined later may lack the first events, and one that was removed lacks the last ones.
         end = last if watcher in current else watcher.seen
-        compare(f"the watcher on {member.name}", [event for event in expected if watcher.first < event[0] <= end],
-                [event for event in watcher.events if event[0] <= last])
+        compare(
+            f"the watcher on {member.name}",
+            [event for event in expected if watcher.first < event[0] <= end],
+            [event for event in watcher.events if event[0] <= last],
+        )
     changes = changes_by_revision(expected, load.before + 1, last)
     check_acknowledged(changes, [one for client in load.clients for one in client.acknowledged])
     check_single_writes(changes)
@@ -75,4 +87,6 @@ def check_histories(clients):
         if reply := contradiction(history):
             near = [one for one in history if one.end > reply.begin - 0.5 and one.begin < reply.end]
             lines = "".join(f"\n      {one}" for one in sorted(near, key=lambda one: one.begin)[-20:])
-            raise AssertionError(f"C3: {key} is not linearizable: nothing explains the reply of {reply}\n   among these operations:{lines}")
+            raise AssertionError(
+                f"C3: {key} is not linearizable: nothing explains the reply of {reply}\n   among these operations:{lines}"
+            )

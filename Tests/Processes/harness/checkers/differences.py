@@ -14,6 +14,7 @@ No other file here accepts differences. This file contains
 
 Everything else must be equal to the byte, including IDs, terms and log indexes.
 """
+
 import re
 
 from harness.api import pb
@@ -55,6 +56,7 @@ def mask(message):
 # etcd writes a member's client URLs only to the old v2 store, and leaves its entry in the bucket `members` unchanged. We write
 # them to both. This changes the hash over all buckets (Maintenance.Hash), which is therefore compared only between servers of the
 # same kind. For others, we compare every entry of the two files.
+
 
 def mask_entry(path, value, differs, restarted=False):
     """Removes known differences from an entry, unless both files were always written by etcd."""
@@ -153,7 +155,12 @@ def joined(raws):
         last = whole[-1] if whole else None
         if response.events:
             response.header.revision = 0
-        if last is not None and last.events and response.events and last.events[-1].kv.mod_revision < response.events[0].kv.mod_revision:
+        if (
+            last is not None
+            and last.events
+            and response.events
+            and last.events[-1].kv.mod_revision < response.events[0].kv.mod_revision
+        ):
             last.events.extend(response.events)
             last.fragment = response.fragment
         else:
@@ -170,6 +177,7 @@ def joined(raws):
 #     again at each start.)
 
 # ---- Known differences ---------------------------------------------------------------------------------
+
 
 class Case:
     """A call with the replies of etcd and of our server, and the reason for the difference."""
@@ -202,7 +210,9 @@ def progress_after_compaction(side):
         revision = side.ask("Put", pb.PutRequest(key=b"other")).header.revision
     side.ask("Compact", pb.CompactionRequest(revision=revision))
     watchers = [pb.WatchCreateRequest(key=b"case", start_revision=start) for start in (0, revision - 1)]
-    return responses(side.watch(*({"create_request": one} for one in watchers), {"progress_request": pb.WatchProgressRequest()}))
+    return responses(
+        side.watch(*({"create_request": one} for one in watchers), {"progress_request": pb.WatchProgressRequest()})
+    )
 
 
 def negative_start(side):
@@ -210,13 +220,27 @@ def negative_start(side):
 
 
 CASES = [
-    Case("a progress request with a watcher that waits for the future", progress_and_future, "created, id -1", "created",
-         "since 3.5.22, a reply means that all watchers of the stream have received all events up to its revision"),
-    Case("a progress request after a compaction has ended a watcher", progress_after_compaction, "created, created, canceled",
-         "created, created, canceled, id -1", "etcd waits for this watcher until the client has also cancelled it"),
-    Case("a watcher that starts at a negative revision", negative_start, "created, canceled",
-         "created canceled id -1 because: etcdserver: mvcc: required revision has been compacted",
-         "since 3.5.24, this is rejected immediately"),
+    Case(
+        "a progress request with a watcher that waits for the future",
+        progress_and_future,
+        "created, id -1",
+        "created",
+        "since 3.5.22, a reply means that all watchers of the stream have received all events up to its revision",
+    ),
+    Case(
+        "a progress request after a compaction has ended a watcher",
+        progress_after_compaction,
+        "created, created, canceled",
+        "created, created, canceled, id -1",
+        "etcd waits for this watcher until the client has also cancelled it",
+    ),
+    Case(
+        "a watcher that starts at a negative revision",
+        negative_start,
+        "created, canceled",
+        "created canceled id -1 because: etcdserver: mvcc: required revision has been compacted",
+        "since 3.5.24, this is rejected immediately",
+    ),
 ]
 
 
@@ -237,7 +261,7 @@ OUTPUT = [
     ("", r'"ts":("[^"]*"|[0-9.]+)', '"ts":"TIME"', "the time of day in a line of the log"),
     ("", r"\d{4}-\d\d-\d\dT[0-9:.]+(Z|[+-]\d{4})", "TIME", "the same, in the other format of logs"),
     ("", r'"target":"[^"]*"', '"target":"TARGET"', "contains a memory address of etcdctl"),
-    ("", r'endpoint://client-[0-9a-f-]+', "endpoint://client-ID", "a random ID of etcdctl"),
+    ("", r"endpoint://client-[0-9a-f-]+", "endpoint://client-ID", "a random ID of etcdctl"),
     ("", r"\b((?:etcd[cu]tl|API) version: 3)\.[5-7](\.\d+)?", r"\1.N", "each program prints its own version"),
     ("", r"^etcd-swift .*\n", "", "our tools add a line with this project's version"),
     ("", r"took( = |\"?:\"?)[0-9.]+[mµun]?s", r"took\1DURATION", "how long something took"),
@@ -248,7 +272,12 @@ OUTPUT = [
     ("endpoint health", r"\b[0-9.]+[mµ]s\b", "DURATION", "the same, in a table"),
     ("endpoint health", r"[ -]{2,}", " ", "the width of a table with such a column"),
     ("endpoint status", r"3\.5\.\d+", "VERSION", "each server reports its own version"),
-    ("endpoint status -w fields", r'("RaftTerm" : \d+\n)((?:(?!"Endpoint").*\n)*)\1', r"\1\2", "etcd prints this line twice"),
+    (
+        "endpoint status -w fields",
+        r'("RaftTerm" : \d+\n)((?:(?!"Endpoint").*\n)*)\1',
+        r"\1\2",
+        "etcd prints this line twice",
+    ),
     ("endpoint status -w table", r"[ -]+", " ", "the width of a table with such a column"),
     ("endpoint status", r"\b\d+ [kM]B\b", "SIZE", "see StatusResponse.dbSize"),
     ("endpoint status", r'"(DBSize|dbSize|dbSizeInUse)"( : |:)\d+', r'"\1"\2SIZE', "the same"),
@@ -259,11 +288,20 @@ OUTPUT = [
     ("snapshot status", r"\b\d+(\.\d+)? [kM]B\b", "SIZE", "the same"),
     ("snapshot status", r'"(Size|totalSize)"( : |:)\d+', r'"\1"\2SIZE', "the same"),
     ("snapshot status saved.db -w table", r"[ -]+", " ", "the width of a table with such columns"),
-    ("snapshot status saved.db -w table", r"^\| [0-9a-f]{1,8} \|", "| HASH |", "includes the bucket `members`: see mask_entry"),
+    (
+        "snapshot status saved.db -w table",
+        r"^\| [0-9a-f]{1,8} \|",
+        "| HASH |",
+        "includes the bucket `members`: see mask_entry",
+    ),
     ("snapshot status", r"^[0-9a-f]{1,8}, ", "HASH, ", "includes the bucket `members`: see mask_entry"),
     ("snapshot status", r'"(Hash|hash)"( : |:)\d+', r'"\1"\2HASH', "the same"),
-    ("briefly", r"last connection error: .*", "last connection error: ENDED",
-     "a client may notice that it was rejected while writing or while reading, and etcd often closes the connection before the alert arrives"),
+    (
+        "briefly",
+        r"last connection error: .*",
+        "last connection error: ENDED",
+        "a client may notice that it was rejected while writing or while reading, and etcd often closes the connection before the alert arrives",
+    ),
     ("elect -w", r"(?<=e/)[0-9a-f]{16}", "ID", "the key of a candidate contains the random ID of its lease"),
     ("lock -w", r"(?<=l/)[0-9a-f]{16}", "ID", "the same"),
     ("elect -w json", r'"key":"[^"]*"', '"key":"KEY"', "the same, in Base64"),
@@ -307,22 +345,39 @@ ABSENT_METRICS = {
 # line, a pattern for what ours prints, and the reason. Tutorials/reference/differences.md explains them to users.
 OWN_TOOLS = [
     (r"^etcdctl get .*-w table", r"^\| +KEY +\|", "ours prints the keys as a table, which the original cannot"),
-    (r"^(?!etcdctl get ).*-w table", "^Error: table not supported",
-     "ours rejects a format that the command does not support. The original first sends the request, and so it may write"),
-    (r"(auth status|user get|user list).*-w fields|user get -w fields", "^Error: fields not supported", "the same for this format"),
+    (
+        r"^(?!etcdctl get ).*-w table",
+        "^Error: table not supported",
+        "ours rejects a format that the command does not support. The original first sends the request, and so it may write",
+    ),
+    (
+        r"(auth status|user get|user list).*-w fields|user get -w fields",
+        "^Error: fields not supported",
+        "the same for this format",
+    ),
     (r"alarm disarm -w fields", '"AlarmType" : NOSPACE', "the original crashes"),
-    (r"lease revoke -w protobuf|(move-leader|role \w+|user \w+) -w fields|member (add|remove|update|promote) -w fields", ".",
-     "the original cannot print its result in this format"),
+    (
+        r"lease revoke -w protobuf|(move-leader|role \w+|user \w+) -w fields|member (add|remove|update|promote) -w fields",
+        ".",
+        "the original cannot print its result in this format",
+    ),
     (r"2>&1 \| head -1", "", "the first line of the original is a line of its log"),
     (r"save no/such/folder", "", "ours creates the folder"),
     (r"--discovery-srv=", "lookup _etcd.client", "the resolver of Go describes the same error in other words"),
     (r"defrag .*--data-dir", "^$", "after the directory, the original also defragments the servers"),
     (r"--debug.* --user=", "^ETCDCTL_KEY=", "ours does not print the password"),
     (r"member add .*--debug", "", "the original also prints warnings of its gRPC library"),
-    (r"(endpoint|watch) .*--debug", "^ETCDCTL_KEY=|not supported",
-     "the original prints nothing for `endpoint health`, and more variables for the others"),
+    (
+        r"(endpoint|watch) .*--debug",
+        "^ETCDCTL_KEY=|not supported",
+        "the original prints nothing for `endpoint health`, and more variables for the others",
+    ),
     (r"endpoint \w+ -w protobuf", "^Error: protobuf not supported", "ours checks the format before the other flags"),
-    (r"check datascale -w", "has keys. Delete with 'etcdctl del", "the original writes the quotes only in `check perf`"),
+    (
+        r"check datascale -w",
+        "has keys. Delete with 'etcdctl del",
+        "the original writes the quotes only in `check perf`",
+    ),
 ]
 
 
@@ -330,7 +385,8 @@ def is_deliberate(command, text, worked):
     """Whether our tools may differ in this command, and print this. They must not reject a format that worked in the original. (With
     --listen, the original is interrupted before it finds out that it cannot print a table.)"""
     return not (worked and "not supported as output format" in text and "--listen" not in command) and any(
-        re.search(line, command) and re.search(ours, text, re.MULTILINE) for line, ours, _ in OWN_TOOLS)
+        re.search(line, command) and re.search(ours, text, re.MULTILINE) for line, ours, _ in OWN_TOOLS
+    )
 
 
 def own_skips(command):
@@ -348,7 +404,17 @@ def only_errors(text):
     """Removes what only one of the programs prints. The original logs each request that failed and each step of a snapshot,
     it recommends etcdutl, and it warns that `del` will be slower in later versions. Ours says how to start a restored member, and what
     to do after an error."""
-    text = re.sub(r'^(\{"level":.*|\S+\tinfo\t.*|Deprecated: .*\n|(INFO|WARNING): \d{4}/.*|In etcd v3.6, .*)\n', "", text, flags=re.MULTILINE)
+    text = re.sub(
+        r'^(\{"level":.*|\S+\tinfo\t.*|Deprecated: .*\n|(INFO|WARNING): \d{4}/.*|In etcd v3.6, .*)\n',
+        "",
+        text,
+        flags=re.MULTILINE,
+    )
     text = without_removals(text)
-    text = re.sub(r"^(Restored revision|The copy has the identity|finished defragmenting) .*", "", text, flags=re.MULTILINE | re.DOTALL)
+    text = re.sub(
+        r"^(Restored revision|The copy has the identity|finished defragmenting) .*",
+        "",
+        text,
+        flags=re.MULTILINE | re.DOTALL,
+    )
     return re.sub(r"^(Error: .*\n)(?:(?!Error: ).*\n)*", r"\1", text, flags=re.MULTILINE)

@@ -10,6 +10,7 @@ watch all keys. At the end, the events of all revisions must match the replies:
 
 Each write has its own value, so that K3 can be checked.
 """
+
 import contextlib
 import threading
 import time
@@ -56,11 +57,15 @@ class Watcher(threading.Thread):
         for raw in self.call:
             response = pb.WatchResponse.FromString(raw)
             if response.canceled:
-                self.error = f"the watcher of {self.key} was cancelled: {response.cancel_reason} {response.compact_revision}"
+                self.error = (
+                    f"the watcher of {self.key} was cancelled: {response.cancel_reason} {response.compact_revision}"
+                )
                 return
             for event in response.events:
                 previous = event.prev_kv.value if event.HasField("prev_kv") else None
-                self.events.append((event.kv.mod_revision, event.kv.key, None if event.type else event.kv.value, previous))
+                self.events.append(
+                    (event.kv.mod_revision, event.kv.key, None if event.type else event.kv.value, previous)
+                )
             if response.events:
                 self.seen = response.events[-1].kv.mod_revision
 
@@ -92,7 +97,9 @@ def check_acknowledged(at, acknowledged):
     """K2: compares the changes at each revision with the acknowledged ones, which are pairs of a revision and its changes."""
     for revision, changes in acknowledged:
         if at.get(revision) != changes:
-            raise AssertionError(f"K2: revision {revision} was acknowledged as {brief(changes)}, but its events are {brief(at.get(revision))}")
+            raise AssertionError(
+                f"K2: revision {revision} was acknowledged as {brief(changes)}, but its events are {brief(at.get(revision))}"
+            )
 
 
 def check_single_writes(at):
@@ -101,7 +108,9 @@ def check_single_writes(at):
     for revision, changes in at.items():
         for value in set(changes.values()) - {None}:
             if revisions.setdefault(value, revision) != revision:
-                raise AssertionError(f"K3: {value[:20]} was written twice, at the revisions {revisions[value]} and {revision}")
+                raise AssertionError(
+                    f"K3: {value[:20]} was written twice, at the revisions {revisions[value]} and {revision}"
+                )
 
 
 def brief(changes):
@@ -115,4 +124,6 @@ def compare(who, expected, seen, previous=False):
         if one is None or other is None or one[:3] != other[:3]:
             raise AssertionError(f"K4: {who}: event {index} should be {str(one)[:100]}, but is {str(other)[:100]}")
         if previous and other[3] is not None and one[3] != other[3]:
-            raise AssertionError(f"K4: {who}: the value before {str(one)[:80]} was {str(one[3])[:40]}, but the event contains {str(other[3])[:40]}")
+            raise AssertionError(
+                f"K4: {who}: the value before {str(one)[:80]} was {str(one[3])[:40]}, but the event contains {str(other[3])[:40]}"
+            )

@@ -20,6 +20,7 @@ A WATCH is one watcher on one stream, from its creation until the stream ends. T
 
 test_planted_errors.py shows that each rule finds its error.
 """
+
 import bisect
 import collections
 from typing import NamedTuple
@@ -32,6 +33,7 @@ PUT, DELETE = 0, 1
 
 class Watch(NamedTuple):
     """A WatchCreateRequest, and pairs of a response and the highest compaction that was requested before it arrived."""
+
     request: object
     responses: list
 
@@ -55,7 +57,9 @@ class History:
             event = pb.Event(type=DELETE, kv=pb.KeyValue(key=key, mod_revision=revision), prev_kv=before)
             if value is not None:
                 event.type, event.kv.value, event.kv.lease = PUT, value, leases.get(value, 0)
-                event.kv.create_revision, event.kv.version = (before.create_revision, before.version + 1) if before else (revision, 1)
+                event.kv.create_revision, event.kv.version = (
+                    (before.create_revision, before.version + 1) if before else (revision, 1)
+                )
             self.events.append(event)
             self.changes[key].append(event)
 
@@ -71,9 +75,11 @@ class History:
         """H1. `current` is the revision in the header of the reply, or of the transaction around it."""
         revision = request.revision or current
         pairs = [pair for key in sorted(self.changes) if contains(request, key) and (pair := self.at(key, revision))]
-        page = pairs[:request.limit or None]
+        page = pairs[: request.limit or None]
         if (list(reply.kvs), reply.count, reply.more) != (page, len(pairs), page != pairs):
-            raise AssertionError(f"H1: at revision {revision}, the range {show(request)} is {[show(pair) for pair in pairs]}, not {show(reply)}")
+            raise AssertionError(
+                f"H1: at revision {revision}, the range {show(request)} is {[show(pair) for pair in pairs]}, not {show(reply)}"
+            )
 
     def check_revocation(self, lease, revision):
         """H3."""
@@ -87,13 +93,19 @@ class History:
         """W1 to W8."""
         request = watch.request
         first = bisect.bisect_left(self.events, request.start_revision, key=lambda event: event.kv.mod_revision)
-        expected = (event for event in self.events[first:] if contains(request, event.kv.key) and event.type not in request.filters)
+        expected = (
+            event
+            for event in self.events[first:]
+            if contains(request, event.kv.key) and event.type not in request.filters
+        )
         check_order(watch)
         upcoming, reached = next(expected, None), request.start_revision - 1
         for response, compacted in watch.responses:
             if response.canceled:
                 if not reached + 1 < response.compact_revision <= compacted:
-                    raise AssertionError(f"W8: {show(request)} has all events up to revision {reached}, and ends with {show(response)}")
+                    raise AssertionError(
+                        f"W8: {show(request)} has all events up to revision {reached}, and ends with {show(response)}"
+                    )
             elif response.events:
                 for event in response.events:
                     if event.kv.mod_revision <= self.last:
@@ -101,11 +113,19 @@ class History:
                         upcoming = next(expected, None)
                 reached = response.events[-1].kv.mod_revision
                 if upcoming and upcoming.kv.mod_revision == reached:
-                    raise AssertionError(f"W2: {show(request)} received a part of revision {reached}, without {show(upcoming)}")
+                    raise AssertionError(
+                        f"W2: {show(request)} received a part of revision {reached}, without {show(upcoming)}"
+                    )
             elif not response.created:
-                if response.header.revision < reached or upcoming and upcoming.kv.mod_revision <= response.header.revision:
-                    raise AssertionError(f"W5: {show(request)} has all events up to revision {reached}, the next is {upcoming and show(upcoming)}, "
-                                         f"and the bookmark is {response.header.revision}")
+                if (
+                    response.header.revision < reached
+                    or upcoming
+                    and upcoming.kv.mod_revision <= response.header.revision
+                ):
+                    raise AssertionError(
+                        f"W5: {show(request)} has all events up to revision {reached}, the next is {upcoming and show(upcoming)}, "
+                        f"and the bookmark is {response.header.revision}"
+                    )
                 reached = response.header.revision
 
 
@@ -119,11 +139,19 @@ def check_order(watch):
 
 def check_event(request, event, expected, compacted):
     """W3, W4, W6 and W7."""
+
     def wrong(rule):
-        return AssertionError(f"{rule}: {show(request)} received {show(event)} instead of {expected and show(expected)}")
+        return AssertionError(
+            f"{rule}: {show(request)} received {show(event)} instead of {expected and show(expected)}"
+        )
+
     if not contains(request, event.kv.key) or event.type in request.filters:
         raise wrong("W3")
-    if not expected or (identity(event), event.type, event.kv.value) != (identity(expected), expected.type, expected.kv.value):
+    if not expected or (identity(event), event.type, event.kv.value) != (
+        identity(expected),
+        expected.type,
+        expected.kv.value,
+    ):
         raise wrong("W4")
     if event.kv != expected.kv:
         raise wrong("W6")
@@ -142,4 +170,6 @@ def check_revisions(replies):
         while by_end[0][1] < begin:
             highest = max(highest, by_end.popleft()[2])
         if revision < highest:
-            raise AssertionError(f"H2: a request at {begin:.3f} got revision {revision}, after another one had got {highest}")
+            raise AssertionError(
+                f"H2: a request at {begin:.3f} got revision {revision}, after another one had got {highest}"
+            )

@@ -15,6 +15,7 @@ leaves dozens. Most of them are writes whose value nobody has read. These are in
 
 test_linearizability_checker.py has examples.
 """
+
 import math
 from typing import NamedTuple
 
@@ -24,6 +25,7 @@ NEVER = math.inf
 
 class Operation(NamedTuple):
     """One request of a client, and its reply."""
+
     begin: float
     end: float
     #: `put`, `get`, `delete`, or `replace`, which writes `value` if the current value is `old`.
@@ -34,9 +36,15 @@ class Operation(NamedTuple):
     reply: object = None
 
     def __str__(self):
-        text = {"put": f"put {self.value}", "get": f"get -> {self.reply}", "delete": "delete",
-                "replace": f"replace {self.old} by {self.value} -> {self.reply}"}[self.kind]
-        return f"{self.begin:.3f} to {self.end:.3f}: {text}" if self.end < NEVER else f"{self.begin:.3f}, no reply: {text}"
+        text = {
+            "put": f"put {self.value}",
+            "get": f"get -> {self.reply}",
+            "delete": "delete",
+            "replace": f"replace {self.old} by {self.value} -> {self.reply}",
+        }[self.kind]
+        return (
+            f"{self.begin:.3f} to {self.end:.3f}: {text}" if self.end < NEVER else f"{self.begin:.3f}, no reply: {text}"
+        )
 
 
 def outcomes(operation, value):
@@ -95,4 +103,7 @@ def contradiction(history):
                 if state not in tried and (operation.end < NEVER or after != value):
                     tried.add(state)
                     states.append(state)
-    return min((operations[number] for number in range(len(operations)) if replied & ~furthest & 1 << number), key=lambda one: one.end)
+    return min(
+        (operations[number] for number in range(len(operations)) if replied & ~furthest & 1 << number),
+        key=lambda one: one.end,
+    )

@@ -1,4 +1,5 @@
 """flags.py: requests that show how a server is set up: its pages, its metrics, and which clients it accepts."""
+
 import base64
 import json
 import re
@@ -12,7 +13,9 @@ def request(port, path, body=None, context=None, **headers):
     """Returns the status, the text and the header fields of a page, or of a gRPC call in JSON."""
     data = None if body is None else json.dumps(body).encode()
     scheme = "https" if context else "http"
-    wanted = urllib.request.Request(f"{scheme}://127.0.0.1:{port}{path}", data, {key.replace("_", "-"): value for key, value in headers.items()})
+    wanted = urllib.request.Request(
+        f"{scheme}://127.0.0.1:{port}{path}", data, {key.replace("_", "-"): value for key, value in headers.items()}
+    )
     try:
         with urllib.request.urlopen(wanted, timeout=20, context=context) as reply:
             return reply.status, reply.read().decode(), reply.headers
@@ -26,7 +29,9 @@ def put(server, value="v", key="k"):
 
 
 def metric(server, name):
-    return sum(float(value) for value in re.findall(rf"^{name}(?:{{.*}})? (\S+)$", request(server.port, "/metrics")[1], re.M))
+    return sum(
+        float(value) for value in re.findall(rf"^{name}(?:{{.*}})? (\S+)$", request(server.port, "/metrics")[1], re.M)
+    )
 
 
 def is_accepted(port, *certificate, version=None, path="/version"):
@@ -56,6 +61,6 @@ def read_frames(connection, patience):
         if not part:
             return found + [None]
         while len(rest) >= 9 and len(rest) >= 9 + (length := int.from_bytes(rest[:3], "big")):
-            found.append((rest[3], rest[4], rest[9:9 + length]))
-            rest = rest[9 + length:]
+            found.append((rest[3], rest[4], rest[9 : 9 + length]))
+            rest = rest[9 + length :]
     return found

@@ -1,4 +1,5 @@
 """go.py: compiles Go programs with the compiler and the libraries of Debian 13, among them etcd's own client."""
+
 import fcntl
 import os
 import subprocess
@@ -15,8 +16,16 @@ def go(*arguments, folder=None):
     """Runs the command `go`. Callers take turns, so that the second one finds gRPC in the cache instead of compiling it, too."""
     program = f"{RELEASE}/usr/lib/go-1.24/bin/go"
     assert os.access(program, os.X_OK), f"There is no {program}. `bash Tests/run.sh all` fetches it."
-    environment = {**os.environ, "GOROOT": f"{RELEASE}/usr/lib/go-1.24", "GOPATH": f"{RELEASE}/usr/share/gocode",
-                   "GOCACHE": f"{RELEASE}/go-cache", "GO111MODULE": "off", "GOPROXY": "off", "CGO_ENABLED": "0", **QUICKLY}
+    environment = {
+        **os.environ,
+        "GOROOT": f"{RELEASE}/usr/lib/go-1.24",
+        "GOPATH": f"{RELEASE}/usr/share/gocode",
+        "GOCACHE": f"{RELEASE}/go-cache",
+        "GO111MODULE": "off",
+        "GOPROXY": "off",
+        "CGO_ENABLED": "0",
+        **QUICKLY,
+    }
     with open(f"{RELEASE}/go.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         subprocess.run(["nice", "-n", "5", program, *arguments], cwd=folder, env=environment, check=True)

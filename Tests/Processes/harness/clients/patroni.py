@@ -1,4 +1,5 @@
 """patroni.py: two PostgreSQL servers under Patroni, which keeps its leader key in a cluster of ours."""
+
 import http.client
 import os
 import shutil
@@ -41,19 +42,37 @@ class Database:
         self.port, self.api = free_ports(2)
         self.folder = os.path.join(folder, name)
         os.mkdir(self.folder)
-        self.programs = subprocess.run(["pg_config", "--bindir"], capture_output=True, text=True).stdout.strip() if shutil.which("pg_config") \
+        self.programs = (
+            subprocess.run(["pg_config", "--bindir"], capture_output=True, text=True).stdout.strip()
+            if shutil.which("pg_config")
             else max(entry.path for entry in os.scandir("/usr/lib/postgresql")) + "/bin"
+        )
         settings = os.path.join(self.folder, "patroni.yml")
         with open(settings, "w") as file:
-            file.write(SETTINGS.format(name=name, api=self.api, port=self.port, folder=self.folder, programs=self.programs,
-                                       api_name=api_name, hosts=[member.address for member in cluster.members]))
+            file.write(
+                SETTINGS.format(
+                    name=name,
+                    api=self.api,
+                    port=self.port,
+                    folder=self.folder,
+                    programs=self.programs,
+                    api_name=api_name,
+                    hosts=[member.address for member in cluster.members],
+                )
+            )
         shutil.chown(self.folder, ACCOUNT, ACCOUNT)
         log = Path(self.folder, "log")
         with open(log, "w") as file:
             self.process = subprocess.Popen(
-                ["setpriv", f"--reuid={ACCOUNT}", f"--regid={ACCOUNT}", "--clear-groups"] + KILLED_WITH_SCRIPT
-                + ["/usr/bin/python3", "-m", "patroni", settings], stdout=file, stderr=file, cwd=self.folder, start_new_session=True,
-                env={"PATH": os.environ["PATH"], "PYTHONPATH": f"{folder}/packages", "LC_ALL": "C.UTF-8"})
+                ["setpriv", f"--reuid={ACCOUNT}", f"--regid={ACCOUNT}", "--clear-groups"]
+                + KILLED_WITH_SCRIPT
+                + ["/usr/bin/python3", "-m", "patroni", settings],
+                stdout=file,
+                stderr=file,
+                cwd=self.folder,
+                start_new_session=True,
+                env={"PATH": os.environ["PATH"], "PYTHONPATH": f"{folder}/packages", "LC_ALL": "C.UTF-8"},
+            )
         # pytest shows this only after a failure.
         at_end(lambda: print(f"---- {name}\n{log.read_text()[-3000:]}"))
         at_end(self.kill)
@@ -68,8 +87,22 @@ class Database:
 
     def run(self, statement):
         """Returns what a statement prints. Nothing if it fails."""
-        return subprocess.run([f"{self.programs}/psql", "-qtA", "-h", "127.0.0.1", "-p", str(self.port), "-U", "postgres", "-c", statement],
-                              capture_output=True, text=True).stdout.strip()
+        return subprocess.run(
+            [
+                f"{self.programs}/psql",
+                "-qtA",
+                "-h",
+                "127.0.0.1",
+                "-p",
+                str(self.port),
+                "-U",
+                "postgres",
+                "-c",
+                statement,
+            ],
+            capture_output=True,
+            text=True,
+        ).stdout.strip()
 
     def kill(self):
         """Kills Patroni and its server, like a crash of the machine."""
@@ -89,7 +122,11 @@ def fail_over(cluster, api_name, check_primary=lambda name: None):
     folder = tempfile.mkdtemp(prefix="patroni-")
     at_end(shutil.rmtree, folder, ignore_errors=True)
     os.chmod(folder, 0o755)
-    shutil.copytree(sysconfig.get_path("purelib"), f"{folder}/packages", ignore=shutil.ignore_patterns("grpc*", "pip", "*pytest", "pygments"))
+    shutil.copytree(
+        sysconfig.get_path("purelib"),
+        f"{folder}/packages",
+        ignore=shutil.ignore_patterns("grpc*", "pip", "*pytest", "pygments"),
+    )
     first = Database("first", folder, cluster, api_name)
     wait_for(lambda: first.is_in_role("primary"), "the first server", patience=180)
     second = Database("second", folder, cluster, api_name)
@@ -101,6 +138,9 @@ def fail_over(cluster, api_name, check_primary=lambda name: None):
     first.kill()
     wait_for(lambda: second.is_in_role("primary"), "the second server to take over", patience=120)
     # It announces its new role shortly before it accepts writes.
-    wait_for(lambda: "red" in second.run("INSERT INTO colors VALUES ('red') RETURNING name"), "a write to the new primary server")
+    wait_for(
+        lambda: "red" in second.run("INSERT INTO colors VALUES ('red') RETURNING name"),
+        "a write to the new primary server",
+    )
     assert second.run("SELECT name FROM colors ORDER BY name") == "blue\nred"
     check_primary("second")

@@ -3,6 +3,7 @@
 In a script, a line that begins with `#` is a comment. One that begins with `3.5` or `3.4` is only for that version of etcdctl, and
 one that begins with `@` is repeated in each output format. `### NAME` begins a part that needs none of the lines before it.
 """
+
 import os
 import signal
 import subprocess
@@ -68,19 +69,29 @@ class Result(NamedTuple):
 
     def masked(self, command, address):
         """Without the address of the server, and without what changes between two runs, such as times."""
-        output, errors = (differences.mask_output(command, text.replace(address, "ENDPOINT")) for text in (self.output, self.errors))
+        output, errors = (
+            differences.mask_output(command, text.replace(address, "ENDPOINT")) for text in (self.output, self.errors)
+        )
         return Result(output, errors, self.status)
 
     def __str__(self):
-        lines = self.output.splitlines()[:40] + [f"[stderr] {line}" for line in self.errors.splitlines()[:20]] + [f"[exit {self.status}]"]
+        lines = (
+            self.output.splitlines()[:40]
+            + [f"[stderr] {line}" for line in self.errors.splitlines()[:20]]
+            + [f"[exit {self.status}]"]
+        )
         return "".join(f"      {line}\n" for line in lines)
 
 
 def fail_if_any(wrong):
     """Takes pairs of a line and what was wrong with it. Only the first are explained, because the others are often consequences."""
     if wrong:
-        raise AssertionError("".join(f"\nline {line.number}: {line.text}\n{details if count < 3 else ''}"
-                                     for count, (line, details) in enumerate(wrong)))
+        raise AssertionError(
+            "".join(
+                f"\nline {line.number}: {line.text}\n{details if count < 3 else ''}"
+                for count, (line, details) in enumerate(wrong)
+            )
+        )
 
 
 def clean_environment():
@@ -102,8 +113,15 @@ class Shell:
         self.environment = clean_environment() | {"PATH": f"{place}/bin:{os.environ['PATH']}"} | variables
 
     def run(self, text):
-        with subprocess.Popen(["bash", "-c", self.functions + text], cwd=self.directory, env=self.environment, stdin=subprocess.DEVNULL,
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True) as process:
+        with subprocess.Popen(
+            ["bash", "-c", self.functions + text],
+            cwd=self.directory,
+            env=self.environment,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            start_new_session=True,
+        ) as process:
             try:
                 outputs = process.communicate(timeout=120)
             except subprocess.TimeoutExpired:

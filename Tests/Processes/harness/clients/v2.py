@@ -1,4 +1,5 @@
 """v2.py: requests of the old API, version 2, and the comparison of their responses with those of etcd 3.4."""
+
 import base64
 import http.client
 import json
@@ -15,7 +16,11 @@ OLD_ETCDCTL = os.path.join(os.path.dirname(PROGRAMS["old"]), "etcdctl")
 def send(server, method, path, body=None, user=None, fields=None):
     """Returns the response as soon as its head has arrived. A path without a slash at its beginning is below /v2/keys."""
     connection = http.client.HTTPConnection("127.0.0.1", server.port, timeout=PATIENCE)
-    head = {"Connection": "close", "Content-Type": "application/json" if str(body).startswith("{") else FORM, **(fields or {})}
+    head = {
+        "Connection": "close",
+        "Content-Type": "application/json" if str(body).startswith("{") else FORM,
+        **(fields or {}),
+    }
     if user:
         head["Authorization"] = "Basic " + base64.b64encode(user.encode()).decode()
     connection.request(method, path if path.startswith("/") else "/v2/keys/" + path, body, head)
@@ -29,7 +34,9 @@ def ask(server, *request, **more):
 
 def v3(server, call, fields=None, **request):
     """Calls the JSON gateway. Values in `request` that are bytes are encoded."""
-    encoded = {name: base64.b64encode(value).decode() if isinstance(value, bytes) else value for name, value in request.items()}
+    encoded = {
+        name: base64.b64encode(value).decode() if isinstance(value, bytes) else value for name, value in request.items()
+    }
     return ask(server, "POST", "/v3/" + call, json.dumps(encoded), fields=fields)
 
 
@@ -50,8 +57,12 @@ def comparable(response):
     # Go escapes the character that replaces invalid UTF-8, which means the same in JSON.
     text = response.read().decode().replace("\\ufffd", "\ufffd")
     # Both depend on the clock. The TTLs here are multiples of 1000 seconds.
-    text = re.sub(r'"expiration":"[-0-9]{10}T[:.0-9]+Z","ttl":(\d+)', lambda found: f"TTL {round(int(found[1]), -3)}", text)
-    fields = {name: response.headers[name] for name in ("Content-Type", "Allow", "Location", "Access-Control-Allow-Origin")}
+    text = re.sub(
+        r'"expiration":"[-0-9]{10}T[:.0-9]+Z","ttl":(\d+)', lambda found: f"TTL {round(int(found[1]), -3)}", text
+    )
+    fields = {
+        name: response.headers[name] for name in ("Content-Type", "Allow", "Location", "Access-Control-Allow-Origin")
+    }
     # The logs differ, because only etcd has entries for requests that fail.
     fields["Raft"] = [name in response.headers for name in ("X-Raft-Index", "X-Raft-Term")]
     if response.status < 300 and "keys" in response.path:
@@ -73,7 +84,16 @@ def compare(servers, line):
 def random_request(chance, index):
     path = "/".join(chance.choices(["a", "b", "a-b", "_h"], [4, 3, 1, 1], k=chance.choice([1, 1, 2, 2, 3, 4])))
     method = chance.choices(["PUT", "DELETE", "POST", "GET"], [10, 4, 1, 3])[0]
-    options = {"dir=true": 0.25, "recursive=true": 0.4, f"value={chance.randrange(3)}": 0.6, f"ttl={chance.randrange(1, 9)}000": 0.25,
-               "prevExist=true": 0.2, "prevExist=false": 0.1, f"prevValue={chance.randrange(3)}": 0.15,
-               f"prevIndex={max(1, index - chance.randrange(4))}": 0.07, "refresh=true": 0.08, "sorted=true": 1}
+    options = {
+        "dir=true": 0.25,
+        "recursive=true": 0.4,
+        f"value={chance.randrange(3)}": 0.6,
+        f"ttl={chance.randrange(1, 9)}000": 0.25,
+        "prevExist=true": 0.2,
+        "prevExist=false": 0.1,
+        f"prevValue={chance.randrange(3)}": 0.15,
+        f"prevIndex={max(1, index - chance.randrange(4))}": 0.07,
+        "refresh=true": 0.08,
+        "sorted=true": 1,
+    }
     return f"{method} {path}?" + "&".join(option for option, share in options.items() if chance.random() < share)

@@ -1,4 +1,5 @@
 """web_server.py: web servers in a thread of the test. Each one ends with the current scope."""
+
 import functools
 import http.server
 import threading

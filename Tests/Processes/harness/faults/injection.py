@@ -1,4 +1,5 @@
 """injection.py: asks a member that runs with --enable-fault-injection to break its own network or disk."""
+
 import json
 import urllib.error
 import urllib.request
@@ -16,7 +17,7 @@ def request(member, method, path="", body=None):
 
 
 def begin(member, fault, **fields):
-    started, = request(member, "POST", body={"fault": fault, **fields})
+    (started,) = request(member, "POST", body={"fault": fault, **fields})
     return started["id"]
 
 

@@ -7,6 +7,7 @@ in front of it. The proxy forwards everything unchanged, except for one mistake 
 docstring of each function completes the sentence "a server that ...". The function is called for each request before it
 is forwarded (then `reply` is None), and for each reply.
 """
+
 import queue
 import sys
 import threading
@@ -107,8 +108,12 @@ class Proxy(grpc.GenericRpcHandler):
     def service(self, details):
         method = BY_PATH.get(details.method)
         if method and any(method.streams):
-            return grpc.stream_stream_rpc_method_handler(lambda requests, context: self.stream(method, requests, context))
-        return grpc.unary_unary_rpc_method_handler(lambda request, context: self.unary(details.method, method, request, context))
+            return grpc.stream_stream_rpc_method_handler(
+                lambda requests, context: self.stream(method, requests, context)
+            )
+        return grpc.unary_unary_rpc_method_handler(
+            lambda request, context: self.unary(details.method, method, request, context)
+        )
 
     def spoiled(self, method, request, raw):
         if not method:
@@ -148,6 +153,7 @@ class Proxy(grpc.GenericRpcHandler):
             except grpc.RpcError:
                 pass
             outgoing.put(None)
+
         threading.Thread(target=forward, daemon=True).start()
         try:
             for raw in call:

@@ -18,6 +18,7 @@ Here too, data is never lost in the middle of a connection. It's delayed, possib
 Unlike on a real network, `connect` returns at once, and the connection's first bytes pay for the handshake instead. There is no
 slow start, and the proxy's kernel answers TCP keepalives even during a partition.
 """
+
 import asyncio
 import collections
 import contextlib
@@ -166,7 +167,7 @@ class Network:
 
     def proxy(self, member):
         """Starts a proxy for a member, and returns the port that the member must advertise."""
-        port, = free_ports(1)
+        (port,) = free_ports(1)
         self.listeners[member] = listener = proxy_socket()
         listener.bind((self.host, port))
         listener.listen(1024)
@@ -213,6 +214,7 @@ class Network:
             for one in self.connections:
                 if one.dialer in members and one.target in others or one.dialer in others and one.target in members:
                     action(one)
+
         self.run(visit())
 
     # ---- Faults
@@ -234,11 +236,15 @@ class Network:
 
     def close_connections(self, members, others, path=b""):
         """Closes the current connections between these members and those, or only the streams with this path. They can reconnect at once."""
-        self.for_connections(members, others, lambda connection: path in connection.request and connection.task.cancel())
+        self.for_connections(
+            members, others, lambda connection: path in connection.request and connection.task.cancel()
+        )
 
     def silence_connections(self, members, others):
         """Leaves the current connections open, but they never carry anything again, as after a power failure. New ones work."""
-        self.for_connections(members, others, lambda connection: connection.links.update(dict.fromkeys(connection.links, Link(math.inf))))
+        self.for_connections(
+            members, others, lambda connection: connection.links.update(dict.fromkeys(connection.links, Link(math.inf)))
+        )
 
     def close_links(self, members, others):
         """Closes all connections between these members and those, now and until `heal`."""
@@ -304,12 +310,26 @@ def descriptors(process, near):
 def socket_inode(local, remote):
     """The inode of the TCP socket with these addresses, or 0. We try sock_diag(7) first, because /proc/net/tcp takes milliseconds."""
     sock_diag, by_family, is_request, anything = 4, 20, 1, 0xFFFF_FFFF
-    query = (struct.pack("=BBxxI", socket.AF_INET, socket.IPPROTO_TCP, anything)
-             + struct.pack("!HH16s16s4xII", local[1], remote[1], socket.inet_aton(local[0]), socket.inet_aton(remote[0]), anything, anything))
+    query = struct.pack("=BBxxI", socket.AF_INET, socket.IPPROTO_TCP, anything) + struct.pack(
+        "!HH16s16s4xII",
+        local[1],
+        remote[1],
+        socket.inet_aton(local[0]),
+        socket.inet_aton(remote[0]),
+        anything,
+        anything,
+    )
     with contextlib.suppress(OSError), socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, sock_diag) as kernel:
         kernel.send(struct.pack("=IHH8x", 16 + len(query), by_family, is_request) + query)
         kind, inode = struct.unpack_from("=4xH78xI", kernel.recv(4096).ljust(88))
         if kind == by_family:
             return inode
     with open("/proc/net/tcp") as table:
-        return next((int(row[9]) for row in map(str.split, table) if row[1].endswith(f":{local[1]:04X}") and row[2].endswith(f":{remote[1]:04X}")), 0)
+        return next(
+            (
+                int(row[9])
+                for row in map(str.split, table)
+                if row[1].endswith(f":{local[1]:04X}") and row[2].endswith(f":{remote[1]:04X}")
+            ),
+            0,
+        )

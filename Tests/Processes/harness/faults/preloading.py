@@ -1,4 +1,5 @@
 """preloading.py: breaks a member from the outside, by replacing functions of its C library."""
+
 import os
 import subprocess
 
@@ -8,5 +9,10 @@ from harness.servers import work_directory
 def preload(source, member):
     """Compiles C functions that will replace the C library's in this member."""
     library = os.path.join(work_directory(), f"preloaded-{member.name}.so")
-    subprocess.run(["clang", "-D_GNU_SOURCE", "-shared", "-fPIC", "-x", "c", "-", "-o", library], input=source, text=True, check=True)
+    subprocess.run(
+        ["clang", "-D_GNU_SOURCE", "-shared", "-fPIC", "-x", "c", "-", "-o", library],
+        input=source,
+        text=True,
+        check=True,
+    )
     member.under = ["env", f"LD_PRELOAD={os.environ.get('LD_PRELOAD', '')} {library}"]

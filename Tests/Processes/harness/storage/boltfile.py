@@ -4,6 +4,7 @@ This small reader of bbolt's format makes it possible to compare the files of tw
 Pages 0 and 1 are meta pages. The one with the higher transaction number contains the root. Other pages are branches
 (flag 1) or leaves (flag 2). A leaf element with flag 1 contains a bucket, which is stored inline if its root is page 0.
 """
+
 import struct
 
 #: Entries that etcd excludes from the hash over all buckets, because they depend on the log and differ between members.
@@ -76,18 +77,21 @@ def contents(data):
         for index in range(count):
             element = 16 + 16 * index
             if flags & 1:
-                walk(data[struct.unpack_from("<IIQ", page, element)[2] * size:], path)
+                walk(data[struct.unpack_from("<IIQ", page, element)[2] * size :], path)
                 continue
             kind, position, key_size, value_size = struct.unpack_from("<IIII", page, element)
             start = element + position
-            key, value = bytes(page[start:start + key_size]), bytes(page[start + key_size:start + key_size + value_size])
+            key, value = (
+                bytes(page[start : start + key_size]),
+                bytes(page[start + key_size : start + key_size + value_size]),
+            )
             if not kind & 1:
                 found[path + (key,)] = value
                 continue
             found[path + (key,)] = b"(a bucket)"
             root = struct.unpack_from("<Q", value, 0)[0]
-            walk(memoryview(value)[16:] if root == 0 else data[root * size:], path + (key,))
+            walk(memoryview(value)[16:] if root == 0 else data[root * size :], path + (key,))
 
     data = memoryview(data)
-    walk(data[root * size:], ())
+    walk(data[root * size :], ())
     return found

@@ -1,4 +1,5 @@
 """directories.py: runs the tools that save, inspect and restore data directories."""
+
 import os
 import subprocess
 

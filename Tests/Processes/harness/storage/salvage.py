@@ -1,4 +1,5 @@
 """salvage.py: damages data directories, runs `etcdutl salvage`, and reads its report and its result."""
+
 import hashlib
 import re
 import subprocess
@@ -21,8 +22,11 @@ WRITERS = ["real", pytest.param("old", marks=pytest.mark.releases), *(["3.6", "3
 def ask(server, name, token=None, /, **fields):
     method = METHODS[name]
     with server.direct_channel() as channel:
-        reply = channel.unary_unary(method.path)(method.request(**fields).SerializeToString(), timeout=PATIENCE,
-                                                 metadata=[("token", token)] if token else None)
+        reply = channel.unary_unary(method.path)(
+            method.request(**fields).SerializeToString(),
+            timeout=PATIENCE,
+            metadata=[("token", token)] if token else None,
+        )
     return method.response.FromString(reply)
 
 
@@ -39,8 +43,14 @@ def backup(server, name="backup.db", token=None):
 
 
 def etcdutl(*words):
-    return subprocess.run([program("etcdutl"), *map(str, words)], capture_output=True, text=True, errors="replace", timeout=10 * PATIENCE,
-                          cwd=work_directory())
+    return subprocess.run(
+        [program("etcdutl"), *map(str, words)],
+        capture_output=True,
+        text=True,
+        errors="replace",
+        timeout=10 * PATIENCE,
+        cwd=work_directory(),
+    )
 
 
 def restored(server, flags=(), token=None):
@@ -59,8 +69,14 @@ def copy_of(directory):
 
 def fingerprints(*paths):
     files = [file for path in map(Path, paths) for file in [path, *path.rglob("*")] if file.is_file()]
-    return {file: (file.stat().st_mtime_ns, file.stat().st_size, file.name.endswith(".wal") or hashlib.sha1(file.read_bytes()).digest())
-            for file in files}
+    return {
+        file: (
+            file.stat().st_mtime_ns,
+            file.stat().st_size,
+            file.name.endswith(".wal") or hashlib.sha1(file.read_bytes()).digest(),
+        )
+        for file in files
+    }
 
 
 class Salvaged:
@@ -73,7 +89,9 @@ class Salvaged:
         self.code, self.report, self.errors = done.returncode, done.stdout, done.stderr
         assert self.code in (0, 1, DOUBTS), f"salvage ended with {self.code}: {self.errors[-2000:]}"
         assert fingerprints(*sources) == before, "a source has changed"
-        assert bool(re.match("Everything up to|.* no known loss", self.report)) == (self.code == 0) or "--history" in flags, self.report
+        assert (
+            bool(re.match("Everything up to|.* no known loss", self.report)) == (self.code == 0) or "--history" in flags
+        ), self.report
 
     def __repr__(self):
         return f"exit code {self.code}\n{self.report[:3000]}{self.errors}"
@@ -84,22 +102,39 @@ class Salvaged:
 
     def listed(self, *titles):
         """The keys below the headings that contain one of these words."""
-        paragraphs = [paragraph.splitlines() for paragraph in self.report.split("\n\n") if re.match(r"\d+ keys? (is|are) ", paragraph)]
-        return {line.split()[0].encode() for heading, *lines in paragraphs if any(title in heading for title in titles) for line in lines}
+        paragraphs = [
+            paragraph.splitlines()
+            for paragraph in self.report.split("\n\n")
+            if re.match(r"\d+ keys? (is|are) ", paragraph)
+        ]
+        return {
+            line.split()[0].encode()
+            for heading, *lines in paragraphs
+            if any(title in heading for title in titles)
+            for line in lines
+        }
 
     @property
     def doubted(self):
-        return self.listed("proven wrong", "lost a change", "probably corrupt", "outdated", "another effect", "committed", "free pages")
+        return self.listed(
+            "proven wrong", "lost a change", "probably corrupt", "outdated", "another effect", "committed", "free pages"
+        )
 
     def keys(self):
         """Read from the new database without a server."""
         content = boltfile.contents(Path(self.directory, "member/snap/db").read_bytes())
-        pairs = [pb.KeyValue.FromString(value) for path, value in sorted(content.items()) if len(path) == 2 and path[0] == b"key"]
+        pairs = [
+            pb.KeyValue.FromString(value)
+            for path, value in sorted(content.items())
+            if len(path) == 2 and path[0] == b"key"
+        ]
         return {pair.key: pair for pair in pairs if pair.key}
 
     def accounts(self):
         content = boltfile.contents(database_of(self.directory).read_bytes())
-        return {path: value for path, value in content.items() if path[0] in (b"auth", b"authUsers", b"authRoles", b"lease")}
+        return {
+            path: value for path, value in content.items() if path[0] in (b"auth", b"authUsers", b"authRoles", b"lease")
+        }
 
 
 def database_of(directory):
@@ -127,4 +162,4 @@ def flip(path, place, bit=0):
 def pages_with(path, text):
     """The offsets of the pages that contain these bytes."""
     data = path.read_bytes()
-    return [start for start in range(0, len(data), PAGE) if text in data[start:start + PAGE]]
+    return [start for start in range(0, len(data), PAGE) if text in data[start : start + PAGE]]

@@ -2,6 +2,7 @@
 
 The tool "ours" is our etcdutl, and "real" is etcd's.
 """
+
 import os
 import shlex
 import subprocess
@@ -18,8 +19,15 @@ TOOLS = {"ours": program("etcdutl"), "real": ETCDUTL}
 
 def run(tool, *words):
     """Runs one of the tools, or the program with this path. Returns the exit code, the output and the errors."""
-    done = subprocess.run([TOOLS.get(tool, tool), *words], env=clean_environment(), stdin=subprocess.DEVNULL, capture_output=True,
-                          text=True, timeout=2 * PATIENCE, cwd=work_directory())
+    done = subprocess.run(
+        [TOOLS.get(tool, tool), *words],
+        env=clean_environment(),
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        timeout=2 * PATIENCE,
+        cwd=work_directory(),
+    )
     return done.returncode, done.stdout, done.stderr
 
 
@@ -38,7 +46,9 @@ def ask(server, call, /, token=None, **fields):
     method = METHODS[call]
     with server.channel() as channel:
         request = method.request(**fields).SerializeToString()
-        return method.response.FromString(channel.unary_unary(method.path)(request, timeout=PATIENCE, metadata=token and [("token", token)]))
+        return method.response.FromString(
+            channel.unary_unary(method.path)(request, timeout=PATIENCE, metadata=token and [("token", token)])
+        )
 
 
 class State(NamedTuple):

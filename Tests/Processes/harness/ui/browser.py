@@ -8,6 +8,7 @@
 It speaks the DevTools protocol over two pipes: JSON messages that end with a zero byte. An exception in the page's own
 code fails the next call.
 """
+
 import base64
 import contextlib
 import json
@@ -21,7 +22,17 @@ import time
 
 PATIENCE = 120
 #: The key codes that the browser needs for the default action of a key.
-CODES = {"Enter": 13, "Tab": 9, "Escape": 27, " ": 32, "End": 35, "Home": 36, "ArrowLeft": 37, "ArrowRight": 39, "ArrowDown": 40}
+CODES = {
+    "Enter": 13,
+    "Tab": 9,
+    "Escape": 27,
+    " ": 32,
+    "End": 35,
+    "Home": 36,
+    "ArrowLeft": 37,
+    "ArrowRight": 39,
+    "ArrowDown": 40,
+}
 
 
 class PageError(RuntimeError):
@@ -33,15 +44,31 @@ class Browser:
         """The browser can only reach 127.0.0.1 and `host`."""
         self.profile = tempfile.mkdtemp(prefix="browser-")
         (commands, self.to_browser), (self.from_browser, replies) = os.pipe(), os.pipe()
-        flags = ["--headless", "--remote-debugging-pipe", f"--user-data-dir={self.profile}", "--no-sandbox", "--disable-gpu",
-                 "--disable-dev-shm-usage", "--no-first-run", "--disable-background-networking", "--disable-component-update",
-                 "--disable-extensions", "--disable-crash-reporter", "--no-proxy-server",
-                 "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup",
-                 f"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE {host}"]
+        flags = [
+            "--headless",
+            "--remote-debugging-pipe",
+            f"--user-data-dir={self.profile}",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--disable-dev-shm-usage",
+            "--no-first-run",
+            "--disable-background-networking",
+            "--disable-component-update",
+            "--disable-extensions",
+            "--disable-crash-reporter",
+            "--no-proxy-server",
+            "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup",
+            f"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE {host}",
+        ]
         # The browser expects the pipes as descriptors 3 and 4. A sanitizer's library is not meant for it.
         self.process = subprocess.Popen(
-            ["bash", "-c", 'exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null', "chromium", *flags, "about:blank"], stdin=commands,
-            stdout=replies, stderr=subprocess.DEVNULL, start_new_session=True, env={**os.environ, "LD_PRELOAD": "", "XDG_CONFIG_HOME": self.profile})
+            ["bash", "-c", 'exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null', "chromium", *flags, "about:blank"],
+            stdin=commands,
+            stdout=replies,
+            stderr=subprocess.DEVNULL,
+            start_new_session=True,
+            env={**os.environ, "LD_PRELOAD": "", "XDG_CONFIG_HOME": self.profile},
+        )
         os.close(commands)
         os.close(replies)
         self.number, self.unread, self.session, self.errors, self.requests = 0, b"", None, [], []
@@ -66,7 +93,12 @@ class Browser:
 
     def call(self, method, **parameters):
         self.number += 1
-        message = {"id": self.number, "method": method, "params": parameters, **({"sessionId": self.session} if self.session else {})}
+        message = {
+            "id": self.number,
+            "method": method,
+            "params": parameters,
+            **({"sessionId": self.session} if self.session else {}),
+        }
         os.write(self.to_browser, json.dumps(message).encode() + b"\0")
         while (reply := self.receive()).get("id") != self.number:
             if reply.get("method") == "Runtime.exceptionThrown":
@@ -81,7 +113,9 @@ class Browser:
 
     def receive(self):
         while b"\0" not in self.unread:
-            if not select.select([self.from_browser], [], [], PATIENCE)[0] or not (more := os.read(self.from_browser, 1 << 20)):
+            if not select.select([self.from_browser], [], [], PATIENCE)[0] or not (
+                more := os.read(self.from_browser, 1 << 20)
+            ):
                 raise PageError("Chromium does not reply. Is the package `chromium` installed?")
             self.unread += more
         message, self.unread = self.unread.split(b"\0", 1)

@@ -3,6 +3,7 @@
 The copy in Visualizer/Pictures may be older than the sources, so it cannot show that they work. The tests therefore build their own
 page, without optimization. ETCD_PAGE names another one, such as the result of `Visualizer/Page/Browser/build`.
 """
+
 import fcntl
 import json
 import os
@@ -26,7 +27,9 @@ def built_page():
         fcntl.flock(lock, fcntl.LOCK_EX)
         # Other tests wait for this build, so it gives way only a little.
         built = subprocess.run(["nice", "-n", "2", script, "--quick"], capture_output=True, text=True)
-        assert built.returncode == 0, "\n".join(line for line in built.stderr.splitlines() if "error: " in line or "build: " in line)
+        assert built.returncode == 0, "\n".join(
+            line for line in built.stderr.splitlines() if "error: " in line or "build: " in line
+        )
         # The next call writes the file again, perhaps while a browser reads it.
         return shutil.copy(f"{CHECKOUT}/.build/browser/cluster.html", work_directory())
 
@@ -46,7 +49,9 @@ class ClusterPage(Browser):
 
     def visit(self, address):
         """Changes the address without loading the page again."""
-        self.evaluate(f"history.replaceState(null, '', {json.dumps('#' + address)}); dispatchEvent(new Event('hashchange'))")
+        self.evaluate(
+            f"history.replaceState(null, '', {json.dumps('#' + address)}); dispatchEvent(new Event('hashchange'))"
+        )
         self.wait_for(SETTLED)
 
     def use_size(self, size):
@@ -72,8 +77,12 @@ class ClusterPage(Browser):
         for step in range(1, count + 1):
             self.wait_for(f"document.body.dataset.step === '{step}' || document.body.dataset.state === 'failed'")
             self.settle()
-            assert not re.search(r"undefined|[{}`*|]|cannot print", self.text("main > :not([hidden])")), f"{name} {step}: {self.text('#caption')}"
-            missed = self.evaluate("site.storyteller.take.scene.targets.filter((target) => site.player.ring.find(target).length === 0)")
+            assert not re.search(r"undefined|[{}`*|]|cannot print", self.text("main > :not([hidden])")), (
+                f"{name} {step}: {self.text('#caption')}"
+            )
+            missed = self.evaluate(
+                "site.storyteller.take.scene.targets.filter((target) => site.player.ring.find(target).length === 0)"
+            )
             assert not missed, f"{name} {step} points at nothing"
             for size in SIZES if os.environ.get("ETCD_PICTURES") else []:
                 self.use_size(size)

@@ -1,4 +1,5 @@
 """ladder.py: reads the times in the text form of an election, write or read diagram."""
+
 import re
 
 DURATION = r"-?[\d.]+ m?s"

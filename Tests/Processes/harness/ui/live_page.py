@@ -1,4 +1,5 @@
 """live_page.py: runs `playground --page`, and talks to it over HTTP or through Chromium."""
+
 import http.client
 import json
 import os
@@ -19,8 +20,13 @@ class LiveCluster:
         self.desk = Desk()
         self.directory = self.desk.directory + "-cwd"
         os.mkdir(self.directory)
-        self.process = self.desk.spawn([*launcher, PLAYGROUND, "--page", *options], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                                       cwd=self.directory)
+        self.process = self.desk.spawn(
+            [*launcher, PLAYGROUND, "--page", *options],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+            cwd=self.directory,
+        )
         while "/?token=" not in (line := self.process.stdout.readline()):
             assert line, "the playground exited without printing the page's URL"
             self.introduction += line
@@ -53,23 +59,30 @@ class LiveCluster:
 
     def roles(self):
         """Waits for a leader with two followers, and returns their names, the leader's first."""
+
         def find():
             status = self.run("status")
             leaders, followers = (re.findall(rf"(?m)^(n\d) .*\b{role}\b", status) for role in ("leader", "follower"))
             return (len(leaders), len(followers)) == (1, 2) and leaders + followers
+
         return wait_for(find, "a leader with two followers")
 
     def faults(self):
         return re.findall(r"(?m)^n\d: .*", self.run("status"))
 
     def trace_bytes(self):
-        traces = next(os.path.join(path, "trace") for path, names, _ in os.walk(self.desk.directory) if "trace" in names)
+        traces = next(
+            os.path.join(path, "trace") for path, names, _ in os.walk(self.desk.directory) if "trace" in names
+        )
         return sum(entry.stat().st_size for entry in os.scandir(traces))
 
 
 class LivePage(Browser):
     def begin(self, url):
-        self.load(url, "document.querySelectorAll('.member').length === 3 && Boolean(document.querySelector('.member.is-leader'))")
+        self.load(
+            url,
+            "document.querySelectorAll('.member').length === 3 && Boolean(document.querySelector('.member.is-leader'))",
+        )
 
     def enter(self, line):
         self.click("#line")
@@ -91,5 +104,6 @@ class LivePage(Browser):
             self.press("Escape")
             self.click(f'.member[data-name="{name}"] .body')
             return self.texts(item)
+
         wait_for(offers, f"`{command}` in {name}'s menu")
         self.click(item)

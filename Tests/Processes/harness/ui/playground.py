@@ -2,6 +2,7 @@
 
 Its processes, and the members that it has started, are killed when the test ends.
 """
+
 import contextlib
 import fcntl
 import os
@@ -42,8 +43,15 @@ class Desk:
 
     def run(self, command, status=0, script=None):
         """Runs `playground` with these arguments, and returns what it prints. A `status` of None accepts any exit code."""
-        result = subprocess.run([PLAYGROUND, *command.split()], env=self.environment, capture_output=True, text=True, timeout=3 * PATIENCE,
-                                input=script or "", check=False)
+        result = subprocess.run(
+            [PLAYGROUND, *command.split()],
+            env=self.environment,
+            capture_output=True,
+            text=True,
+            timeout=3 * PATIENCE,
+            input=script or "",
+            check=False,
+        )
         output = result.stdout + result.stderr
         assert status in (None, result.returncode), f"`playground {command}` ended with {result.returncode}:\n{output}"
         return output
@@ -56,8 +64,13 @@ class Desk:
     def etcdctl(self, line, command, seconds=PATIENCE):
         """Runs etcdctl with the options of the line that `playground` has printed."""
         options = [word for word in shlex.split(re.search(r"--endpoints=.*", line)[0]) if word.startswith("--")]
-        result = subprocess.run([ETCDCTL, *options, f"--command-timeout={seconds}s", *command.split()], env=self.environment,
-                                capture_output=True, text=True, check=False)
+        result = subprocess.run(
+            [ETCDCTL, *options, f"--command-timeout={seconds}s", *command.split()],
+            env=self.environment,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         return result.stdout + (result.stderr if result.returncode else "")
 
     def processes(self, member=""):
@@ -86,7 +99,9 @@ class Terminal:
         self.descriptor, other = pty.openpty()
         fcntl.ioctl(other, termios.TIOCSWINSZ, struct.pack("4H", 40, 80, 0, 0))
         # `setsid -c` connects the program with the terminal, so that Ctrl-C reaches it.
-        self.process = desk.spawn(["setsid", "-c", PLAYGROUND, *arguments.split()], stdin=other, stdout=other, stderr=other)
+        self.process = desk.spawn(
+            ["setsid", "-c", PLAYGROUND, *arguments.split()], stdin=other, stdout=other, stderr=other
+        )
         at_end(os.close, self.descriptor)
         os.close(other)
 
@@ -99,26 +114,32 @@ class Terminal:
 
     def expect(self, *texts):
         """Waits until the program prints these texts, in any order, after what was expected before."""
+
         def without_table():
             # The live table is drawn between saving and restoring the cursor, which can happen in the middle of a text.
             return re.sub(r"(?s)\x1b7.*?\x1b8", "", self.output)
 
         def find():
             self.read()
-            return next((output for output in (self.output, without_table()) if all(text in output for text in texts)), None)
+            return next(
+                (output for output in (self.output, without_table()) if all(text in output for text in texts)), None
+            )
+
         try:
             self.output = wait_for(find, " and ".join(f"`{text}`" for text in texts))
         except AssertionError as error:
             raise AssertionError(f"{error}; the last output is {without_table()[-600:]!r}") from error
-        self.output = self.output[max(self.output.index(text) + len(text) for text in texts):]
+        self.output = self.output[max(self.output.index(text) + len(text) for text in texts) :]
 
     def type(self, text):
         os.write(self.descriptor, text.encode())
 
     def wait(self):
         """The exit code, or the number of the signal with a minus sign."""
+
         def ended():
             self.read(0.01)
             return self.process.poll() is not None
+
         wait_for(ended, "the end of the program")
         return self.process.returncode

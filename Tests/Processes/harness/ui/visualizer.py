@@ -1,4 +1,5 @@
 """visualizer.py: runs the program `visualizer`."""
+
 import os
 import subprocess
 
@@ -11,7 +12,9 @@ def visualizer(*words, status=0):
     """Returns the finished process, which must have ended with this status."""
     words = [str(word) for word in words]
     result = subprocess.run([VISUALIZER, *words], capture_output=True, text=True, check=False)
-    assert result.returncode == status, f"`visualizer {' '.join(words)}` ended with {result.returncode}: {result.stderr}"
+    assert result.returncode == status, (
+        f"`visualizer {' '.join(words)}` ended with {result.returncode}: {result.stderr}"
+    )
     return result
 
 

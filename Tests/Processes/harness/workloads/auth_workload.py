@@ -3,6 +3,7 @@
 The tokens are signed, and the workload signs them itself, so both servers receive the same tokens, and no user needs a
 password, whose hash would contain random bytes. Users and roles change during the run.
 """
+
 import base64
 import hashlib
 import hmac
@@ -34,7 +35,10 @@ def grant(name, role):
 
 
 def permit(kind, key, end=b""):
-    return Call("RoleGrantPermission", pb.AuthRoleGrantPermissionRequest(name="web", perm=pb.Permission(permType=kind, key=key, range_end=end)))
+    return Call(
+        "RoleGrantPermission",
+        pb.AuthRoleGrantPermissionRequest(name="web", perm=pb.Permission(permType=kind, key=key, range_end=end)),
+    )
 
 
 class Secured(Workload):
@@ -50,16 +54,30 @@ class Secured(Workload):
         #: A token of the future is valid for everything except reads.
         self.stream_metadata = token("root", 1 << 40)
         self.authorize(1)
-        self.plan = [user("root"), user("alice"), user("bob"), Call("RoleAdd", pb.AuthRoleAddRequest(name="web")), grant("root", "root"),
-                     grant("alice", "web"), permit(2, b"a", b"b"), permit(0, b"b"), permit(1, b"c"), permit(2, b"n/", b"n0"),
-                     Call("AuthEnable", pb.AuthEnableRequest()), self.ask_revision()]
+        self.plan = [
+            user("root"),
+            user("alice"),
+            user("bob"),
+            Call("RoleAdd", pb.AuthRoleAddRequest(name="web")),
+            grant("root", "root"),
+            grant("alice", "web"),
+            permit(2, b"a", b"b"),
+            permit(0, b"b"),
+            permit(1, b"c"),
+            permit(2, b"n/", b"n0"),
+            Call("AuthEnable", pb.AuthEnableRequest()),
+            self.ask_revision(),
+        ]
 
     def authorize(self, revision):
         """Creates new tokens after a change of users or roles."""
         self.call_metadata = token("root", revision)
         #: The metadata of single calls. The list without a token is not empty, because an empty one would be replaced.
-        self.callers = [self.call_metadata] * 4 + [token("alice", revision)] * 6 + [
-            token("bob", revision), token("nobody", revision), token("alice", 2), [("no", "token")]]
+        self.callers = (
+            [self.call_metadata] * 4
+            + [token("alice", revision)] * 6
+            + [token("bob", revision), token("nobody", revision), token("alice", 2), [("no", "token")]]
+        )
 
     def ask_revision(self):
         return Call("AuthStatus", pb.AuthStatusRequest(), self.stream_metadata)
@@ -84,7 +102,9 @@ class Secured(Workload):
     def txn(self):
         call = super().txn()
         # It is a known difference whether these are checked.
-        if any(one.HasField("request_txn") for one in operations(call.request)) or any(put.prev_kv or put.lease for put in puts(call.request)):
+        if any(one.HasField("request_txn") for one in operations(call.request)) or any(
+            put.prev_kv or put.lease for put in puts(call.request)
+        ):
             call.metadata = self.call_metadata
         return call
 

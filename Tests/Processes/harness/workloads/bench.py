@@ -8,6 +8,7 @@
 Requests per second depend on how much of the machine the load generator uses. The CPU time of the servers does not, so most limits
 are about that. It includes threads that write to disk or collect garbage. All sides use the same real disk, and sync every write.
 """
+
 import contextlib
 import dataclasses
 import functools
@@ -28,7 +29,15 @@ from harness.api import METHODS, pb
 from harness.clients.go import RELEASE, go
 from harness.clients.http2 import START, frame
 from harness.members import STEADY, Cluster
-from harness.servers import CHECKOUT, JUDGES_TIMES, SANITIZE, at_end, certificates, objection_to_measuring, work_directory
+from harness.servers import (
+    CHECKOUT,
+    JUDGES_TIMES,
+    SANITIZE,
+    at_end,
+    certificates,
+    objection_to_measuring,
+    work_directory,
+)
 from harness.workloads.expensive import anonymous_memory, call, framed, main_thread_seconds, put_all, repeating
 
 #: The marks of a file of benchmarks.
@@ -106,8 +115,22 @@ class H2load:
         body.write_bytes(framed(request))
         path = METHODS[request.DESCRIPTOR.name.removesuffix("Request")].path
         self.process = subprocess.Popen(
-            ["h2load", f"-n{count}", f"-c{connections}", f"-m{streams}", f"-d{body}", "-Hcontent-type: application/grpc", "-Hte: trailers",
-             *flags, f"http://{server.address}{path}"], cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+            [
+                "h2load",
+                f"-n{count}",
+                f"-c{connections}",
+                f"-m{streams}",
+                f"-d{body}",
+                "-Hcontent-type: application/grpc",
+                "-Hte: trailers",
+                *flags,
+                f"http://{server.address}{path}",
+            ],
+            cwd=folder,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
         at_end(self.kill)
 
     def kill(self):
@@ -117,7 +140,10 @@ class H2load:
 
     def requests(self):
         """When each request began, and how long it took. This needs the flag --log-file=log."""
-        return [(int(start) / 1e6, int(took) / 1e6) for start, took in re.findall(r"(\d+)\t\S+\t(\d+)\n", self.log.read_text())]
+        return [
+            (int(start) / 1e6, int(took) / 1e6)
+            for start, took in re.findall(r"(\d+)\t\S+\t(\d+)\n", self.log.read_text())
+        ]
 
 
 class Side:
@@ -165,6 +191,7 @@ class Side:
     @contextlib.contextmanager
     def measuring(self):
         """Yields the cost of the block, which is complete after it."""
+
         def clocks():
             return time.monotonic(), self.cpu_seconds(), sum(map(main_thread_seconds, self.members))
 
@@ -177,14 +204,24 @@ class Side:
     def timed_start(self):
         """Starts the only member. Returns the seconds until its first response to a linearizable range.
         It speaks HTTP/2 by hand, because gRPC pauses between two attempts to connect."""
-        fields = {b":path": METHODS["Range"].path.encode(), b":authority": b"x", b"content-type": b"application/grpc", b"te": b"trailers"}
+        fields = {
+            b":path": METHODS["Range"].path.encode(),
+            b":authority": b"x",
+            b"content-type": b"application/grpc",
+            b"te": b"trailers",
+        }
         # In HPACK, 0x83 and 0x86 mean POST and http.
-        head = b"\x83\x86" + b"".join(bytes([0, len(name)]) + name + bytes([len(value)]) + value for name, value in fields.items())
+        head = b"\x83\x86" + b"".join(
+            bytes([0, len(name)]) + name + bytes([len(value)]) + value for name, value in fields.items()
+        )
         request = START + frame(1, 4, 1, head) + frame(0, 1, 1, framed(pb.RangeRequest(key=b"x")))
         since = time.perf_counter()
         self.server.spawn()
         while True:
-            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.server.client_port), 600) as client:
+            with (
+                contextlib.suppress(OSError),
+                socket.create_connection(("127.0.0.1", self.server.client_port), 600) as client,
+            ):
                 client.sendall(request)
                 if receives_response(client):
                     return time.perf_counter() - since
@@ -204,7 +241,10 @@ class Side:
         flags = ["--log-file=log"] if streams == 1 else []
         revision = self.revision()
         with self.measuring() as cost:
-            loads = [H2load(self.server, one, count // len(requests), connections // len(requests), streams, *flags) for one in requests]
+            loads = [
+                H2load(self.server, one, count // len(requests), connections // len(requests), streams, *flags)
+                for one in requests
+            ]
             output = "".join(load.process.communicate()[0] for load in loads)
         cost.requests = sum(map(int, re.findall(r"(\d+) succeeded", output)))
         cost.times = [took for load in loads if flags for _, took in load.requests()]
@@ -213,7 +253,9 @@ class Side:
         if isinstance(requests[0], pb.PutRequest):
             assert self.revision() - revision == count, "some puts have failed"
         else:
-            assert sum(map(int, re.findall(r"\((\d+)\) data", output))) >= (len(VALUE) + 24) * count, "some ranges have failed"
+            assert sum(map(int, re.findall(r"\((\d+)\) data", output))) >= (len(VALUE) + 24) * count, (
+                "some ranges have failed"
+            )
         return cost
 
     @contextlib.contextmanager
@@ -225,7 +267,13 @@ class Side:
         load.kill()
 
     def crowd_command(self, *words, at=None):
-        return ["env", f"CROWD_CA={self.authority}", crowd_program(), ",".join(member.address for member in at or self.members), *map(str, words)]
+        return [
+            "env",
+            f"CROWD_CA={self.authority}",
+            crowd_program(),
+            ",".join(member.address for member in at or self.members),
+            *map(str, words),
+        ]
 
     def crowd(self, *words, at=None):
         """Runs a load of crowd.go against the members `at`, by default all. That program checks each response."""
@@ -263,15 +311,23 @@ def in_turn(sides, measure, rounds=sized(3, 1)):
 def instructions(make_side, request):
     """Counts the instructions of a request in user mode with callgrind, which cannot run Go programs. Returns those of the main thread,
     and of all threads. Subtracting a short run from a longer one removes the start and the stop."""
+
     def count(requests):
         side, folder = make_side(), Path(folder_on_disk())
         # valgrind cannot read the debug information of recent compilers.
         subprocess.run(["strip", "--strip-debug", "-o", folder / "etcd", side.server.program], check=True)
         side.server.program = str(folder / "etcd")
-        side.server.under = ["valgrind", "--tool=callgrind", "--separate-threads=yes", f"--callgrind-out-file={folder}/thread"]
+        side.server.under = [
+            "valgrind",
+            "--tool=callgrind",
+            "--separate-threads=yes",
+            f"--callgrind-out-file={folder}/thread",
+        ]
         side.start().fill(sized(1_000, 100)).h2load(request, requests)
         side.server.stop(120)
-        totals = [re.search(r"(?m)^(?:totals|summary): (\d+)", path.read_text()) for path in sorted(folder.glob("thread-*"))]
+        totals = [
+            re.search(r"(?m)^(?:totals|summary): (\d+)", path.read_text()) for path in sorted(folder.glob("thread-*"))
+        ]
         assert totals and totals[0], f"callgrind has not reported a count:\n{side.server.tail()}"
         return int(totals[0][1]), sum(int(total[1]) for total in totals if total)
 

@@ -1,4 +1,5 @@
 """expensive.py: large stores and large requests, and what they cost a server."""
+
 import base64
 import contextlib
 import http.client
@@ -72,7 +73,9 @@ def fill(member, prefix, count, batch=100, lease=0):
 def check_keys(member, prefix, count, lease=0):
     """The member has as many keys as `fill` has written, and the last 1,000 of them are unchanged."""
     first = max(0, count - 1000)
-    assert call(member, "Range", pb.RangeRequest(**everything(prefix, count_only=True))).count == count, f"the number of keys {prefix}"
+    assert call(member, "Range", pb.RangeRequest(**everything(prefix, count_only=True))).count == count, (
+        f"the number of keys {prefix}"
+    )
     pairs = call(member, "Range", pb.RangeRequest(**everything(prefix) | {"key": prefix + b"%08d" % first})).kvs
     expected = [(prefix + b"%08d" % number, value_of(number), lease) for number in range(first, count)]
     assert [(pair.key, pair.value, pair.lease) for pair in pairs] == expected, f"the keys {prefix} have changed"
@@ -118,7 +121,13 @@ def repeating(function, pause=0):
 
 def milliseconds(duration):
     """Reads `1.2s` or `31.5ms`."""
-    return float(duration[:-2]) if duration.endswith("ms") else 1000 * float(duration[:-1]) if duration[-2] not in "nµ" else 0
+    return (
+        float(duration[:-2])
+        if duration.endswith("ms")
+        else 1000 * float(duration[:-1])
+        if duration[-2] not in "nµ"
+        else 0
+    )
 
 
 def anonymous_memory(server):

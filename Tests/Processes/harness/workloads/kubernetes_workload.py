@@ -17,6 +17,7 @@ This is based on public information about the storage layer of Kubernetes. Each 
                 the current revision; the server that succeeds compacts up to the revision stored five minutes earlier
     health      linearizable get of /registry/health
 """
+
 from harness.api import pb
 from harness.workloads.workload import Call, Send, Settle, Workload
 
@@ -34,9 +35,23 @@ class Kubernetes(Workload):
         self.compact_version = 0
         self.compact_memory = 0
         self.continued = []
-        self.kinds = [(14, self.create), (30, self.update), (6, self.remove), (12, self.get), (5, self.list), (7, self.next_page),
-                      (1.5, self.watch), (2, self.progress), (1.2, self.unwatch), (1.5, self.compact), (2, self.health), (1, self.count),
-                      (2, self.settle), (0.3, self.check), (0.5, self.hash_kv)]
+        self.kinds = [
+            (14, self.create),
+            (30, self.update),
+            (6, self.remove),
+            (12, self.get),
+            (5, self.list),
+            (7, self.next_page),
+            (1.5, self.watch),
+            (2, self.progress),
+            (1.2, self.unwatch),
+            (1.5, self.compact),
+            (2, self.health),
+            (1, self.count),
+            (2, self.settle),
+            (0.3, self.check),
+            (0.5, self.hash_kv),
+        ]
 
     def learn(self, call, reply):
         super().learn(call, reply)
@@ -64,9 +79,14 @@ class Kubernetes(Workload):
             self.compact_memory = self.revision
         elif call.name == "Range" and call.request.limit > 1 and reply.more:
             # The next page starts after the last key, at the revision of the first page.
-            self.continued.append(pb.RangeRequest(
-                key=reply.kvs[-1].key + b"\0", range_end=call.request.range_end, limit=call.request.limit,
-                revision=call.request.revision or reply.header.revision))
+            self.continued.append(
+                pb.RangeRequest(
+                    key=reply.kvs[-1].key + b"\0",
+                    range_end=call.request.range_end,
+                    limit=call.request.limit,
+                    revision=call.request.revision or reply.header.revision,
+                )
+            )
 
     # ---- Steps
 
@@ -85,12 +105,20 @@ class Kubernetes(Workload):
 
     def guarded(self, key, revision, operation, otherwise=True):
         get = [pb.RequestOp(request_range=pb.RangeRequest(key=key))] if otherwise else []
-        return Call("Txn", pb.TxnRequest(compare=[pb.Compare(key=key, target=2, result=0, mod_revision=revision)],
-                                         success=[operation], failure=get))
+        return Call(
+            "Txn",
+            pb.TxnRequest(
+                compare=[pb.Compare(key=key, target=2, result=0, mod_revision=revision)],
+                success=[operation],
+                failure=get,
+            ),
+        )
 
     def create(self):
         key = self.name()
-        return self.guarded(key, 0, pb.RequestOp(request_put=pb.PutRequest(key=key, value=self.value_of(key))), otherwise=False)
+        return self.guarded(
+            key, 0, pb.RequestOp(request_put=pb.PutRequest(key=key, value=self.value_of(key))), otherwise=False
+        )
 
     def known(self):
         return self.random.choice(sorted(self.mods)) if self.mods else self.name()
@@ -102,11 +130,15 @@ class Kubernetes(Workload):
 
     def update(self):
         key = self.known()
-        return self.guarded(key, self.remembered(key), pb.RequestOp(request_put=pb.PutRequest(key=key, value=self.value_of(key))))
+        return self.guarded(
+            key, self.remembered(key), pb.RequestOp(request_put=pb.PutRequest(key=key, value=self.value_of(key)))
+        )
 
     def remove(self):
         key = self.known()
-        return self.guarded(key, self.remembered(key), pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key)))
+        return self.guarded(
+            key, self.remembered(key), pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key))
+        )
 
     def get(self):
         return Call("Range", pb.RangeRequest(key=self.known(), serializable=self.chance(30)))
@@ -148,10 +180,14 @@ class Kubernetes(Workload):
     def compact(self):
         """One attempt of an API server. If it fails, the server learns the current version of the key."""
         version = max(0, self.compact_version - self.chance(15))
-        return Call("Txn", pb.TxnRequest(
-            compare=[pb.Compare(key=COMPACT_KEY, target=0, result=0, version=version)],
-            success=[pb.RequestOp(request_put=pb.PutRequest(key=COMPACT_KEY, value=b"%d" % self.revision))],
-            failure=[pb.RequestOp(request_range=pb.RangeRequest(key=COMPACT_KEY))]))
+        return Call(
+            "Txn",
+            pb.TxnRequest(
+                compare=[pb.Compare(key=COMPACT_KEY, target=0, result=0, version=version)],
+                success=[pb.RequestOp(request_put=pb.PutRequest(key=COMPACT_KEY, value=b"%d" % self.revision))],
+                failure=[pb.RequestOp(request_range=pb.RangeRequest(key=COMPACT_KEY))],
+            ),
+        )
 
     def health(self):
         return Call("Range", pb.RangeRequest(key=b"/registry/health"))

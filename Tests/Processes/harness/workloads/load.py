@@ -8,6 +8,7 @@ Each client sends one request at a time: puts, deletes, linearizable reads, and 
 the request at another member. A request FAILS only if no attempt succeeds in time. A watcher on each member receives
 the events of all keys. The first client also compacts the revisions that all watchers have received.
 """
+
 import contextlib
 import itertools
 import random
@@ -35,7 +36,12 @@ TIME_LIMIT = PATIENCE / 2
 #: The longest pause of a client between two requests, in seconds.
 PAUSE = 0.02 if IS_LONG else 0.05
 #: These errors do not tell whether the request was executed.
-AMBIGUOUS = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.UNKNOWN, grpc.StatusCode.CANCELLED)
+AMBIGUOUS = (
+    grpc.StatusCode.UNAVAILABLE,
+    grpc.StatusCode.DEADLINE_EXCEEDED,
+    grpc.StatusCode.UNKNOWN,
+    grpc.StatusCode.CANCELLED,
+)
 #: Whether a request has written something, by its reply.
 HAS_WRITTEN = {
     "Range": lambda reply: False,
@@ -71,7 +77,7 @@ class Client(threading.Thread):
     def run(self):
         weights = self.weights() | {self.compact: 0 if self.number else 5}
         while not self.load.stopping and not self.error:
-            create, = random.choices(list(weights), weights.values())
+            (create,) = random.choices(list(weights), weights.values())
             self.send_until_it_succeeds(create, self.key())
 
     def weights(self):
@@ -167,7 +173,11 @@ class Client(threading.Thread):
     def replace(self, key):
         """Replaces the value that this client has seen last. Another client may have changed it."""
         value = self.value()
-        seen = (one.value or one.reply for other, one in reversed(self.history[-50:]) if other == key and one.kind in ("get", "put"))
+        seen = (
+            one.value or one.reply
+            for other, one in reversed(self.history[-50:])
+            if other == key and one.kind in ("get", "put")
+        )
         old = next(seen, None)
         request = pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=key, value=value))])
         if old is None:
@@ -224,7 +234,10 @@ class Load:
         with self.cluster.leader().channel() as channel:
             put = channel.unary_unary(METHODS["Put"].path)
             while count > 0:
-                calls = [put.future(pb.PutRequest(key=b"marker", value=self.marker()).SerializeToString(), timeout=30) for _ in range(500)]
+                calls = [
+                    put.future(pb.PutRequest(key=b"marker", value=self.marker()).SerializeToString(), timeout=30)
+                    for _ in range(500)
+                ]
                 count -= sum(call.exception() is None for call in calls)
 
     def current_watchers(self):
@@ -268,7 +281,11 @@ class Load:
             assert not client.error, client.error
         last = self.write_marker()
         self.check(last)
-        self.cluster.ask("Compact", pb.CompactionRequest(revision=last), already="etcdserver: mvcc: required revision has been compacted")
+        self.cluster.ask(
+            "Compact",
+            pb.CompactionRequest(revision=last),
+            already="etcdserver: mvcc: required revision has been compacted",
+        )
         check_hashes(self.cluster, self.write_marker())
         print(self.report())
 
@@ -288,12 +305,17 @@ class Load:
         elections = [after[0] - before[1] for before, after in itertools.pairwise(times)]
         retries = sum(client.retries for client in self.clients)
         slowest = f", the slowest took {max(0, *elections):.1f} s" if elections else ""
-        return (f"{self.replies} requests, {retries} retries, {self.failures} failures, {self.compactions} compactions, "
-                f"{len(elections)} elections{slowest}")
+        return (
+            f"{self.replies} requests, {retries} retries, {self.failures} failures, {self.compactions} compactions, "
+            f"{len(elections)} elections{slowest}"
+        )
 
 
 @contextlib.contextmanager
 def cluster_under_load(kinds, stale=False, **options):
     """A running cluster and its clients."""
-    with contextlib.closing(Cluster(kinds, **options)) as cluster, contextlib.closing(Load(cluster.start(), stale)) as load:
+    with (
+        contextlib.closing(Cluster(kinds, **options)) as cluster,
+        contextlib.closing(Load(cluster.start(), stale)) as load,
+    ):
         yield cluster, load.start()

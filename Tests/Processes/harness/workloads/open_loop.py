@@ -3,6 +3,7 @@
 A client that waits for each response slows down with the server, and never sends a request while another is in flight. That hides
 both queueing delays and a follower that can't catch up under load.
 """
+
 import contextlib
 import dataclasses
 import random
@@ -37,6 +38,7 @@ def open_loop(member, name, request, rate):
             # Referring to the future keeps it alive. gRPC cancels a call that is garbage collected.
             if future.code().name == "OK":
                 call.end = time.monotonic()
+
         future = method.future(message, timeout=PATIENCE)
         future.add_done_callback(finish)
         return call

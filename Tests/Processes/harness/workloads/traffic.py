@@ -8,6 +8,7 @@ Besides the requests of load.py, the clients list keys in pages, read old revisi
 does (kubernetes_workload.py). They use all members. RESUMING WATCHERS use only those that run this server, because
 etcd 3.4.23 and 3.5.16 have some of the bugs that the rules for watches look for.
 """
+
 import random
 import threading
 import time
@@ -24,6 +25,7 @@ from harness.workloads.load import SOME, Client, Load, operation
 
 class Mix(NamedTuple):
     """How often a client makes each request, by the name of its method; its longest pause in seconds; the replies between two faults."""
+
     weights: dict
     pause: float
     replies: int
@@ -33,8 +35,20 @@ class Mix(NamedTuple):
 HIGH, LOW = (0.012, 3 * SOME), (0.06, SOME)
 KUBERNETES = {"list_keys": 20, "next_page": 15, "update": 55, "remove": 10}
 ETCD_HIGH = Mix({"get": 15, "list_keys": 15, "next_page": 5, "old_list": 15, "put": 40, "put_two": 10}, *HIGH)
-ETCD_DELETE_LEASES = Mix({"get": 10, "list_keys": 10, "old_list": 10, "put": 10, "put_two": 10, "replace": 5, "delete": 10,
-                          "put_with_lease": 25, "revoke": 10}, *LOW)
+ETCD_DELETE_LEASES = Mix(
+    {
+        "get": 10,
+        "list_keys": 10,
+        "old_list": 10,
+        "put": 10,
+        "put_two": 10,
+        "replace": 5,
+        "delete": 10,
+        "put_with_lease": 25,
+        "revoke": 10,
+    },
+    *LOW,
+)
 KUBERNETES_HIGH, KUBERNETES_LOW = Mix(KUBERNETES, *HIGH), Mix(KUBERNETES, *LOW)
 
 
@@ -74,8 +88,12 @@ class TrafficClient(Client):
         self.ranges.append((request, reply, revision))
         self.known |= {pair.key: pair for pair in reply.kvs}
         if reply.more:
-            self.rest = pb.RangeRequest(key=reply.kvs[-1].key + b"\0", range_end=request.range_end, limit=request.limit,
-                                        revision=request.revision or revision)
+            self.rest = pb.RangeRequest(
+                key=reply.kvs[-1].key + b"\0",
+                range_end=request.range_end,
+                limit=request.limit,
+                revision=request.revision or revision,
+            )
 
     def record_guarded(self, request, reply, revision):
         key = request.compare[0].key
@@ -88,8 +106,12 @@ class TrafficClient(Client):
     # ---- Lists
 
     def list_keys(self, key, revision=0):
-        prefix = key[:key.rindex(b"/") + 1]
-        return "Range", pb.RangeRequest(key=prefix, range_end=prefix_end(prefix), limit=random.randrange(3), revision=revision), {}
+        prefix = key[: key.rindex(b"/") + 1]
+        return (
+            "Range",
+            pb.RangeRequest(key=prefix, range_end=prefix_end(prefix), limit=random.randrange(3), revision=revision),
+            {},
+        )
 
     def next_page(self, key):
         request, self.rest = self.rest, None
@@ -113,7 +135,9 @@ class TrafficClient(Client):
         if not self.leased:
             return self.put_with_lease(key)
         # For a single key, this is a deletion that happens only if the key still has the value, and whose result is unknown.
-        self.history += [(key, operation("replace", None, value)._replace(begin=time.monotonic())) for key, value in self.leased]
+        self.history += [
+            (key, operation("replace", None, value)._replace(begin=time.monotonic())) for key, value in self.leased
+        ]
         request = pb.LeaseRevokeRequest(ID=self.lease)
         self.lease, self.leased = 0, []
         return "LeaseRevoke", request, {}
@@ -152,10 +176,18 @@ class ResumingWatcher(threading.Thread):
     def run(self):
         start = self.reached + 1
         while not self.stopping:
-            request = pb.WatchCreateRequest(key=b"k/", range_end=b"k0", start_revision=start, prev_kv=random.random() < 0.7,
-                                            filters=random.choice([[], [], [PUT], [DELETE]]))
+            request = pb.WatchCreateRequest(
+                key=b"k/",
+                range_end=b"k0",
+                start_revision=start,
+                prev_kv=random.random() < 0.7,
+                filters=random.choice([[], [], [PUT], [DELETE]]),
+            )
             self.watches.append(Watch(request, []))
-            start = self.follow(self.watches[-1], random.choice([member for member in self.load.cluster.voters if member.kind == "ours"]))
+            start = self.follow(
+                self.watches[-1],
+                random.choice([member for member in self.load.cluster.voters if member.kind == "ours"]),
+            )
             if random.random() < 0.3:
                 start = max(self.load.before + 1, start - random.randrange(100))
             time.sleep(0.02)
@@ -176,6 +208,7 @@ class ResumingWatcher(threading.Thread):
             while not ended.is_set():
                 yield pb.WatchRequest(progress_request=pb.WatchProgressRequest()).SerializeToString()
                 ended.wait(0.1)
+
         with member.channel() as channel:
             self.call = channel.stream_stream(METHODS["Watch"].path)(requests())
             try:
@@ -185,7 +218,9 @@ class ResumingWatcher(threading.Thread):
                     if response.canceled:
                         return response.compact_revision or start
                     if not response.created:
-                        start = 1 + (response.events[-1].kv.mod_revision if response.events else response.header.revision)
+                        start = 1 + (
+                            response.events[-1].kv.mod_revision if response.events else response.header.revision
+                        )
                         self.reached = max(self.reached, start - 1)
             except grpc.RpcError:
                 pass  # the member has failed
@@ -233,7 +268,9 @@ class Traffic(Load):
         ranges = [request for client in self.clients for request, _, _ in client.ranges]
         watches = [watch for watcher in self.resuming for watch in watcher.watches if watch.responses]
         responses = [response for watch in watches for response, _ in watch.responses if not response.created]
-        return (f"{super().report()}; {len(ranges)} ranges, {sum(request.revision > 0 for request in ranges)} at old revisions; "
-                f"{sum(len(client.revocations) for client in self.clients)} revocations; {len(watches)} watches with "
-                f"{sum(len(response.events) for response in responses)} events and "
-                f"{sum(not response.events and not response.canceled for response in responses)} bookmarks")
+        return (
+            f"{super().report()}; {len(ranges)} ranges, {sum(request.revision > 0 for request in ranges)} at old revisions; "
+            f"{sum(len(client.revocations) for client in self.clients)} revocations; {len(watches)} watches with "
+            f"{sum(len(response.events) for response in responses)} events and "
+            f"{sum(not response.events and not response.canceled for response in responses)} bookmarks"
+        )

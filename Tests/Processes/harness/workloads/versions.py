@@ -2,6 +2,7 @@
 
 A PROGRAM is a kind of servers.py. `ours` runs without --cluster-version here, and `ours@3.6` with that value.
 """
+
 import contextlib
 import json
 import urllib.request
@@ -61,15 +62,21 @@ def is_downgrading(member):
 def wait_for_version(cluster, version, downgrading=False):
     def is_reached():
         with contextlib.suppress(OSError):
-            return all(has_version(member, version) and is_downgrading(member) == downgrading for member in cluster.running)
+            return all(
+                has_version(member, version) and is_downgrading(member) == downgrading for member in cluster.running
+            )
+
     wait_for(is_reached, f"version {version}{' during' if downgrading else ' without'} a downgrade")
 
 
 def downgrade(cluster, target):
     """Returns when all members are ready to be replaced."""
     cluster.ask("Downgrade", pb.DowngradeRequest(action=pb.DowngradeRequest.VALIDATE, version=target))
-    cluster.ask("Downgrade", pb.DowngradeRequest(action=pb.DowngradeRequest.ENABLE, version=target),
-                already="etcdserver: invalid downgrade target version")
+    cluster.ask(
+        "Downgrade",
+        pb.DowngradeRequest(action=pb.DowngradeRequest.ENABLE, version=target),
+        already="etcdserver: invalid downgrade target version",
+    )
     wait_for_version(cluster, target, downgrading=True)
 
 

@@ -5,12 +5,33 @@ contain (the current revision, the compacted revision), so the same seed and the
 server produce the same calls. There are few keys, so that operations affect each other, and many equal values, so that
 sort orders have ties. One request in twenty has an error that a server must detect.
 """
+
 import random
 
 from harness.api import METHODS, pb, prefix_end
 
-KEYS = [b"a", b"a\0", b"a/1", b"a/2", b"a/3", b"a/10", b"ab", b"b", b"b/", b"b/x", b"c", b"k/\xff", b"k/\xff\xff", b"k0",
-        b"\0", b"\0\0", b"\xff", b"\xff\xff", "schlüssel".encode(), b"z" * 200]
+KEYS = [
+    b"a",
+    b"a\0",
+    b"a/1",
+    b"a/2",
+    b"a/3",
+    b"a/10",
+    b"ab",
+    b"b",
+    b"b/",
+    b"b/x",
+    b"c",
+    b"k/\xff",
+    b"k/\xff\xff",
+    b"k0",
+    b"\0",
+    b"\0\0",
+    b"\xff",
+    b"\xff\xff",
+    "schlüssel".encode(),
+    b"z" * 200,
+]
 KEYS += [b"n/%02d" % number for number in range(30)]
 #: Every stream has a watcher for this key. When its event arrives, all earlier events have arrived.
 BARRIER = b"~barrier"
@@ -84,7 +105,9 @@ def puts(txn):
 
 
 def deletes(txn):
-    return (operation.request_delete_range for operation in operations(txn) if operation.HasField("request_delete_range"))
+    return (
+        operation.request_delete_range for operation in operations(txn) if operation.HasField("request_delete_range")
+    )
 
 
 class Workload:
@@ -105,10 +128,25 @@ class Workload:
         self.compacts = compacts
         self.largest = largest
         self.plan = []
-        self.kinds = [(28, self.put), (9, self.delete), (26, self.range), (24, self.txn), (1.2, self.compact),
-                      (3.5, self.watch), (1.5, self.unwatch), (0.8, self.progress), (1.6, self.hash_kv),
-                      (1, self.maintenance), (3, self.lease), (3, self.recipe), (0.3, self.alarm), (5, self.users),
-                      (1.2, self.malformed), (1.5, self.settle), (0.25, self.check)]
+        self.kinds = [
+            (28, self.put),
+            (9, self.delete),
+            (26, self.range),
+            (24, self.txn),
+            (1.2, self.compact),
+            (3.5, self.watch),
+            (1.5, self.unwatch),
+            (0.8, self.progress),
+            (1.6, self.hash_kv),
+            (1, self.maintenance),
+            (3, self.lease),
+            (3, self.recipe),
+            (0.3, self.alarm),
+            (5, self.users),
+            (1.2, self.malformed),
+            (1.5, self.settle),
+            (0.25, self.check),
+        ]
 
     # ---- Information from replies
 
@@ -303,22 +341,31 @@ class Workload:
     def txn_request(self, depth=0, errors=False):
         return pb.TxnRequest(
             compare=[self.compare(errors) for _ in range(self.random.choice((0, 0, 1, 1, 2, 3)))],
-            success=self.operations(depth, errors), failure=self.operations(depth, errors))
+            success=self.operations(depth, errors),
+            failure=self.operations(depth, errors),
+        )
 
     def wide_txn(self):
         """A transaction with the maximum number of operations, or one more or less, flat or nested."""
         count = self.pick(127, 128, 129)
-        puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"w/%03d" % number, value=self.pick(b"1", b"2")))
-                for number in range(count)]
+        puts = [
+            pb.RequestOp(request_put=pb.PutRequest(key=b"w/%03d" % number, value=self.pick(b"1", b"2")))
+            for number in range(count)
+        ]
         if self.chance(40):
-            inner = pb.TxnRequest(success=puts[:self.pick(87, 88)])
-            return pb.TxnRequest(success=[pb.RequestOp(request_txn=inner)] + [
-                pb.RequestOp(request_range=pb.RangeRequest(key=b"w/%03d" % number)) for number in range(39)] + [
-                pb.RequestOp(request_put=pb.PutRequest(key=b"w/last", value=b"1"))])
+            inner = pb.TxnRequest(success=puts[: self.pick(87, 88)])
+            return pb.TxnRequest(
+                success=[pb.RequestOp(request_txn=inner)]
+                + [pb.RequestOp(request_range=pb.RangeRequest(key=b"w/%03d" % number)) for number in range(39)]
+                + [pb.RequestOp(request_put=pb.PutRequest(key=b"w/last", value=b"1"))]
+            )
         if self.chance(30):
             return pb.TxnRequest(compare=[pb.Compare(key=b"a", version=0, result=3)] * count, failure=puts[:3])
-        return pb.TxnRequest(success=puts) if self.chance(50) else pb.TxnRequest(
-            compare=[pb.Compare(key=b"a", target=3)], success=puts[:2], failure=puts)
+        return (
+            pb.TxnRequest(success=puts)
+            if self.chance(50)
+            else pb.TxnRequest(compare=[pb.Compare(key=b"a", target=3)], success=puts[:2], failure=puts)
+        )
 
     def overlap_txn(self):
         """Puts and deletes of the same keys, in all arrangements that the rules for overlaps distinguish."""
@@ -329,7 +376,9 @@ class Workload:
 
         def delete():
             end = self.pick(prefix_end(key[:1]), b"\0", prefix_end(key[:1]))
-            return pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key[:1], range_end=end, prev_kv=self.chance(50)))
+            return pb.RequestOp(
+                request_delete_range=pb.DeleteRangeRequest(key=key[:1], range_end=end, prev_kv=self.chance(50))
+            )
 
         def single():
             return pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key))
@@ -339,7 +388,10 @@ class Workload:
 
         def nested(*parts):
             compare = [pb.Compare(key=self.key(), version=1)] if self.chance(50) else []
-            return pb.RequestOp(request_txn=pb.TxnRequest(compare=compare, success=parts, failure=parts if self.chance(50) else []))
+            return pb.RequestOp(
+                request_txn=pb.TxnRequest(compare=compare, success=parts, failure=parts if self.chance(50) else [])
+            )
+
         shape = self.random.randrange(6)
         if shape == 0:
             branch = [leaf(), leaf()]
@@ -367,8 +419,10 @@ class Workload:
             # A transaction with only ranges is not written to the log.
             def only():
                 return [pb.RequestOp(request_range=self.range_request(False)) for _ in range(self.random.randrange(4))]
-            request = pb.TxnRequest(compare=[self.compare(False) for _ in range(self.random.randrange(3))],
-                                    success=only(), failure=only())
+
+            request = pb.TxnRequest(
+                compare=[self.compare(False) for _ in range(self.random.randrange(3))], success=only(), failure=only()
+            )
         else:
             request = self.txn_request(errors=self.chance(25))
         if any(True for _ in deletes(request)):
@@ -382,7 +436,9 @@ class Workload:
         request = pb.CompactionRequest(physical=self.chance(50))
         kind = self.random.random()
         if kind < 0.25 or not self.compacts:
-            request.revision = self.pick(-1, 0, self.compacted, self.compacted - 1, self.revision + 1, self.revision + 500)
+            request.revision = self.pick(
+                -1, 0, self.compacted, self.compacted - 1, self.revision + 1, self.revision + 500
+            )
             if request.revision == 0 and self.compacted == -1:
                 request.revision = -1
         else:
@@ -404,8 +460,12 @@ class Workload:
         if self.chance(8) and len(self.streams) > 1:
             return [Settle(), Close(self.random.choice(sorted(self.streams)), half=self.chance(50))]
         name = self.random.choice(sorted(self.streams))
-        create = pb.WatchCreateRequest(key=self.key() if self.chance(95) else b"", prev_kv=self.chance(50),
-                                       progress_notify=self.chance(20), fragment=self.chance(20))
+        create = pb.WatchCreateRequest(
+            key=self.key() if self.chance(95) else b"",
+            prev_kv=self.chance(50),
+            progress_notify=self.chance(20),
+            fragment=self.chance(20),
+        )
         create.range_end = self.end(create.key)
         waits = "reply"
         if self.chance(45):
@@ -434,6 +494,7 @@ class Workload:
             watch_id = self.random.choice(known) if exists else 987_654
             request = pb.WatchRequest(cancel_request=pb.WatchCancelRequest(watch_id=watch_id))
             return Send(name, request, "reply" if exists else "nothing")
+
         return [Settle(), cancel]
 
     def progress(self):
@@ -445,25 +506,58 @@ class Workload:
 
         def ask():
             # It is a known difference whether the server responds in these cases.
-            if self.streams[name].lost_watcher or any(start > self.revision for start in self.streams[name].watchers.values()):
+            if self.streams[name].lost_watcher or any(
+                start > self.revision for start in self.streams[name].watchers.values()
+            ):
                 return Settle()
             return Send(name, pb.WatchRequest(progress_request=pb.WatchProgressRequest()), "reply")
+
         return [Settle(), ask]
 
     def fragments(self):
         """Events so large that a response can contain only a few, for a watcher with `fragment` and one without."""
-        puts = [Call("Put", pb.PutRequest(key=b"piece/%d" % number, value=bytes([number]) * 400_000)) for number in range(9)]
+        puts = [
+            Call("Put", pb.PutRequest(key=b"piece/%d" % number, value=bytes([number]) * 400_000)) for number in range(9)
+        ]
         first = self.revision + 1
         name = self.opened
-        watches = [lambda fragment=fragment: Send(name, pb.WatchRequest(create_request=pb.WatchCreateRequest(
-            key=b"piece/", range_end=b"piece0", start_revision=first, fragment=fragment)), "past") for fragment in (True, False)]
+        watches = [
+            lambda fragment=fragment: Send(
+                name,
+                pb.WatchRequest(
+                    create_request=pb.WatchCreateRequest(
+                        key=b"piece/", range_end=b"piece0", start_revision=first, fragment=fragment
+                    )
+                ),
+                "past",
+            )
+            for fragment in (True, False)
+        ]
 
         def every(value):
             """A single revision that is too large for one response if previous values are included."""
-            return Call("Txn", pb.TxnRequest(success=[
-                pb.RequestOp(request_put=pb.PutRequest(key=b"piece/%d" % number, value=value * 450_000)) for number in range(3)]))
-        live = [lambda fragment=fragment: Send(name, pb.WatchRequest(create_request=pb.WatchCreateRequest(
-            key=b"piece/", range_end=b"piece0", prev_kv=True, fragment=fragment)), "reply") for fragment in (True, False)]
+            return Call(
+                "Txn",
+                pb.TxnRequest(
+                    success=[
+                        pb.RequestOp(request_put=pb.PutRequest(key=b"piece/%d" % number, value=value * 450_000))
+                        for number in range(3)
+                    ]
+                ),
+            )
+
+        live = [
+            lambda fragment=fragment: Send(
+                name,
+                pb.WatchRequest(
+                    create_request=pb.WatchCreateRequest(
+                        key=b"piece/", range_end=b"piece0", prev_kv=True, fragment=fragment
+                    )
+                ),
+                "reply",
+            )
+            for fragment in (True, False)
+        ]
         return puts + self.open() + watches + live + [every(b"1"), Pause(), every(b"2"), Pause()]
 
     # ---- Other calls
@@ -472,21 +566,29 @@ class Workload:
         return Call("HashKV", pb.HashKVRequest(revision=self.pick(0, max(0, self.past()), max(0, self.past()))))
 
     def maintenance(self):
-        return self.pick(Call("Status", pb.StatusRequest()), Call("MemberList", pb.MemberListRequest(linearizable=self.chance(50))),
-                         Call("Alarm", pb.AlarmRequest()), Call("Defragment", pb.DefragmentRequest()))
+        return self.pick(
+            Call("Status", pb.StatusRequest()),
+            Call("MemberList", pb.MemberListRequest(linearizable=self.chance(50))),
+            Call("Alarm", pb.AlarmRequest()),
+            Call("Defragment", pb.DefragmentRequest()),
+        )
 
     def lease(self):
         lease = self.pick(UNKNOWN_LEASE, *LEASES, *LEASES)
         kind = self.random.random()
         if kind < 0.4:
             # The last one is larger than allowed.
-            return Call("LeaseGrant", pb.LeaseGrantRequest(ID=lease, TTL=self.pick(1_000_000, 9_000_000_000, 9_000_000_001)))
+            return Call(
+                "LeaseGrant", pb.LeaseGrantRequest(ID=lease, TTL=self.pick(1_000_000, 9_000_000_000, 9_000_000_001))
+            )
         if kind < 0.6:
             return Call("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease))
         if kind < 0.75:
             return Call("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=lease))
-        return self.pick(Call("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease, keys=self.chance(70))),
-                         Call("LeaseLeases", pb.LeaseLeasesRequest()))
+        return self.pick(
+            Call("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease, keys=self.chance(70))),
+            Call("LeaseLeases", pb.LeaseLeasesRequest()),
+        )
 
     def recipe(self):
         """Locks and elections. Each lease has a queue of its own, so no call waits. All requests name a lease, because the ID of a
@@ -496,13 +598,17 @@ class Workload:
         key = b"%s/%x" % (name, lease)
         leader = self.leaders.get(lease, pb.LeaderKey(name=name, key=key, rev=1, lease=lease))
         return self.pick(
-            Call("Lock", pb.LockRequest(name=name, lease=lease)), Call("Unlock", pb.UnlockRequest(key=key)),
+            Call("Lock", pb.LockRequest(name=name, lease=lease)),
+            Call("Unlock", pb.UnlockRequest(key=key)),
             Call("Campaign", pb.CampaignRequest(name=name, lease=lease, value=self.value()[:200])),
             Call("Proclaim", pb.ProclaimRequest(leader=leader, value=self.value()[:200])),
-            Call("Leader", pb.LeaderRequest(name=name)), Call("Resign", pb.ResignRequest(leader=leader)))
+            Call("Leader", pb.LeaderRequest(name=name)),
+            Call("Resign", pb.ResignRequest(leader=leader)),
+        )
 
     def alarm(self):
         """Raises an alarm of each type, makes calls that it rejects or accepts, and clears it."""
+
         def change(action, kind):
             return Call("Alarm", pb.AlarmRequest(action=action, memberID=5, alarm=kind))
 
@@ -510,9 +616,13 @@ class Workload:
             while True:
                 call = self.pick(self.put, self.delete, self.txn, self.compact, self.lease)()
                 # It is a known difference whether NOSPACE rejects a transaction whose only puts are nested.
-                if call.name != "Txn" or not any(puts(call.request)) or any(
-                        one.HasField("request_put") for one in [*call.request.success, *call.request.failure]):
+                if (
+                    call.name != "Txn"
+                    or not any(puts(call.request))
+                    or any(one.HasField("request_put") for one in [*call.request.success, *call.request.failure])
+                ):
                     return call
+
         steps = []
         for kind in (1, 2):  # NOSPACE, CORRUPT
             steps += [change(1, kind), change(self.pick(0, 1), kind), Call("Put", pb.PutRequest(key=b"a"))]
@@ -529,18 +639,24 @@ class Workload:
         permission = pb.Permission(permType=self.pick(0, 1, 2), key=key, range_end=end if valid else b"")
         return self.pick(
             Call("UserAdd", pb.AuthUserAddRequest(name=user, options=pb.UserAddOptions(no_password=True))),
-            Call("UserDelete", pb.AuthUserDeleteRequest(name=user)), Call("UserGet", pb.AuthUserGetRequest(name=user)),
-            Call("UserList", pb.AuthUserListRequest()), Call("RoleList", pb.AuthRoleListRequest()),
+            Call("UserDelete", pb.AuthUserDeleteRequest(name=user)),
+            Call("UserGet", pb.AuthUserGetRequest(name=user)),
+            Call("UserList", pb.AuthUserListRequest()),
+            Call("RoleList", pb.AuthRoleListRequest()),
             Call("UserGrantRole", pb.AuthUserGrantRoleRequest(user=user, role="web" if user == "root" else role)),
             Call("UserRevokeRole", pb.AuthUserRevokeRoleRequest(name=user, role=role)),
             Call("UserChangePassword", pb.AuthUserChangePasswordRequest(name=user)),
-            Call("RoleAdd", pb.AuthRoleAddRequest(name=role)), Call("RoleDelete", pb.AuthRoleDeleteRequest(role=role)),
+            Call("RoleAdd", pb.AuthRoleAddRequest(name=role)),
+            Call("RoleDelete", pb.AuthRoleDeleteRequest(role=role)),
             Call("RoleGet", pb.AuthRoleGetRequest(role=role)),
             Call("RoleGrantPermission", pb.AuthRoleGrantPermissionRequest(name=role, perm=permission)),
             Call("RoleGrantPermission", pb.AuthRoleGrantPermissionRequest(name=role, perm=permission)),
             Call("RoleRevokePermission", pb.AuthRoleRevokePermissionRequest(role=role, key=key, range_end=end)),
-            Call("AuthEnable", pb.AuthEnableRequest()), Call("AuthStatus", pb.AuthStatusRequest()),
-            Call("Authenticate", pb.AuthenticateRequest(name=user, password="x")), Call("AuthDisable", pb.AuthDisableRequest()))
+            Call("AuthEnable", pb.AuthEnableRequest()),
+            Call("AuthStatus", pb.AuthStatusRequest()),
+            Call("Authenticate", pb.AuthenticateRequest(name=user, password="x")),
+            Call("AuthDisable", pb.AuthDisableRequest()),
+        )
 
     def malformed(self):
         if self.chance(30):
@@ -548,8 +664,11 @@ class Workload:
             raw = self.pick(b"\x0a\xff", b"\xff", b"\x0b", b"\x08\x01", b"\x0a\x05ab")
             return Call(self.pick("Range", "Put", "DeleteRange", "Txn"), None, raw=raw)
         if self.chance(50):
-            return Call("/" + self.pick("etcdserverpb.KV/Nothing", "nothing.Nothing/Nothing", "etcdserverpb.Nothing/Put"),
-                        None, raw=b"")
+            return Call(
+                "/" + self.pick("etcdserverpb.KV/Nothing", "nothing.Nothing/Nothing", "etcdserverpb.Nothing/Put"),
+                None,
+                raw=b"",
+            )
         # Unknown fields must be ignored.
         return Call("Range", pb.RangeRequest(key=b"a"), raw=b"\x0a\x01a" + b"\xc0\x3e\x07\xca\x3e\x02hi")
 

@@ -6,14 +6,21 @@
 
 There's one bug in Sources, and `labs check` reproduces the incident. Find the bug and fix it.
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER, DIAGRAM = "watches.md", "ServerPlayer.swift", "mvcc"
 BUGGY_FUNCTION = "sendProgress(on stream:)"
-BUG = ("Sources/StateMachine/Watch/WatchProgress.swift", ", streams[stream].syncedCount == streams[stream].activeCount else", " else")
+BUG = (
+    "Sources/StateMachine/Watch/WatchProgress.swift",
+    ", streams[stream].syncedCount == streams[stream].activeCount else",
+    " else",
+)
 SPOILERS = {BUG[0]: ["a single unsynced one rules it out", "So does one whose start revision"]}
-HINTS = ["Which watchers have really received everything up to `notified`? Remember that the server is allowed to ignore a progress request.",
-         "Read `sendProgress(on:)` in WatchProgress.swift, then see WatchRecords.swift for the counters that each stream keeps."]
+HINTS = [
+    "Which watchers have really received everything up to `notified`? Remember that the server is allowed to ignore a progress request.",
+    "Read `sendProgress(on:)` in WatchProgress.swift, then see WatchRecords.swift for the counters that each stream keeps.",
+]
 PROMISES = """
 # A progress notification never overtakes an event.
 put k red; put k green; put k blue
@@ -24,6 +31,8 @@ watch k
 put other 1
 progress => progress 2
 """
-MISTAKES = {"ahead of any progress": (BUG[1], ", streams[stream].unsyncedCount == 0 else"),
-            "is answered": (BUG[1], ", counts.unsynced == 0" + BUG[1])}
+MISTAKES = {
+    "ahead of any progress": (BUG[1], ", streams[stream].unsyncedCount == 0 else"),
+    "is answered": (BUG[1], ", counts.unsynced == 0" + BUG[1]),
+}
 RANDOM = {workloads.watches: 20, workloads.progress_requests: 30}

@@ -6,15 +6,21 @@
 
 There's one bug in Sources, and `labs check` reproduces the incident. Find the bug and fix it.
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER, DIAGRAM = "replication.md", "ServerPlayer.swift", "timeline"
 BUGGY_FUNCTION = "propose(_ entries:)"
-BUG = ("Sources/Consensus/Raft/Proposals.swift", "appendOwn(consume entries)\n",
-       "appendOwn(consume entries)\n            if configuration.isOnlyVoter(id) { commit(through: log.last.index) }\n")
+BUG = (
+    "Sources/Consensus/Raft/Proposals.swift",
+    "appendOwn(consume entries)\n",
+    "appendOwn(consume entries)\n            if configuration.isOnlyVoter(id) { commit(through: log.last.index) }\n",
+)
 SPOILERS = {BUG[0]: ["That's safe because the leader's copy"]}
-HINTS = ["The first script in promises.txt passes and the second fails. How do their clusters differ?",
-         "The entry is committed before it reaches any disk. Which Raft functions call `commit(through:)`?"]
+HINTS = [
+    "The first script in promises.txt passes and the second fails. How do their clusters differ?",
+    "The entry is committed before it reaches any disk. Which Raft functions call `commit(through:)`?",
+]
 PROMISES = """
 # In production, a client gets its OK only when the write would survive a power failure.
 members n1 n2 n3; elect n1; run 20
@@ -32,6 +38,8 @@ members n1 n2 n3; elect n1; run 20
 put n1 x=1; run 8 => the client of n1 receives: written at revision 2
 put n2 x=2; run 12 => the client of n2 receives: written at revision 3
 """
-MISTAKES = {"only durable entries": (BUG[1], BUG[2].replace("log.last.index", "log.last.index.previous")),
-            "slow disks": (BUG[1], BUG[2].replace("isOnlyVoter(id)", "allMembers.count == 2"))}
+MISTAKES = {
+    "only durable entries": (BUG[1], BUG[2].replace("log.last.index", "log.last.index.previous")),
+    "slow disks": (BUG[1], BUG[2].replace("isOnlyVoter(id)", "allMembers.count == 2")),
+}
 RANDOM = {workloads.cluster_faults: 12, workloads.chaos: 12}

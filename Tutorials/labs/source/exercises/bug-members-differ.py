@@ -6,20 +6,27 @@
 
 There's one bug in Sources, and `labs check` reproduces the incident with that member alone. Find the bug and fix it.
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER, DIAGRAM = "member.md", "ServerPlayer.swift", "mvcc"
 BUGGY_FUNCTION = "issueIfDue"
-BUG = ("Sources/Member/Member/Maintenance/PageBatches.swift", "let why = reason(shared)\n", """let why = reason(shared)
+BUG = (
+    "Sources/Member/Member/Maintenance/PageBatches.swift",
+    "let why = reason(shared)\n",
+    """let why = reason(shared)
 
         // The batch records how far this member is in the log.
         let position = shared.state.backend.applied
         shared.state.backend.setApplied(max(position.index, shared.raft.lastToApply), term: position.term)
         defer { shared.state.backend.beginNewLog(at: position) }
 
-""")
-HINTS = ["All the puts are in the WAL. Why does `StateMachine.apply` skip some of them after the restart?",
-         "Count the responses before the crash and compare that with the output of `show`. Which functions call `setApplied`?"]
+""",
+)
+HINTS = [
+    "All the puts are in the WAL. Why does `StateMachine.apply` skip some of them after the restart?",
+    "Count the responses before the crash and compare that with the output of `show`. Which functions call `setApplied`?",
+]
 PROMISES = """
 # After a crash while idle, a member has every committed write.
 restart short-turns
@@ -52,10 +59,19 @@ def random_crash(random):
     requests = [f"put k {number + 1}" for number in range(count)]
     if random.random() < 0.3:
         requests.insert(1, "compact 2 physical")  # This forces a database commit before one is due.
-    lines = [random.choice(["restart", "restart short-turns", "restart short-turns"]), "manual",
-             "; ".join(requests), "sync log",
-             *random.choices(["turn", "sync database", "sync database", "sync log", "wait 100"], k=random.randint(0, count + 2)),
-             "show", "restart", f"get k => k={count}", f"put k last => revision {count + 2}"]
+    lines = [
+        random.choice(["restart", "restart short-turns", "restart short-turns"]),
+        "manual",
+        "; ".join(requests),
+        "sync log",
+        *random.choices(
+            ["turn", "sync database", "sync database", "sync log", "wait 100"], k=random.randint(0, count + 2)
+        ),
+        "show",
+        "restart",
+        f"get k => k={count}",
+        f"put k last => revision {count + 2}",
+    ]
     return ["\n".join(lines)]
 
 

@@ -6,15 +6,21 @@
 
 There's one bug in Sources, and `labs check` reproduces the incident. Find the bug and fix it.
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER, DIAGRAM = "mvcc.md", "ServerPlayer.swift", "mvcc"
 BUGGY_FUNCTION = "cut(_ row:)"
-BUG = ("Sources/StateMachine/MVCC/Index/KeyTable.swift", "change.detail.isTombstone && change.main < revision",
-       "change.detail.isTombstone && change.main <= revision")
+BUG = (
+    "Sources/StateMachine/MVCC/Index/KeyTable.swift",
+    "change.detail.isTombstone && change.main < revision",
+    "change.detail.isTombstone && change.main <= revision",
+)
 SPOILERS = {BUG[0]: ["A tombstone at exactly `revision` stays"]}
-HINTS = ["Copy the script and try some variations with `labs run`: drop the compaction, use `compact 2`, or replace the deletion with a put.",
-         "The watcher gets everything that's still in the database. Follow `cutIndex` in Compaction.swift to the function that decides what to keep."]
+HINTS = [
+    "Copy the script and try some variations with `labs run`: drop the compaction, use `compact 2`, or replace the deletion with a put.",
+    "The watcher gets everything that's still in the database. Follow `cutIndex` in Compaction.swift to the function that decides what to keep.",
+]
 PROMISES = """
 # A watcher gets every event from its start revision on, or an error.
 put k red

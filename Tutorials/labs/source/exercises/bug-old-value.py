@@ -6,16 +6,21 @@
 
 There's one bug in Sources, and `labs check` reproduces the incident. Find the bug and fix it.
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER, DIAGRAM = "reads.md", "ServerPlayer.swift", "timeline"
 BUGGY_FUNCTION = "canSkipReadIndex"
 BUG = ("Sources/Member/Member/SharedState.swift", "raft.isOnlyVoter && isLeader", "isLeader")
-SPOILERS = {BUG[0]: ["clusters with a single voter", "The only voter can't be deposed"],
-            "Sources/Member/Member/ConsensusHalf.swift": ["serve reads without asking other members"],
-            "Sources/Member/Member/Requests/Requests.swift": ["the only voter and is fully caught up"]}
-HINTS = ["Which messages does n1 send between the request and the response? Compare that with a read on a follower.",
-         "The read never reaches Raft. Follow a range request from Sources/Member/Member/Requests/Requests.swift and look for a shortcut."]
+SPOILERS = {
+    BUG[0]: ["clusters with a single voter", "The only voter can't be deposed"],
+    "Sources/Member/Member/ConsensusHalf.swift": ["serve reads without asking other members"],
+    "Sources/Member/Member/Requests/Requests.swift": ["the only voter and is fully caught up"],
+}
+HINTS = [
+    "Which messages does n1 send between the request and the response? Compare that with a read on a follower.",
+    "The read never reaches Raft. Follow a range request from Sources/Member/Member/Requests/Requests.swift and look for a shortcut.",
+]
 PROMISES = """
 # A read never returns a value that was replaced before the read began.
 option checkquorum off; members n1 n2 n3; elect n1
@@ -34,8 +39,13 @@ read n2 x; run 20 => the client of n2 reads x=1 at revision 2
 
 def random_restart(random):
     """A member that's the only voter doesn't serve old values while it's recovering from a crash."""
-    return ["members n1; elect n1; run 200", *(f"put n1 x={value}; run 3" for value in range(random.choice([1, 3, 20]))),
-            f"disk n1 slow {random.choice([2, 10])}", "crash n1; restart n1; campaign n1", *["read n1 x; run 1"] * 40]
+    return [
+        "members n1; elect n1; run 200",
+        *(f"put n1 x={value}; run 3" for value in range(random.choice([1, 3, 20]))),
+        f"disk n1 slow {random.choice([2, 10])}",
+        "crash n1; restart n1; campaign n1",
+        *["read n1 x; run 1"] * 40,
+    ]
 
 
 def random_replay(random):
@@ -54,8 +64,13 @@ def random_takeovers(random):
     for value in range(5):
         others = [name for name in names if name != leader]
         old, leader = leader, random.choice(others)
-        steps += [f"partition {old} | {' '.join(others)}", f"campaign {leader}; run 30", f"put {leader} x={value}; run 20",
-                  f"read {old} x; run 5", "heal; run 150"]
+        steps += [
+            f"partition {old} | {' '.join(others)}",
+            f"campaign {leader}; run 30",
+            f"put {leader} x={value}; run 20",
+            f"read {old} x; run 5",
+            "heal; run 150",
+        ]
     return steps
 
 

@@ -13,13 +13,18 @@ You can use:
     leaveList(row)                             removes the watcher from its current list
     becomeSynced(row), becomeUnsynced(row)     add the watcher to a list. It mustn't be in one already
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER, DIAGRAM = "watches.md", "ServerPlayer.swift", "mvcc"
-FUNCTIONS = {"fallBehind": ("Sources/StateMachine/Watch/WatchStates.swift", ""),
-             "finishReading(_ row:)": ("Sources/StateMachine/Watch/WatchCatchUp.swift", "becomeSynced(row)")}
-HINTS = ["If `next` is 7 and `notified` is 7, has the watcher received revision 7?",
-         "`fallBehind` has three steps: remove the watcher from its list, record where it should resume, and add it to the other list."]
+FUNCTIONS = {
+    "fallBehind": ("Sources/StateMachine/Watch/WatchStates.swift", ""),
+    "finishReading(_ row:)": ("Sources/StateMachine/Watch/WatchCatchUp.swift", "becomeSynced(row)"),
+}
+HINTS = [
+    "If `next` is 7 and `notified` is 7, has the watcher received revision 7?",
+    "`fallBehind` has three steps: remove the watcher from its list, record where it should resume, and add it to the other list.",
+]
 PROMISES = """
 # A watcher that starts in the past gets all old events, however many slices that takes, and then the new ones.
 restart short-turns
@@ -47,11 +52,17 @@ drain => canceled
 # If a snapshot takes the store past a watcher's start revision, the watcher still gets no events from before that revision.
 behind at 7 with notified 3 => revision 7
 """
-OTHER_STYLE = {"fallBehind": """
+OTHER_STYLE = {
+    "fallBehind": """
     watchers[row].next = next
     leaveList(row)
     becomeUnsynced(row)""",
-               "finishReading(_ row:)": "if watchers[row].next <= notified { becomeUnsynced(row) } else { becomeSynced(row) }"}
-MISTAKES = {"all old events": ("<= notified", "< notified"), "exactly once": ("watchers[row].next = next", ""),
-            "Every watcher": ("leaveList(row)", ""), "a snapshot": (".next = next", ".next = notified.next")}
+    "finishReading(_ row:)": "if watchers[row].next <= notified { becomeUnsynced(row) } else { becomeSynced(row) }",
+}
+MISTAKES = {
+    "all old events": ("<= notified", "< notified"),
+    "exactly once": ("watchers[row].next = next", ""),
+    "Every watcher": ("leaveList(row)", ""),
+    "a snapshot": (".next = next", ".next = notified.next"),
+}
 RANDOM = {workloads.watches: 25, workloads.progress_requests: 10}

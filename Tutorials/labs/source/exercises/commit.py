@@ -14,12 +14,15 @@ You can use:
 
 The project's code also handles joint configurations, but you can ignore them because the server never uses them.
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER, DIAGRAM = "replication.md", "ServerPlayer.swift", "timeline"
 FUNCTIONS = {"committableIndex": ("Sources/Consensus/Raft/Safety.swift", "return nil")}
-HINTS = ["Sort the match indexes. If they're 4, 7 and 9, what's the highest index that a majority has on disk? What about 4, 7, 8 and 9?",
-         "The leader can only commit an entry by counting replicas if that entry is from its own term."]
+HINTS = [
+    "Sort the match indexes. If they're 4, 7 and 9, what's the highest index that a majority has on disk? What about 4, 7, 8 and 9?",
+    "The leader can only commit an entry by counting replicas if that entry is from its own term.",
+]
 PROMISES = """
 # A write succeeds when two of three disks have it.
 members n1 n2 n3; elect n1; run 20
@@ -47,23 +50,33 @@ expect commit 4 on n2
 run 200
 expect x=1 on n2 n3
 """
-OTHER_STYLE = {"committableIndex": """
+OTHER_STYLE = {
+    "committableIndex": """
     let matches = configuration.voters.incoming.members.map { tracker.match(of: $0) }.sorted()
     let index = matches[(matches.count - 1) / 2]
     if index > log.committed && log.term(at: index) == term { return index }
-    return nil"""}
-MISTAKES = {"Two of four": ("(matches.count - 1)", "matches.count"), "earlier term": (" && log.term(at: index) == term", ""),
-            "as far as it safely can": ("{ return index }", "{ return log.last.index }"),
-            "the cluster's size": ("(matches.count - 1) / 2", "1")}
+    return nil"""
+}
+MISTAKES = {
+    "Two of four": ("(matches.count - 1)", "matches.count"),
+    "earlier term": (" && log.term(at: index) == term", ""),
+    "as far as it safely can": ("{ return index }", "{ return log.last.index }"),
+    "the cluster's size": ("(matches.count - 1) / 2", "1"),
+}
 
 
 def random_leader(random):
     """The leader commits as far as it safely can, whatever the cluster's size and however far each member has got."""
     log = sorted(random.choices([1, 2, 3, 5], k=random.choice([1, 2, 3, 4, 6, 9, 30])))
-    voters, learners = (random.choices(range(len(log) + 1), k=count) for count in (random.randint(1, 9), random.choice([0, 0, 1, 2])))
+    voters, learners = (
+        random.choices(range(len(log) + 1), k=count) for count in (random.randint(1, 9), random.choice([0, 0, 1, 2]))
+    )
     committed = random.choice([0, random.randint(0, len(log))])
-    safe = [index for index, term in enumerate(log, 1)
-            if index > committed and term == log[-1] and 2 * sum(match >= index for match in voters) > len(voters)]
+    safe = [
+        index
+        for index, term in enumerate(log, 1)
+        if index > committed and term == log[-1] and 2 * sum(match >= index for match in voters) > len(voters)
+    ]
     compacted = random.randint(0, min(committed, voters[0]))
     state = workloads.labeled(log=log, committed=[committed], compacted=compacted, voters=voters, learners=learners)
     yield f"leader with {state} => {f'index {safe[-1]}' if safe else 'nil'}"

@@ -13,13 +13,16 @@ You can use:
 
 `guard let old = times[lease]?.deadline else { return }` unwraps the deadline, or returns early if there isn't one.
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER, DIAGRAM = "leases.md", "ServerPlayer.swift", "mvcc"
 FILE = "Sources/Member/Member/Leases/LeaseClock.swift"
 FUNCTIONS = {"renew": (FILE, "return true"), "examine": (FILE, "")}
-HINTS = ["`examine` may find that the lease has been renewed in the meantime. If it just returns, will anything ever check that lease again?",
-         "The leader can't take an entry back out of its log, so it's too late to renew a lease that's being revoked."]
+HINTS = [
+    "`examine` may find that the lease has been renewed in the meantime. If it just returns, will anything ever check that lease again?",
+    "The leader can't take an entry back out of its log, so it's too late to renew a lease that's being revoked.",
+]
 PROMISES = """
 # Without a renewal, a key disappears when its lease's TTL runs out, and no sooner.
 grant 7 5; put lock me 7
@@ -39,16 +42,22 @@ manual
 wait 400
 renew 7 => nothing
 """
-OTHER_STYLE = {"renew": """
+OTHER_STYLE = {
+    "renew": """
     guard let old = times[lease]?.deadline, old != Self.revoking else { return false }
     if deadline > old { times[lease]?.deadline = deadline }
-    return true""", "examine": """
+    return true""",
+    "examine": """
     if let time = times[lease] {
         if time.deadline <= now { expired.append(lease) } else { schedule(lease, until: time.deadline) }
-    }"""}
-MISTAKES = {"and then expires": (" else { schedule(lease, until: time.deadline) }", ""), "not acknowledged": (", old != Self.revoking", ""),
-            "latest deadline": ("deadline > old", "deadline != old"),
-            "can be renewed": ("return true", "schedule(lease, until: deadline); return true")}
+    }""",
+}
+MISTAKES = {
+    "and then expires": (" else { schedule(lease, until: time.deadline) }", ""),
+    "not acknowledged": (", old != Self.revoking", ""),
+    "latest deadline": ("deadline > old", "deadline != old"),
+    "can be renewed": ("return true", "schedule(lease, until: deadline); return true"),
+}
 
 
 def random_leases(random):

@@ -14,14 +14,18 @@ You can use:
     log.last.index
     log.term(at: index)                      nil if the log has no such entry. `==` and `!=` also work with nil
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER, DIAGRAM = "replication.md", "ServerPlayer.swift", "replication"
 FUNCTIONS = {"firstToAppend": ("Sources/Consensus/Raft/Safety.swift", "return nil")}
 SPOILERS = {"Sources/Consensus/Raft/Replication.swift": ["Skip the entries the follower already has"]}
-HINTS = ["Two entries with the same index and the same term are the same entry.",
-         "Skip the entries that are already in the follower's log. You can treat a missing entry and a conflicting one the same way."]
-PROMISES = """
+HINTS = [
+    "Two entries with the same index and the same term are the same entry.",
+    "Skip the entries that are already in the follower's log. You can treat a missing entry and a conflicting one the same way.",
+]
+PROMISES = (
+    """
 # A follower stores the entries that it acknowledges.
 members n1 n2 n3; elect n1
 put n1 x=1; run 30
@@ -38,28 +42,43 @@ expect x=2 on n1 n2 n3
 # A message that is late or repeated never deletes an entry that the follower has acknowledged.
 members n1 n2 n3; elect n1; run 20
 conditions rough
-""" + "put n1 x=1; run 9; put n1 x=2; run 9; put n1 x=3; run 9; put n1 x=4; run 30\n" * 15 + """conditions reliable; tick 9
+"""
+    + "put n1 x=1; run 9; put n1 x=2; run 9; put n1 x=3; run 9; put n1 x=4; run 30\n" * 15
+    + """conditions reliable; tick 9
 expect x=4 on n1 n2 n3
 """
-OTHER_STYLE = {"firstToAppend": """
+)
+OTHER_STYLE = {
+    "firstToAppend": """
     for position in 0..<entries.count {
         let entry = entries[position]
         if entry.index > log.last.index { return position }
         if log.term(at: entry.index) != entry.term { return position }
     }
-    return nil"""}
-MISTAKES = {"conflict": ("if log.term(at: entry.index) != entry.term { return position }", ""),
-            "late or repeated": ("log.last.index", "log.committed")}
+    return nil"""
+}
+MISTAKES = {
+    "conflict": ("if log.term(at: entry.index) != entry.term { return position }", ""),
+    "late or repeated": ("log.last.index", "log.committed"),
+}
 
 
 def random_append(random):
     """A follower skips exactly the entries it already has."""
     # The two logs share a prefix. After it, one only has odd terms and the other even ones, so they never match again.
     shared = sorted(random.choices([1, 2], k=random.choice([1, 2, 3, 5, 20])))
-    follower, leader = (shared + sorted(random.choices(terms, k=random.randint(0, 4))) for terms in random.sample([[2, 4, 6], [3, 5]], 2))
+    follower, leader = (
+        shared + sorted(random.choices(terms, k=random.randint(0, 4)))
+        for terms in random.sample([[2, 4, 6], [3, 5]], 2)
+    )
     start = random.randint(0, len(shared))
     end, committed = random.randint(start, len(leader)), random.randint(0, start)
-    state = workloads.labeled(log=follower, committed=[committed], compacted=random.randint(0, committed), receives=leader[start:end] or ["nothing"])
+    state = workloads.labeled(
+        log=follower,
+        committed=[committed],
+        compacted=random.randint(0, committed),
+        receives=leader[start:end] or ["nothing"],
+    )
     yield f"follower with {state} from {start + 1} => {f'position {len(shared) - start}' if end > len(shared) else 'nil'}"
 
 

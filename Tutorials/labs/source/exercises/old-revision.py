@@ -15,13 +15,21 @@ newest change that the read can see, or nil if there isn't one. You can ignore t
     newestChange(row, at: revision, before: sub)    the change that the read sees, or nil. Calls your first function
     change.detail.isTombstone                       whether the change is a deletion
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER, DIAGRAM = "mvcc.md", "ServerPlayer.swift", "mvcc"
-FUNCTIONS = {"OlderChanges.find": ("Sources/StateMachine/MVCC/Index/OlderChanges.swift", "return nil"),
-             "KeyTable.find": ("Sources/StateMachine/MVCC/Index/KeyTable.swift", "return newestChange(row, at: revision, before: sub)")}
-HINTS = ["Start with `var number = list` and `while number != Self.none { ... }`. The key may not have changed at exactly this revision.",
-         "The search has to return tombstones too. If it skipped them, a read would find the value from before the deletion."]
+FUNCTIONS = {
+    "OlderChanges.find": ("Sources/StateMachine/MVCC/Index/OlderChanges.swift", "return nil"),
+    "KeyTable.find": (
+        "Sources/StateMachine/MVCC/Index/KeyTable.swift",
+        "return newestChange(row, at: revision, before: sub)",
+    ),
+}
+HINTS = [
+    "Start with `var number = list` and `while number != Self.none { ... }`. The key may not have changed at exactly this revision.",
+    "The search has to return tombstones too. If it skipped them, a read would find the value from before the deletion.",
+]
 PROMISES = """
 # A read at an old revision returns the value that the key had then.
 put other 1 => revision 2
@@ -46,16 +54,21 @@ get k 2 => k=red
 put k red
 txn if k red then put a 1, get k, put k blue => then at revision 3, k=red
 """
-OTHER_STYLE = {"OlderChanges.find": """
+OTHER_STYLE = {
+    "OlderChanges.find": """
     if list == Self.none { return nil }
     let change = changes[list]
     if (change.main, change.detail.sub) < (revision, sub) { return list }
-    return find(in: change.older, at: revision, before: sub)""", "KeyTable.find": """
+    return find(in: change.older, at: revision, before: sub)""",
+    "KeyTable.find": """
     let change = newestChange(row, at: revision, before: sub)
-    return change?.detail.isTombstone == true ? nil : change"""}
-MISTAKES = {"had then": ("(change.main, change.detail.sub) < (revision, sub)", "change.main == revision"),
-            "does not exist": (" { return list }", " && !change.detail.isTombstone { return list }"),
-            "newest change": ("(change.main, change.detail.sub) < (revision, sub)", "change.main <= revision")}
+    return change?.detail.isTombstone == true ? nil : change""",
+}
+MISTAKES = {
+    "had then": ("(change.main, change.detail.sub) < (revision, sub)", "change.main == revision"),
+    "does not exist": (" { return list }", " && !change.detail.isTombstone { return list }"),
+    "newest change": ("(change.main, change.detail.sub) < (revision, sub)", "change.main <= revision"),
+}
 
 
 def random_history(random):
@@ -65,4 +78,8 @@ def random_history(random):
     yield f"find at {read[0]} before {read[1]} in {' '.join(changes.values())} => {newest if 'put' in newest else 'nil'}"
 
 
-RANDOM = {workloads.cases(random_history, 1000): 1, workloads.cases(workloads.key_compaction, 500): 1, workloads.store_requests: 12}
+RANDOM = {
+    workloads.cases(random_history, 1000): 1,
+    workloads.cases(workloads.key_compaction, 500): 1,
+    workloads.store_requests: 12,
+}

@@ -21,12 +21,15 @@ You can use:
     pageSize - Node.headerBytes     a page's capacity. The caller allocates several pages for a larger piece
     path.isRightmost                whether this is the last leaf in the tree
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER = "btree.md", "TreePlayer.swift"
 FUNCTIONS = {"cuts": ("Sources/Storage/BoltFile/Tree/Insertion.swift", "return (index, index + 1)")}
-HINTS = ["Start by splitting in the middle. With ascending keys, the left piece never gets another key, which is why rule 1 leaves it full.",
-         "Collect the old sizes in an array and insert the new one with `sizes.insert(size, at: index)`. Then try every cut."]
+HINTS = [
+    "Start by splitting in the middle. With ascending keys, the left piece never gets another key, which is why rule 1 leaves it full.",
+    "Collect the old sizes in an array and insert the new one with `sizes.insert(size, at: index)`. Then try every cut.",
+]
 PROMISES = """
 # Whatever order the keys arrive in, the leaves are about half full or more.
 insert 3000 shuffled 100
@@ -47,7 +50,8 @@ insert 300 shuffled 100
 insert 30 descending 9000
 read => all found
 """
-OTHER_STYLE = {"cuts": """
+OTHER_STYLE = {
+    "cuts": """
     let end = leaf.count + 1
     if path.isRightmost && index == leaf.count { return (index, end) }
     var sizes = (0..<leaf.count).map { leaf.size($0) }
@@ -55,10 +59,13 @@ OTHER_STYLE = {"cuts": """
     let larger = (0..<end).map { max(sizes[..<$0].reduce(0, +), sizes[$0...].reduce(0, +)) }
     let middle = larger.firstIndex(of: larger.min()!)!
     if larger[middle] > pageSize - Node.headerBytes { return (index, index + 1) }
-    return (middle, end)"""}
-MISTAKES = {"Ascending": ("if path.isRightmost && index == leaf.count { return (index, end) }", ""),
-            "half full": ("return (middle, end)", "return (leaf.count, end)"),
-            "three rules": ("path.isRightmost && ", "")}
+    return (middle, end)"""
+}
+MISTAKES = {
+    "Ascending": ("if path.isRightmost && index == leaf.count { return (index, end) }", ""),
+    "half full": ("return (middle, end)", "return (leaf.count, end)"),
+    "three rules": ("path.isRightmost && ", ""),
+}
 
 
 def random_leaf(random):
@@ -71,7 +78,10 @@ def random_leaf(random):
     new, largest, sizes = random.choice([size(500), size(2500), size(5000)]), random.choice([400, 1500, 4000]), []
     while sum(sizes) + (following := size(largest)) <= capacity:
         sizes.append(following)
-    index, is_rightmost = random.choice([0, len(sizes), random.randint(0, len(sizes)), len(sizes) // 2]), random.random() < 0.5
+    index, is_rightmost = (
+        random.choice([0, len(sizes), random.randint(0, len(sizes)), len(sizes) // 2]),
+        random.random() < 0.5,
+    )
     is_appended = is_rightmost and index == len(sizes)
     sizes.insert(index, new)
     (larger, cut), *others = sorted((max(sum(sizes[:cut]), sum(sizes[cut:])), cut) for cut in range(1, len(sizes)))
@@ -79,7 +89,9 @@ def random_leaf(random):
     # Skip the cases where the tree may not split at all, and those where two cuts are equally good, give or take rounding.
     if sum(sizes) <= capacity or (is_appended and new > capacity) or (others and others[0][0] <= larger + 1):
         return
-    pieces = [sizes[:index], [new], sizes[index + 1:]] if is_appended or larger > capacity else [sizes[:cut], sizes[cut:]]
+    pieces = (
+        [sizes[:index], [new], sizes[index + 1 :]] if is_appended or larger > capacity else [sizes[:cut], sizes[cut:]]
+    )
     before = " ".join(f"{'+' * (position == index)}{size}" for position, size in enumerate(sizes))
     after = " | ".join(" ".join(map(str, piece)) for piece in pieces if piece)
     neighbor = "" if is_rightmost else f" | {capacity}"

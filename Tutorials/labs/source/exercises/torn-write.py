@@ -14,12 +14,15 @@ You can use:
     offset                         the file offset of body[0]
     sectorBytes, min(a, b), a % b
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER = "wal.md", "LogPlayer.swift"
 FUNCTIONS = {"hasZeroSector": ("Sources/Storage/WriteAheadLog/Frame.swift", "return false")}
-HINTS = ["Split the body at sector boundaries. The record is torn if any one piece is all zeros.",
-         "The first piece is at most `sectorBytes - offset % sectorBytes` bytes long, and the last one stops at the end of the body."]
+HINTS = [
+    "Split the body at sector boundaries. The record is torn if any one piece is all zeros.",
+    "The first piece is at most `sectorBytes - offset % sectorBytes` bytes long, and the last one stops at the end of the body.",
+]
 PROMISES = """
 # A member starts after a power failure that has left one sector unwritten.
 record 512 2048
@@ -46,14 +49,20 @@ record 1000 2000
 zeros 1000 1024
 classify => torn
 """
-OTHER_STYLE = {"hasZeroSector": """
+OTHER_STYLE = {
+    "hasZeroSector": """
     let sectors = Dictionary(grouping: 0..<body.count) { (offset + $0) / sectorBytes }
-    return sectors.values.contains { piece in piece.allSatisfy { body[$0] == 0 } }"""}
-MISTAKES = {"beginning of the file": ("(offset + $0)", "$0"), "only the last": ("piece in", "piece in piece.count == sectorBytes &&")}
+    return sectors.values.contains { piece in piece.allSatisfy { body[$0] == 0 } }"""
+}
+MISTAKES = {
+    "beginning of the file": ("(offset + $0)", "$0"),
+    "only the last": ("piece in", "piece in piece.count == sectorBytes &&"),
+}
 
 
 def random_record(random):
     """A record is torn if, and only if, its part of some sector is all zeros."""
+
     def near_boundary(sector):
         return max(0, 512 * sector + random.choice([0, 0, 0, -1, 1, -2, 2, random.randrange(512)]))
 
@@ -63,8 +72,10 @@ def random_record(random):
     yield f"record {start} {end}"
     for sector in random.choices(range(first - 1, first + count + 1), k=random.randint(1, 2)):
         zeros = range(max(start, near_boundary(sector)), min(end, near_boundary(sector + 1)))
-        gap = random.choice([len(zeros), len(zeros), random.randint(0, len(zeros))])  # Sometimes one byte in the middle isn't zero.
-        for part in filter(None, [zeros[:gap], zeros[gap + 1:]]):
+        gap = random.choice(
+            [len(zeros), len(zeros), random.randint(0, len(zeros))]
+        )  # Sometimes one byte in the middle isn't zero.
+        for part in filter(None, [zeros[:gap], zeros[gap + 1 :]]):
             written -= set(part)
             yield f"zeros {part.start} {part.stop}"
     is_torn = {offset // 512 for offset in written} != {offset // 512 for offset in range(start, end)}

@@ -18,6 +18,7 @@ each one's key before its lease, and then check the gets.
 
 In Swift, a call that can throw must be marked with `try`, which passes any error up to the caller.
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER, DIAGRAM = "transactions.md", "ServerPlayer.swift", "mvcc"
@@ -28,8 +29,10 @@ var reader = try Reader(backend)
 let branch = try choose(request, &choice, &reader)
 """
 FUNCTIONS = {"txn": (FILE, BEGINNING + "return try execute(branch, in: &backend)"), "checkPuts": (FILE, "")}
-HINTS = ["Save the result of `execute` in a constant, because there's one more step before you can return it.",
-         "Both checks come before `execute`, and `checkPuts` calls itself for a nested transaction."]
+HINTS = [
+    "Save the result of `execute` in a constant, because there's one more step before you can return it.",
+    "Both checks come before `execute`, and `checkPuts` calls itself for a nested transaction.",
+]
 PROMISES = """
 # A put without a lease is accepted.
 put k red
@@ -85,21 +88,27 @@ txn if k blue then keep b 7 => etcdserver: key not found
 txn if k blue then nested put a 1 7, keep b => etcdserver: requested lease not found
 compact 3; txn if k blue then get k 2, put a 1 7 => compacted, etcdserver: requested lease not found
 """
-OTHER_STYLE = {"txn": BEGINNING + """try checkPuts(of: branch, hasLease)
+OTHER_STYLE = {
+    "txn": BEGINNING
+    + """try checkPuts(of: branch, hasLease)
 try checkRanges(of: branch, between: compacted, and: revision)
 defer { finishWrite() }
-return try execute(branch, in: &backend)""", "checkPuts": """
+return try execute(branch, in: &backend)""",
+    "checkPuts": """
     for operation in branch.operations {
         if case .txn(let nested) = operation { try checkPuts(of: nested, hasLease) }
         guard case .put(let put) = operation else { continue }
         guard !lacksKey(for: put) else { throw .rejected(.keyNotFound) }
         guard put.lease == .none || hasLease(put.lease) else { throw .rejected(.leaseNotFound) }
-    }"""}
-MISTAKES = {"nested": ("if case .txn(let nested) = operation { try checkPuts(of: nested, hasLease) }", ""),
-            "one get impossible": ("try checkRanges(of: branch, between: compacted, and: revision)", ""),
-            "without a lease": ("put.lease == .none || ", ""),
-            "any revision": ("between: compacted", "between: revision"),
-            "a missing key": ("!lacksKey(for: put)", "true"),
-            "continues after": ("else { continue }", "else { return }"),
-            "the first error": ("operation in branch.operations", "operation in branch.operations.reversed()")}
+    }""",
+}
+MISTAKES = {
+    "nested": ("if case .txn(let nested) = operation { try checkPuts(of: nested, hasLease) }", ""),
+    "one get impossible": ("try checkRanges(of: branch, between: compacted, and: revision)", ""),
+    "without a lease": ("put.lease == .none || ", ""),
+    "any revision": ("between: compacted", "between: revision"),
+    "a missing key": ("!lacksKey(for: put)", "true"),
+    "continues after": ("else { continue }", "else { return }"),
+    "the first error": ("operation in branch.operations", "operation in branch.operations.reversed()"),
+}
 RANDOM = {workloads.store_requests: 30}

@@ -17,14 +17,17 @@ You can use:
     request.type                        .vote or .preVote
     request.index, request.logTerm      the candidate's last entry
 """
+
 from labs.source import workloads
 
 CHAPTER, PLAYER, DIAGRAM = "elections.md", "ServerPlayer.swift", "election"
 FUNCTIONS = {"grantsVote": ("Sources/Consensus/Raft/Safety.swift", "return true")}
 SPOILERS = {"Sources/Consensus/Raft/Log.swift": ["length only breaks ties"]}
-HINTS = ["Check two things separately: is this member free to vote, and is the candidate's log up to date? Both must be true.",
-         "Compare the terms of the last entries first. The indexes matter only if these terms are equal.",
-         "After an election, `vote` and `leader` are set, but they mustn't block a pre-vote with `request.term > term`."]
+HINTS = [
+    "Check two things separately: is this member free to vote, and is the candidate's log up to date? Both must be true.",
+    "Compare the terms of the last entries first. The indexes matter only if these terms are equal.",
+    "After an election, `vote` and `leader` are set, but they mustn't block a pre-vote with `request.term > term`.",
+]
 PROMISES = """
 # A candidate with a complete log wins an election.
 members n1 n2 n3
@@ -92,22 +95,27 @@ vote for n2 in term 3 with last entry 5 of term 2 => granted
 pre-vote for n3 in term 3 with last entry 5 of term 2 => refused
 pre-vote for n3 in term 7 with last entry 5 of term 2 => granted
 """
-OTHER_STYLE = {"grantsVote": """
+OTHER_STYLE = {
+    "grantsVote": """
     if request.logTerm < log.last.term { return false }
     if request.logTerm == log.last.term && request.index < log.last.index { return false }
     if request.type == .preVote && request.term > term { return true }
-    return vote == .none ? leader == .none : vote == request.from"""}
-MISTAKES = {"later term wins": ("if request.logTerm < log.last.term { return false }", ""),
-            "grants a pre-vote": ("if request.type == .preVote && request.term > term { return true }", ""),
-            "is ahead": ("request.index < log", "request.index != log"),
-            "arrives twice": ("vote == request.from", "false"),
-            "knows the leader": ("leader == .none", "true"),
-            "needs a recent log": ("if request.logTerm ==", "if request.type == .vote && request.logTerm =="),
-            "own term": (" && request.term > term", "")}
+    return vote == .none ? leader == .none : vote == request.from"""
+}
+MISTAKES = {
+    "later term wins": ("if request.logTerm < log.last.term { return false }", ""),
+    "grants a pre-vote": ("if request.type == .preVote && request.term > term { return true }", ""),
+    "is ahead": ("request.index < log", "request.index != log"),
+    "arrives twice": ("vote == request.from", "false"),
+    "knows the leader": ("leader == .none", "true"),
+    "needs a recent log": ("if request.logTerm ==", "if request.type == .vote && request.logTerm =="),
+    "own term": (" && request.term > term", ""),
+}
 
 
 def random_requests(random):
     """A voter follows all three rules, whatever requests it receives."""
+
     def last_entry(term):
         index = random.choice([0, 1, 2, 3, 4, 40])
         return random.randint(1, term) if index else 0, index

@@ -6,6 +6,7 @@
 
 Grading plans the same scenario again, so it needs no saved state and no server. See Tutorials/teaching/grading.md.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -45,7 +46,9 @@ def read_seed(path: str | os.PathLike) -> bytes:
     seed = bytes.fromhex(text) if re.fullmatch(r"([0-9a-fA-F]{2}){32,}", text) else b""
     # Counting distinct differences between neighbors catches both repetition and sequences such as 00 01 02.
     if len({(a - b) % 256 for a, b in zip(seed, seed[1:])}) < 18 or seed.isascii():
-        raise ValueError(f"the seed in {path} is too weak: it must be 32 or more random bytes in hex. Create one with `openssl rand -hex 32`.")
+        raise ValueError(
+            f"the seed in {path} is too weak: it must be 32 or more random bytes in hex. Create one with `openssl rand -hex 32`."
+        )
     return seed
 
 
@@ -73,10 +76,14 @@ def grade(name: str, seed: bytes, student: str, snapshot: bytes) -> list[Criteri
         return zero(f"{name}.db can't be graded because {problem}. Save it again with `etcdctl snapshot save`.")
     known = {key.encode() for goal in scenario.goals for key in goal.keys}
     if not known & found.keys():
-        return zero(f"The snapshot has none of the keys assigned to {student}. If you recovered the data in your own archive, "
-                    "ask your teacher to check the name and the seed used for grading.")
+        return zero(
+            f"The snapshot has none of the keys assigned to {student}. If you recovered the data in your own archive, "
+            "ask your teacher to check the name and the seed used for grading."
+        )
     if scenario.ticket and found.get(b"/recovered", Value(b"")).data.strip() != scenario.ticket.encode():
-        return zero("/recovered doesn't hold your ticket, so nothing shows that the cluster accepts writes. See task.md.")
+        return zero(
+            "/recovered doesn't hold your ticket, so nothing shows that the cluster accepts writes. See task.md."
+        )
     unknown = [key for key in found if key.startswith(scenario.prefix.encode()) and key not in known]
     return score(scenario.goals, found, len(unknown))
 
@@ -97,11 +104,17 @@ def score(goals: list[Goal], found: dict[bytes, Value], unknown: int) -> list[Cr
         extra = unknown if goal is goals[-1] else 0
         right = len(goal.keys) - len(wrong)
         share = right / (len(goal.keys) + extra)
-        notes = [f"Some keys are missing, have the wrong value or should be absent. {goal.advice}" if wrong else "These keys are correct."]
+        notes = [
+            f"Some keys are missing, have the wrong value or should be absent. {goal.advice}"
+            if wrong
+            else "These keys are correct."
+        ]
         if any(value and value.has_lease for value in wrong):
             notes.append("A key attached to a lease doesn't count, because it will be deleted when the lease expires.")
         if any(value and value.data.endswith(b"\n") for value, _ in values):
-            notes.append("Some values end with a newline, probably from a pipe into `etcdctl put`. We ignore it, but an application might not.")
+            notes.append(
+                "Some values end with a newline, probably from a pipe into `etcdctl put`. We ignore it, but an application might not."
+            )
         if extra:
             notes.append(f"Keys that the application never wrote count against you, and there are {extra}.")
         if recovered < 1:
@@ -119,8 +132,15 @@ def read_roster(path: Path) -> list[str]:
         student = unicodedata.normalize("NFC", line.strip())
         if not student or student.startswith("#"):
             continue
-        if not student[0].isalnum() or not student.isprintable() or re.search(r'[/\\,;<>"\ufffd]', student) or len(student.encode()) > 200:
-            raise ValueError(f"{path}, line {number}: expected a single name or email address in UTF-8, but found {student[:60]!r}.")
+        if (
+            not student[0].isalnum()
+            or not student.isprintable()
+            or re.search(r'[/\\,;<>"\ufffd]', student)
+            or len(student.encode()) > 200
+        ):
+            raise ValueError(
+                f"{path}, line {number}: expected a single name or email address in UTF-8, but found {student[:60]!r}."
+            )
         if identity(student) in students:
             raise ValueError(f"{path}, line {number}: {student} is listed twice. Give each student a different name.")
         students[identity(student)] = student
@@ -133,7 +153,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("assignment", choices=NAMES, help="the assignment to hand out")
     parser.add_argument("roster", type=Path, help="a text file with one name or email address per line")
     parser.add_argument("output", type=Path, help="the directory in which to write ASSIGNMENT/STUDENT.tar.gz")
-    parser.add_argument("--seed-file", required=True, metavar="FILE", help="your secret seed, made with `openssl rand -hex 32`")
+    parser.add_argument(
+        "--seed-file", required=True, metavar="FILE", help="your secret seed, made with `openssl rand -hex 32`"
+    )
 
 
 def main(options: argparse.Namespace) -> int:
@@ -149,6 +171,8 @@ def main(options: argparse.Namespace) -> int:
     except (ValueError, subprocess.SubprocessError) as error:
         sys.exit(f"labs: {error}")
     except labs.Mistake as error:
-        sys.exit(f"labs: couldn't build the cluster for {student}. {error.explanation} It's safe to run this command again.")
+        sys.exit(
+            f"labs: couldn't build the cluster for {student}. {error.explanation} It's safe to run this command again."
+        )
     print("Send each student only their own archive. Keep the seed: you need it for grading.")
     return 0

@@ -1,4 +1,5 @@
 """archive.py: plays a scenario on real servers in a scratch lab, and packs the files that survive it with the task page."""
+
 import io
 import re
 import subprocess
@@ -15,7 +16,9 @@ def require_our_etcd() -> None:
     """Go etcd has no --cluster-version flag, so its members would exit and leave us waiting for a timeout."""
     etcd = labs.program("etcd")
     if b"Swift" not in subprocess.check_output([etcd, "--version"]):
-        raise ValueError(f"creating archives needs this project's etcd, but found {etcd}. Set ETCD_PROGRAMS to the directory with our binaries.")
+        raise ValueError(
+            f"creating archives needs this project's etcd, but found {etcd}. Set ETCD_PROGRAMS to the directory with our binaries."
+        )
 
 
 def build(name: str, student: str, scenario: Scenario) -> bytes:
@@ -35,7 +38,12 @@ def build(name: str, student: str, scenario: Scenario) -> bytes:
 
 def pack(directory: Path, sources: list[str], name: str) -> bytes:
     """Sorts the files and omits their timestamps, which would show which member stopped last."""
-    paths = [path for source in sources for path in [directory / source, *(directory / source).rglob("*")] if path.suffix != ".tmp"]
+    paths = [
+        path
+        for source in sources
+        for path in [directory / source, *(directory / source).rglob("*")]
+        if path.suffix != ".tmp"
+    ]
     result = io.BytesIO()
     with tarfile.open(fileobj=result, mode="w:gz") as archive:
         for path in sorted(paths):

@@ -3,6 +3,7 @@
 The deleted orders aren't current in any supplied file, so handing one in earns nothing. They can be recovered with Go etcd's
 tools as well as ours.
 """
+
 import labs
 from labs.assignments.scenario import FLAGS, Choices, Goal, Scenario, Writes, write
 
@@ -19,8 +20,10 @@ class DeletedOrders(Scenario):
         keys = {shop: [f"{self.prefix}{shop}/{choose.token()}" for _ in range(choose.number(9, 13))] for shop in shops}
 
         # Each shop has a cancellation and some updates just before the cleanup job reaches it, so going back too far loses points.
-        self.before_backup = [orders([key for shop in sorted(shops) for key in keys[shop][:-2]]),
-                              {f"/closed/{shop}": "yes" for shop in sorted(closed)}]
+        self.before_backup = [
+            orders([key for shop in sorted(shops) for key in keys[shop][:-2]]),
+            {f"/closed/{shop}": "yes" for shop in sorted(closed)},
+        ]
         for shop in choose.shuffled(shops):
             self.before_backup += [{keys[shop][0]: None}, orders(keys[shop][-4:])]
             if shop not in untouched:
@@ -33,10 +36,30 @@ class DeletedOrders(Scenario):
         lost = {key: last_value[key] for key in keys[self.victim][3:]}
         rest = {key: value for key, value in present.items() if key not in lost and key not in self.after_backup}
         self.goals = [
-            Goal("Deleted orders restored", 40, lost, "Each order needs exactly the value it had just before the mistake."),
-            Goal("Later changes kept", 30, self.after_backup, "Customers kept working after the mistake, and their changes must win."),
-            Goal("Other data kept", 10, {key: value for key, value in rest.items() if value}, "Keys that the mistake didn't touch must stay."),
-            Goal("Intended deletions kept", 20, {key: None for key in rest if not rest[key]}, "Only one of the deletions was a mistake."),
+            Goal(
+                "Deleted orders restored",
+                40,
+                lost,
+                "Each order needs exactly the value it had just before the mistake.",
+            ),
+            Goal(
+                "Later changes kept",
+                30,
+                self.after_backup,
+                "Customers kept working after the mistake, and their changes must win.",
+            ),
+            Goal(
+                "Other data kept",
+                10,
+                {key: value for key, value in rest.items() if value},
+                "Keys that the mistake didn't touch must stay.",
+            ),
+            Goal(
+                "Intended deletions kept",
+                20,
+                {key: None for key in rest if not rest[key]},
+                "Only one of the deletions was a mistake.",
+            ),
         ]
 
     def build(self, lab: labs.Lab) -> list[str]:

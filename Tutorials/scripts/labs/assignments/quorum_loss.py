@@ -3,6 +3,7 @@
 One of the supplied databases necessarily has all the accounts, so they alone don't show a repair. The ticket does: a cluster
 without quorum can serve a snapshot, but it can't accept a write.
 """
+
 import os
 import shutil
 import signal
@@ -32,9 +33,19 @@ class QuorumLoss(Scenario):
         self.third = balances(old[6:9] + accounts(choose.number(2, 6))) | dict.fromkeys(old[9:13])
         self.staging = [balances(old) for _ in range(choose.number(4, 6))]
         self.goals = [
-            Goal("Older accounts", 20, {key: self.first[key] for key in old[13:]}, "Check which cluster your data came from."),
+            Goal(
+                "Older accounts",
+                20,
+                {key: self.first[key] for key in old[13:]},
+                "Check which cluster your data came from.",
+            ),
             Goal("Changes after the backup", 30, self.second, "A backup has nothing that was written after it."),
-            Goal("The last changes before the outage", 50, self.third, "A write commits without reaching every member. Compare your sources."),
+            Goal(
+                "The last changes before the outage",
+                50,
+                self.third,
+                "A write commits without reaching every member. Compare your sources.",
+            ),
         ]
 
     def build(self, lab: labs.Lab) -> list[str]:
@@ -51,7 +62,10 @@ class QuorumLoss(Scenario):
         lab.etcdctl("--endpoints", lab.values[current], "snapshot", "save", "backup.db")
         write(lab, stale, self.second)
         lab.stop_program(stale)
-        labs.wait_for(lambda: lab.run("etcdctl", "--endpoints", lab.values[current], "endpoint", "health")[0] == 0, "the cluster has a leader")
+        labs.wait_for(
+            lambda: lab.run("etcdctl", "--endpoints", lab.values[current], "endpoint", "health")[0] == 0,
+            "the cluster has a leader",
+        )
         write(lab, current, self.third)
         self.keep(lab, {current: self.disks[0], stale: self.disks[1]})
         return ["backup.db", *self.disks]

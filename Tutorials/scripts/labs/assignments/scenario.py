@@ -4,6 +4,7 @@ A scenario's constructor plans one student's incident from HMAC(seed, assignment
 that plan on real servers, and `goals` says what a recovered cluster contains. Changing a constructor changes the answers to
 archives that students already have.
 """
+
 import abc
 import hmac
 import itertools
@@ -58,4 +59,6 @@ class Scenario(abc.ABC):
 def write(lab: labs.Lab, member: str, writes: Writes) -> int:
     """Writes in one transaction and returns its revision. The member has applied it by then, so it knows that it is committed."""
     requests = "".join(f"del {key}\n" if value is None else f"put {key} {value}\n" for key, value in writes.items())
-    return json.loads(lab.etcdctl("--endpoints", lab.values[member], "txn", "-w", "json", text=f"\n{requests}\n\n"))["header"]["revision"]
+    return json.loads(lab.etcdctl("--endpoints", lab.values[member], "txn", "-w", "json", text=f"\n{requests}\n\n"))[
+        "header"
+    ]["revision"]

@@ -5,6 +5,7 @@ a KeyValue message, so replaying it in order gives the current keys. We read the
 authentication, alarms and lease expiry can't affect a grade, and we can bound the work: no page is visited twice, and the
 entries together can't be larger than the file.
 """
+
 import hashlib
 import struct
 from collections.abc import Iterator
@@ -50,18 +51,18 @@ def current_keys(snapshot: bytes) -> dict[bytes, Value]:
 
 class Database:
     def __init__(self, snapshot: bytes):
-        require(snapshot[HEADER:HEADER + 4] == struct.pack("<I", 0xED0CDAED), "it isn't an etcd snapshot")
+        require(snapshot[HEADER : HEADER + 4] == struct.pack("<I", 0xED0CDAED), "it isn't an etcd snapshot")
         self.data = memoryview(snapshot)
         if len(snapshot) % 512 == 32:
             self.data = self.data[:-32]
             require(hashlib.sha256(self.data).digest() == snapshot[-32:], "its hash doesn't match its contents")
 
         # Pages 0 and 1 are meta pages. The valid one with the higher transaction ID names the root.
-        self.page_size, = struct.unpack_from("<I", self.data, HEADER + 8)
+        (self.page_size,) = struct.unpack_from("<I", self.data, HEADER + 8)
         metas = []
         for start in HEADER, self.page_size + HEADER:
             root, _, _, pages, transaction, checksum = struct.unpack_from("<6Q", self.data, start + 16)
-            if checksum == fnv1a(self.data[start:start + 56]):
+            if checksum == fnv1a(self.data[start : start + 56]):
                 metas.append((transaction, root, pages))
         require(metas and self.page_size >= 512, "its meta pages are corrupt")
         _, self.root, pages = max(metas)
@@ -71,12 +72,12 @@ class Database:
     def page(self, number: int) -> memoryview:
         require(number not in self.visited, "it is corrupt: a page is referenced twice")
         self.visited.add(number)
-        return self.data[number * self.page_size:]
+        return self.data[number * self.page_size :]
 
     def bucket(self, name: bytes) -> Iterator[tuple[bytes, memoryview]]:
         value = dict(self.entries(self.page(self.root))).get(name)
         require(value, "it isn't an etcd snapshot")
-        root, = struct.unpack_from("<Q", value)
+        (root,) = struct.unpack_from("<Q", value)
         return self.entries(self.page(root) if root else value[16:])  # a small bucket is stored inline
 
     def entries(self, root: memoryview) -> Iterator[tuple[bytes, memoryview]]:
@@ -96,7 +97,7 @@ class Database:
                 offset, key_size, value_size = struct.unpack_from("<3I", page, element + 4)
                 size += key_size + value_size
                 require(size <= len(self.data), "it is corrupt: its entries are larger than the file")
-                key, rest = split(page[element + offset:], key_size)
+                key, rest = split(page[element + offset :], key_size)
                 yield bytes(key), split(rest, value_size)[0]
 
 
@@ -105,7 +106,10 @@ def key_value(message: memoryview) -> tuple[bytes, Value]:
     fields = {}
     while message:
         field, wire_type = divmod(message[0], 8)
-        require(1 <= field <= 6 and field not in fields and wire_type == (2 if field in (1, 5) else 0), "a key-value pair is corrupt")
+        require(
+            1 <= field <= 6 and field not in fields and wire_type == (2 if field in (1, 5) else 0),
+            "a key-value pair is corrupt",
+        )
         number, message = varint(message[1:])
         fields[field], message = split(message, number) if wire_type == 2 else (number, message)
     return bytes(fields.get(1, b"")), Value(bytes(fields.get(5, b"")), bool(fields.get(6)))
@@ -116,7 +120,7 @@ def varint(data: memoryview) -> tuple[int, memoryview]:
     for index in range(10):
         number |= (data[index] & 0x7F) << 7 * index
         if data[index] < 0x80:
-            return number, data[index + 1:]
+            return number, data[index + 1 :]
     raise Unreadable("a key-value pair is corrupt")
 
 

@@ -5,6 +5,7 @@ because we want only a few source files from a clone that may have gigabytes of 
 
 READ NEXT  scoring.py
 """
+
 import contextlib
 import functools
 import io
@@ -61,7 +62,9 @@ def list_directory(top: Path) -> Listing:
             if is_ignored(path.name):
                 continue
             if path.is_symlink() or not path.is_dir():
-                found[PurePosixPath(path.relative_to(top))] = functools.partial(read_file, path) if is_regular(path) else None
+                found[PurePosixPath(path.relative_to(top))] = (
+                    functools.partial(read_file, path) if is_regular(path) else None
+                )
             elif not (path / ".lab").exists():  # A lab's directory holds server data, or a copy of our source.
                 pending.append(path)
             if len(found) + len(pending) > MAX_ENTRIES:
@@ -95,10 +98,17 @@ def list_zip(archive: zipfile.ZipFile) -> Listing:
         path = PurePosixPath(name)
         if name.endswith("/") or not path.parts:
             continue
-        if path.is_absolute() or ".." in path.parts or len(name.encode()) > 1000 or any(len(part.encode()) > 255 for part in path.parts):
+        if (
+            path.is_absolute()
+            or ".." in path.parts
+            or len(name.encode()) > 1000
+            or any(len(part.encode()) > 255 for part in path.parts)
+        ):
             raise Unreadable(f"the path {name[:100]} leads outside the zip file, or is too long")
         if not any(map(is_ignored, path.parts)):
-            found[path] = None if stat.S_ISLNK(entry.external_attr >> 16) else functools.partial(read_entry, archive, entry)
+            found[path] = (
+                None if stat.S_ISLNK(entry.external_attr >> 16) else functools.partial(read_entry, archive, entry)
+            )
     return found
 
 

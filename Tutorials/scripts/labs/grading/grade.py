@@ -8,6 +8,7 @@ submission goes in its row. A problem with the teacher's setup stops us before w
 
 READ NEXT  submission.py
 """
+
 import argparse
 import collections
 import json
@@ -32,10 +33,14 @@ class Grader:
         self.options = options
         self.wanted = list(dict.fromkeys(options.assignment or ["raft"]))
         if has_recovery(options) != bool(options.seed_file):
-            raise ValueError(f"--seed-file and a recovery --assignment ({', '.join(assignments.NAMES)}) must be given together")
+            raise ValueError(
+                f"--seed-file and a recovery --assignment ({', '.join(assignments.NAMES)}) must be given together"
+            )
         self.seed = assignments.read_seed(options.seed_file) if options.seed_file else b""
         self.box = working_sandbox(options) if {"raft", "challenges"} & set(self.wanted) else None
-        self.versions = f"Compilers used for grading:\n{scoring.compiler_versions(self.box)}" if "raft" in self.wanted else ""
+        self.versions = (
+            f"Compilers used for grading:\n{scoring.compiler_versions(self.box)}" if "raft" in self.wanted else ""
+        )
         self.challenges = challenge_names(self.box, options.page) if "challenges" in self.wanted else []
 
     def grade_all(self, students: dict[str, list[Path]]) -> list[Row]:
@@ -64,7 +69,11 @@ class Grader:
             results = [self.score(name, student, work) for name in self.wanted]
         except Exception as error:  # The other rows must not depend on this one.
             return Row(student, [], [f"the grader failed: {error!r}"])
-        problems = [result.problem for result in results if result.problem and not (work.problems and result.problem.startswith("missing"))]
+        problems = [
+            result.problem
+            for result in results
+            if result.problem and not (work.problems and result.problem.startswith("missing"))
+        ]
         return Row(student, results, work.problems + problems, work.notes, work.solved_labs)
 
     def score(self, name: str, student: str, work: submission.Submission) -> Result:
@@ -76,7 +85,10 @@ class Grader:
         missing = "" if name in work.snapshots else f"missing: no {name}.db was found, or it is empty"
         # A zero can be the teacher's mistake, such as the wrong seed or a file name that isn't on the roster.
         problem = missing or ("" if any(each.score for each in criteria) else f"no points: {criteria[0].feedback}")
-        return Result([each._replace(name=f"{name}: {each.name}", feedback=missing or each.feedback) for each in criteria], problem)
+        return Result(
+            [each._replace(name=f"{name}: {each.name}", feedback=missing or each.feedback) for each in criteria],
+            problem,
+        )
 
 
 def has_recovery(options: argparse.Namespace) -> bool:
@@ -92,9 +104,13 @@ def save_sources(sources: dict[str, bytes], directory: Path) -> None:
 
 # ---- Who handed in what
 
+
 def is_single(options: argparse.Namespace) -> bool:
     path = options.submissions
-    has_work = any((path / name).is_file() for name in ["run-raft", "challenges.txt", *(f"{name}.db" for name in assignments.NAMES)])
+    has_work = any(
+        (path / name).is_file()
+        for name in ["run-raft", "challenges.txt", *(f"{name}.db" for name in assignments.NAMES)]
+    )
     return bool(options.student or options.gradescope) or not path.is_dir() or has_work or (path / ".git").exists()
 
 
@@ -122,7 +138,9 @@ def gradescope_student(options: argparse.Namespace) -> str:
     try:
         emails = [user["email"].strip() for user in json.loads(options.gradescope.read_bytes())["users"]]
     except (ValueError, LookupError, TypeError, AttributeError):
-        raise ValueError(f"{options.gradescope} isn't Gradescope's submission_metadata.json: it must list users with an email") from None
+        raise ValueError(
+            f"{options.gradescope} isn't Gradescope's submission_metadata.json: it must list users with an email"
+        ) from None
     # Otherwise a student could get credit for a classmate's snapshot by forming a group with them.
     if len(emails) > 1 and has_recovery(options):
         raise ValueError("recovery assignments are individual, but this is a group submission")
@@ -131,14 +149,20 @@ def gradescope_student(options: argparse.Namespace) -> str:
 
 # ---- The teacher's setup
 
+
 def working_sandbox(options: argparse.Namespace) -> sandbox.Sandbox:
     if options.no_bubblewrap and os.geteuid() != 0:
         raise ValueError("--no-bubblewrap needs root, so that it can run student code as another user")
     box = (sandbox.OtherUser if options.no_bubblewrap else sandbox.Bubblewrap)(options.tools)
     if problem := sandbox_problem(box):
-        needs = ("permission to change the user ID" if options.no_bubblewrap else
-                 "bubblewrap 0.8 or later with user namespaces. Inside a container, see --no-bubblewrap")
-        raise ValueError(f"the sandbox doesn't work: {problem}\nIt needs util-linux, a system-wide python3, and {needs}")
+        needs = (
+            "permission to change the user ID"
+            if options.no_bubblewrap
+            else "bubblewrap 0.8 or later with user namespaces. Inside a container, see --no-bubblewrap"
+        )
+        raise ValueError(
+            f"the sandbox doesn't work: {problem}\nIt needs util-linux, a system-wide python3, and {needs}"
+        )
     secrets = [options.submissions, options.out, options.seed_file, options.gradescope, scoring.CHECKOUT, Path.home()]
     for path in filter(None, [*secrets, Path(labs.program("examiner")), options.page]):
         if exposure := box.exposure(path.resolve(), path in secrets):
@@ -175,19 +199,74 @@ def check_options(options: argparse.Namespace) -> None:
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     add, identity = parser.add_argument, parser.add_mutually_exclusive_group()
-    add("submissions", type=Path, help="a directory with one zip file or subdirectory per student, or a single submission")
+    add(
+        "submissions",
+        type=Path,
+        help="a directory with one zip file or subdirectory per student, or a single submission",
+    )
     add("out", type=Path, help="a new directory for the results")
-    add("--assignment", action="append", default=[], choices=submission.ASSIGNMENTS, help="what to grade; can be repeated (default: raft)")
-    add("--stages", type=int, default=9, choices=range(1, 10), metavar="N", help="the last Raft stage that is due (default: 9)")
-    add("--seed-file", type=Path, metavar="FILE", help="for recovery assignments: the secret seed you gave to `labs assign`")
+    add(
+        "--assignment",
+        action="append",
+        default=[],
+        choices=submission.ASSIGNMENTS,
+        help="what to grade; can be repeated (default: raft)",
+    )
+    add(
+        "--stages",
+        type=int,
+        default=9,
+        choices=range(1, 10),
+        metavar="N",
+        help="the last Raft stage that is due (default: 9)",
+    )
+    add(
+        "--seed-file",
+        type=Path,
+        metavar="FILE",
+        help="for recovery assignments: the secret seed you gave to `labs assign`",
+    )
     identity.add_argument("--student", metavar="NAME", help="grade a single submission as this student's")
-    identity.add_argument("--gradescope", type=Path, metavar="FILE", help="like --student, with the email in this submission_metadata.json")
-    add("--no-bubblewrap", action="store_true", help="in a disposable container: run student code as another user instead; needs root")
+    identity.add_argument(
+        "--gradescope",
+        type=Path,
+        metavar="FILE",
+        help="like --student, with the email in this submission_metadata.json",
+    )
+    add(
+        "--no-bubblewrap",
+        action="store_true",
+        help="in a disposable container: run student code as another user instead; needs root",
+    )
     add("--runs", type=int, default=200, metavar="N", help="random runs per stage (default: 200, as in `examiner`)")
-    add("--seconds", type=int, default=1200, metavar="N", help="the timeout for each student's Raft, and for their challenges (default: 1200)")
-    add("--jobs", type=int, default=os.cpu_count() or 1, metavar="N", help="submissions to grade at a time in bubblewrap (default: one per CPU)")
-    add("--tools", type=os.path.realpath, action="append", default=[], metavar="DIR", help="a compiler's installation directory, which has `bin`")
-    add("--page", type=Path, default=scoring.CHECKOUT / "Visualizer/Pictures/cluster.html", help="the cluster.html that the class used")
+    add(
+        "--seconds",
+        type=int,
+        default=1200,
+        metavar="N",
+        help="the timeout for each student's Raft, and for their challenges (default: 1200)",
+    )
+    add(
+        "--jobs",
+        type=int,
+        default=os.cpu_count() or 1,
+        metavar="N",
+        help="submissions to grade at a time in bubblewrap (default: one per CPU)",
+    )
+    add(
+        "--tools",
+        type=os.path.realpath,
+        action="append",
+        default=[],
+        metavar="DIR",
+        help="a compiler's installation directory, which has `bin`",
+    )
+    add(
+        "--page",
+        type=Path,
+        default=scoring.CHECKOUT / "Visualizer/Pictures/cluster.html",
+        help="the cluster.html that the class used",
+    )
 
 
 def main(options: argparse.Namespace) -> int:
@@ -207,8 +286,14 @@ def main(options: argparse.Namespace) -> int:
     report.write_table(rows, grader.versions, options.out)
     if is_single(options) and rows[0].results:
         # With instant scores, a student could solve a recovery assignment by guessing and resubmitting.
-        report.write_gradescope(rows[0], grader.versions, options.out, "after_published" if has_recovery(options) else "visible")
-    for rule, count in collections.Counter(filter(None, (row.cells().get("first broken rule") for row in rows))).most_common():
+        report.write_gradescope(
+            rows[0], grader.versions, options.out, "after_published" if has_recovery(options) else "visible"
+        )
+    for rule, count in collections.Counter(
+        filter(None, (row.cells().get("first broken rule") for row in rows))
+    ).most_common():
         print(f"{count:5} broke {rule}")
-    print(f"\nWrote {options.out / 'results.csv'}. Rows with a problem: {sum(bool(row.problems) for row in rows)} of {len(rows)}.")
+    print(
+        f"\nWrote {options.out / 'results.csv'}. Rows with a problem: {sum(bool(row.problems) for row in rows)} of {len(rows)}."
+    )
     return 0 if all(row.results for row in rows) else 1

@@ -1,8 +1,9 @@
 """member.py: runs inside a sandbox, as a wrapper around the student's run-raft. It has no more privileges than the student's code.
 
-    member.py build     lets run-raft compile the Raft, and prints the resulting directory as a tar file
-    member.py timers    relays the protocol, but replaces the student's election timer resets with correct ones
+member.py build     lets run-raft compile the Raft, and prints the resulting directory as a tar file
+member.py timers    relays the protocol, but replaces the student's election timer resets with correct ones
 """
+
 import contextlib
 import json
 import os
@@ -39,7 +40,9 @@ def with_correct_timer(message, answer):
     """Figure 2 of the Raft paper: reset the timer after hearing from the current leader or granting a vote, and at no other time."""
     effects = [effect for effect in answer["effects"] if effect["type"] != "resetTimer"]
     is_from_leader = message["type"] in ("append", "snapshot") and message["term"] == answer["term"]
-    grants_vote = any(effect["type"] == "voteReply" and effect["granted"] and not effect.get("pre") for effect in effects)
+    grants_vote = any(
+        effect["type"] == "voteReply" and effect["granted"] and not effect.get("pre") for effect in effects
+    )
     return answer | {"effects": effects + ([{"type": "resetTimer"}] if is_from_leader or grants_vote else [])}
 
 

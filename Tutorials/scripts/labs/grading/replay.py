@@ -1,4 +1,5 @@
 """replay.py: runs inside a sandbox. Prints the names of all challenges, and then the page's verdict on each URL, as lines of JSON."""
+
 import json
 import re
 import urllib.parse
@@ -13,7 +14,9 @@ AFTERWARDS = 15_000
 
 
 def verdict(browser, url):
-    fields = [(name, value) for name, value in urllib.parse.parse_qsl(url) if name in ("challenge", "seed", "rule", "do")]
+    fields = [
+        (name, value) for name, value in urllib.parse.parse_qsl(url) if name in ("challenge", "seed", "rule", "do")
+    ]
     times = [int(found[1]) for name, value in fields if name == "do" and (found := re.match(r"(\d{1,9}):", value))]
     fields.append(("at", max(times, default=0) + AFTERWARDS))
     browser.load(f"{PAGE}#{urllib.parse.urlencode(fields)}", IS_READY)
@@ -21,7 +24,11 @@ def verdict(browser, url):
         return {"challenge": "", "solved": False, "text": browser.text("#problem")}
     text = browser.text("#goal")
     is_solved = browser.evaluate("site.sandbox.challenge.verdict?.state") == "solved"
-    return {"challenge": browser.evaluate("site.sandbox.challenge.task.name"), "solved": is_solved, "text": text.removeprefix("Solved. ")}
+    return {
+        "challenge": browser.evaluate("site.sandbox.challenge.task.name"),
+        "solved": is_solved,
+        "text": text.removeprefix("Solved. "),
+    }
 
 
 with Browser() as browser:

@@ -2,6 +2,7 @@
 
 Names and feedback can quote whatever a student wrote, so we remove terminal escapes and defuse spreadsheet formulas on the way out.
 """
+
 import csv
 import dataclasses
 import json
@@ -28,13 +29,15 @@ class Row:
         return [criterion for result in self.results for criterion in result.criteria]
 
     def cells(self) -> dict[str, object]:
-        return {"student": printable(self.student, 255),
-                "score": sum(criterion.score for criterion in self.criteria) if self.results else "",
-                "max score": sum(criterion.max_score for criterion in self.criteria) if self.results else "",
-                "problem": "; ".join(printable(problem, 300) for problem in self.problems),
-                **{criterion.name: criterion.score for criterion in self.criteria},
-                **{column: cell for result in self.results for column, cell in result.cells.items()},
-                "labs (self-reported)": " ".join(self.solved_labs)}
+        return {
+            "student": printable(self.student, 255),
+            "score": sum(criterion.score for criterion in self.criteria) if self.results else "",
+            "max score": sum(criterion.max_score for criterion in self.criteria) if self.results else "",
+            "problem": "; ".join(printable(problem, 300) for problem in self.problems),
+            **{criterion.name: criterion.score for criterion in self.criteria},
+            **{column: cell for result in self.results for column, cell in result.cells.items()},
+            "labs (self-reported)": " ".join(self.solved_labs),
+        }
 
     def headline(self) -> str:
         return ("{student}: {score}/{max score}" if self.results else "{student}: not graded").format_map(self.cells())
@@ -63,20 +66,38 @@ def write_table(rows: list[Row], versions: str, out: Path) -> None:
     for number, row in enumerate(rows, 1):
         name = re.sub(r"\W+", "-", row.student)[:50]
         feedback = f"feedback/{number:02}-{name}.txt"
-        sections = [f"{each.name}: {each.score}/{each.max_score}\n{textwrap.indent(clean(each.feedback), '    ')}" for each in row.criteria]
-        (out / feedback).write_text("\n".join([f"{row.headline()}\n", row.overview(versions), *sections]), encoding="utf-8")
+        sections = [
+            f"{each.name}: {each.score}/{each.max_score}\n{textwrap.indent(clean(each.feedback), '    ')}"
+            for each in row.criteria
+        ]
+        (out / feedback).write_text(
+            "\n".join([f"{row.headline()}\n", row.overview(versions), *sections]), encoding="utf-8"
+        )
         table.append(row.cells() | {"feedback": feedback})
 
     # Excel needs the byte order mark to recognize UTF-8.
     with open(out / "results.csv", "w", encoding="utf-8-sig", newline="") as file:
-        writer = csv.DictWriter(file, list(dict.fromkeys(column for cells in sorted(table, key=len, reverse=True) for column in cells)))
+        writer = csv.DictWriter(
+            file, list(dict.fromkeys(column for cells in sorted(table, key=len, reverse=True) for column in cells))
+        )
         writer.writeheader()
         writer.writerows({column: without_formula(cell) for column, cell in cells.items()} for cells in table)
 
 
 def write_gradescope(row: Row, versions: str, out: Path, visibility: str) -> None:
-    tests = [{"name": each.name, "score": each.score, "max_score": each.max_score, "output": clean(each.feedback)} for each in row.criteria]
+    tests = [
+        {"name": each.name, "score": each.score, "max_score": each.max_score, "output": clean(each.feedback)}
+        for each in row.criteria
+    ]
     # `visibility` only promises to hide the tests, so the overview mustn't reveal anything about the scores.
-    row = dataclasses.replace(row, problems=[problem for problem in row.problems if not problem.startswith("no points")])
-    results = {"score": row.cells()["score"], "output": row.overview(versions), "output_format": "text", "visibility": visibility, "tests": tests}
+    row = dataclasses.replace(
+        row, problems=[problem for problem in row.problems if not problem.startswith("no points")]
+    )
+    results = {
+        "score": row.cells()["score"],
+        "output": row.overview(versions),
+        "output_format": "text",
+        "visibility": visibility,
+        "tests": tests,
+    }
     (out / "results.json").write_text(json.dumps(results, indent=1))

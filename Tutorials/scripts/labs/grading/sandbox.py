@@ -11,6 +11,7 @@ it five times per second instead. A process can hide memory from this count, so 
 
 READ NEXT  report.py
 """
+
 import abc
 import collections
 import contextlib
@@ -35,7 +36,17 @@ from pathlib import Path
 MAX_THREADS = 256
 MAX_FILE_BYTES = 256 << 20
 MAX_MEMORY_BYTES = 2 << 30
-SYSTEM = ["/usr", "/bin", "/lib", "/lib64", "/etc/alternatives", "/etc/ld.so.cache", "/etc/fonts", "/etc/java*", "/etc/chromium*"]
+SYSTEM = [
+    "/usr",
+    "/bin",
+    "/lib",
+    "/lib64",
+    "/etc/alternatives",
+    "/etc/ld.so.cache",
+    "/etc/fonts",
+    "/etc/java*",
+    "/etc/chromium*",
+]
 LIMITS = ["prlimit", f"--fsize={MAX_FILE_BYTES}", "--nofile=1024", "--core=0"]
 STUDENT_USERS = range(40_000, 60_000, 2)
 SHARED_DIRECTORIES = ["/tmp", "/var/tmp", "/dev/shm", "/run/lock"]
@@ -102,11 +113,32 @@ class Bubblewrap(Sandbox):
         if os.geteuid() == 0:  # The kernel doesn't apply the thread limit to root.
             words += ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
         words += ["bwrap", "--unshare-all", "--unshare-user", "--disable-userns", "--die-with-parent", "--new-session"]
-        words += ["--proc", "/proc", "--dev", "/dev", "--size", str(MAX_FILE_BYTES), "--tmpfs", "/tmp", "--chdir", "/tmp"]
+        words += [
+            "--proc",
+            "/proc",
+            "--dev",
+            "/dev",
+            "--size",
+            str(MAX_FILE_BYTES),
+            "--tmpfs",
+            "/tmp",
+            "--chdir",
+            "/tmp",
+        ]
         for path in self.visible():
             words += ["--ro-bind", path, path]
         # Descriptor 3 is a file of the teacher's, which /proc would let the same user reopen for writing. Swap it for a read-only copy.
-        words += ["--ro-bind-data", "3", "/work.tar", "--remount-ro", "/proc", "--remount-ro", "/dev", "--remount-ro", "/"]
+        words += [
+            "--ro-bind-data",
+            "3",
+            "/work.tar",
+            "--remount-ro",
+            "/proc",
+            "--remount-ro",
+            "/dev",
+            "--remount-ro",
+            "/",
+        ]
         yield [*words, *LIMITS, f"--nproc={MAX_THREADS}", "sh", "-c", 'exec "$@" 3</work.tar', "sh"]
 
 
@@ -129,10 +161,16 @@ class OtherUser(Sandbox):
         # Let the kernel answer. Whoever can write to a parent directory can replace what's in it, unless its sticky bit is set.
         tests = [(path, '[ -r "$p" ] || [ -w "$p" ] || [ -x "$p" ]' if is_secret else '[ -w "$p" ]')]
         tests += [(parent, '[ -w "$p" ] && [ ! -k "$p" ]') for parent in path.parents]
-        script = "".join(f'p={shlex.quote(str(tested))}; if {test}; then echo "$p"; exit 1; fi\n' for tested, test in tests)
+        script = "".join(
+            f'p={shlex.quote(str(tested))}; if {test}; then echo "$p"; exit 1; fi\n' for tested, test in tests
+        )
         ending = self.run(tar({}), script, 60)
         exposed = os.fsdecode(bytes(ending.output)).strip() or str(path)
-        return "" if ending.status == 0 else f"student code could access {exposed}. Run `chmod go-rwx {shlex.quote(exposed)}`"
+        return (
+            ""
+            if ending.status == 0
+            else f"student code could access {exposed}. Run `chmod go-rwx {shlex.quote(exposed)}`"
+        )
 
     @contextlib.contextmanager
     def isolation(self) -> Iterator[list[str]]:
@@ -141,14 +179,32 @@ class OtherUser(Sandbox):
             try:
                 os.chown(home, user, user)
                 # All members share this user, and therefore one thread limit.
-                yield ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups", "--no-new-privs", "--inh-caps=-all",
-                       "env", "-C", home, *LIMITS, f"--nproc={4 * MAX_THREADS}"]
+                yield [
+                    "setpriv",
+                    f"--reuid={user}",
+                    f"--regid={user}",
+                    "--clear-groups",
+                    "--no-new-privs",
+                    "--inh-caps=-all",
+                    "env",
+                    "-C",
+                    home,
+                    *LIMITS,
+                    f"--nproc={4 * MAX_THREADS}",
+                ]
             finally:
                 # Both commands get their own session, so a second Ctrl-C can't reach them.
-                subprocess.run([sys.executable, "-ISc", KILL_ALL, str(user)], check=True, capture_output=True, start_new_session=True)
+                subprocess.run(
+                    [sys.executable, "-ISc", KILL_ALL, str(user)],
+                    check=True,
+                    capture_output=True,
+                    start_new_session=True,
+                )
                 # A leftover such as /tmp/raft would break the next build that uses the name. Unlike shutil.rmtree, rm copes with any depth.
                 leftovers = [home, *(path for path, owner in shared_files() if owner == user)]
-                subprocess.run(["xargs", "-0", "rm", "-rf"], input=os.fsencode("\0".join(leftovers)), start_new_session=True)
+                subprocess.run(
+                    ["xargs", "-0", "rm", "-rf"], input=os.fsencode("\0".join(leftovers)), start_new_session=True
+                )
 
 
 def shared_files() -> Iterator[tuple[str, int]]:
@@ -186,8 +242,13 @@ def supervise(command: list[str], seconds: float) -> Ending:
     output = bytearray()
     errors = bytearray()
     limit = None
-    with subprocess.Popen(["setpriv", "--pdeathsig=KILL", *command], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.PIPE, start_new_session=True) as process:
+    with subprocess.Popen(
+        ["setpriv", "--pdeathsig=KILL", *command],
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        start_new_session=True,
+    ) as process:
         pipes = {process.stdout: output, process.stderr: errors}
         while not limit and not interrupted.is_set() and (pipes or process.poll() is None):
             read_for_a_moment(pipes)
@@ -216,7 +277,10 @@ def read_for_a_moment(pipes):
 
 
 def numbers_in(path):
-    return {name.decode(): int(number) for name, number in re.findall(rb"(?m)^(PPid|Uid|Rss\w+|VmSwap|Mem\w+):\s+(\d+)", Path(path).read_bytes())}
+    return {
+        name.decode(): int(number)
+        for name, number in re.findall(rb"(?m)^(PPid|Uid|Rss\w+|VmSwap|Mem\w+):\s+(\d+)", Path(path).read_bytes())
+    }
 
 
 def is_memory_short():

@@ -10,6 +10,7 @@ else the student has built. So we examine such a stage again with the resets cor
 
 READ NEXT  sandbox.py
 """
+
 import argparse
 import dataclasses
 import json
@@ -30,12 +31,21 @@ STAGE_POINTS, GOAL_POINTS = 10, 5
 TIMER_SHARE = 0.8
 TIMER_RULE, NO_ANSWER_RULE, CRASH_RULE = "Course-T3", "Course-P2", "Course-P4"
 BUILD_SECONDS = 300
-VERSION_COMMANDS = ["python3 --version", "go version", "rustc --version", "javac -version", "swiftc --version", "cc --version", "node --version"]
+VERSION_COMMANDS = [
+    "python3 --version",
+    "go version",
+    "rustc --version",
+    "javac -version",
+    "swiftc --version",
+    "cc --version",
+    "node --version",
+]
 
 
 @dataclasses.dataclass
 class Result:
     """The grade for one assignment."""
+
     criteria: list[Criterion]
     #: Something the teacher should look at before using the score.
     problem: str = ""
@@ -55,14 +65,18 @@ class StageRun:
 
 def compiler_versions(box: Sandbox) -> str:
     """Asks inside the sandbox, where the PATH differs from the teacher's."""
-    script = "".join(f"printf '{name}: '; if command -v {name} >/dev/null; then {name} {flag} 2>&1 | head -n 1; else echo not installed; fi\n"
-                     for name, flag in map(str.split, VERSION_COMMANDS))
+    script = "".join(
+        f"printf '{name}: '; if command -v {name} >/dev/null; then {name} {flag} 2>&1 | head -n 1; else echo not installed; fi\n"
+        for name, flag in map(str.split, VERSION_COMMANDS)
+    )
     return box.run(tar({}), script, 4 * labs.TIMEOUT).output.decode(errors="replace")
 
 
 def stage_criteria(runs: list[StageRun], stages: int) -> list[Criterion]:
     runs = runs + [StageRun(0, "Not run.")] * (stages - len(runs))
-    return [Criterion(f"Raft stage {number}", run.points, STAGE_POINTS, run.report) for number, run in enumerate(runs, 1)]
+    return [
+        Criterion(f"Raft stage {number}", run.points, STAGE_POINTS, run.report) for number, run in enumerate(runs, 1)
+    ]
 
 
 def score_raft(files: dict[str, bytes], box: Sandbox, options: argparse.Namespace) -> Result:
@@ -97,7 +111,9 @@ class Exam:
                 break
         problem = next((f"{run.limit} in stage {number}" for number, run in enumerate(runs, 1) if run.limit), "")
         # In an interpreted language, a crash is often the only sign that the teacher's version is too old.
-        crash = next((f"crashed in stage {number}" for number, run in enumerate(runs, 1) if run.rule.startswith(CRASH_RULE)), "")
+        crash = next(
+            (f"crashed in stage {number}" for number, run in enumerate(runs, 1) if run.rule.startswith(CRASH_RULE)), ""
+        )
         cells = {"first broken rule": next((run.rule for run in runs if run.rule), "")}
         if len(runs) >= 2 and runs[1].points == STAGE_POINTS:
             cells |= self.cost()
@@ -108,7 +124,9 @@ class Exam:
         if not own.rule.startswith(TIMER_RULE):
             return own
         helped = self.run_stage(stage, f"{MEMBER} timers")
-        report = f"{own.report}\nWith your timer resets corrected, for {TIMER_SHARE:.0%} of the points:\n{helped.report}"
+        report = (
+            f"{own.report}\nWith your timer resets corrected, for {TIMER_SHARE:.0%} of the points:\n{helped.report}"
+        )
         return StageRun(max(own.points, round(helped.points * TIMER_SHARE)), report, own.rule, helped.limit)
 
     def run_stage(self, stage: int, command: str) -> StageRun:
@@ -140,10 +158,16 @@ class Exam:
 
 def replay(urls: list[str], box: Sandbox, page: Path, seconds: float) -> tuple[list, str]:
     """Runs replay.py. Returns its lines, and the reason if it stopped early."""
-    files = {"cluster.html": page.read_bytes(), "urls.json": json.dumps(urls).encode(),
-             "replay.py": Path(__file__).with_name("replay.py").read_bytes(), "browser.py": BROWSER.read_bytes()}
+    files = {
+        "cluster.html": page.read_bytes(),
+        "urls.json": json.dumps(urls).encode(),
+        "replay.py": Path(__file__).with_name("replay.py").read_bytes(),
+        "browser.py": BROWSER.read_bytes(),
+    }
     ending = box.run(tar(files), "exec python3 -u replay.py", seconds)
-    return [json.loads(line) for line in ending.output.split(b"\n")[:-1]], ending.limit or ending.errors.strip().rpartition("\n")[2]
+    return [
+        json.loads(line) for line in ending.output.split(b"\n")[:-1]
+    ], ending.limit or ending.errors.strip().rpartition("\n")[2]
 
 
 def score_challenges(urls: list[str], names: list[str], box: Sandbox, options: argparse.Namespace) -> Result:
@@ -154,7 +178,9 @@ def score_challenges(urls: list[str], names: list[str], box: Sandbox, options: a
         attempts = [(verdict["solved"], verdict["text"]) for verdict in verdicts if verdict["challenge"] == name]
         is_solved, text = max(attempts, default=(False, "No URL for this challenge was replayed."))
         criteria.append(Criterion(f"challenge {name}", int(is_solved), 1, text))
-    details = "\n".join(f"URL {number}: {verdict['text']}" for number, verdict in enumerate(verdicts, 1) if not verdict["challenge"])
+    details = "\n".join(
+        f"URL {number}: {verdict['text']}" for number, verdict in enumerate(verdicts, 1) if not verdict["challenge"]
+    )
     if len(verdicts) < len(urls):
         return Result(criteria, f"the replay stopped at URL {len(verdicts) + 1}: {reason}", details, hit_limit=True)
     return Result(criteria, "" if urls else "missing: no challenges.txt with URLs was found", details)

@@ -9,6 +9,7 @@ Each of these can be at any depth, and everything else is ignored:
 
 READ NEXT  files.py
 """
+
 import argparse
 import codecs
 import collections
@@ -70,7 +71,9 @@ def read(path: Path, wanted: Sequence[str]) -> Submission:
         zips = [name for name in listing if name.suffix.lower() == ".zip"]
         if zips and path.is_dir():
             return read(path / only(zips, "zip file"), wanted)
-        if archives := zips or [name for name in listing if name.suffix.lower() in (".tar", ".gz", ".tgz", ".xz", ".7z", ".rar")]:
+        if archives := zips or [
+            name for name in listing if name.suffix.lower() in (".tar", ".gz", ".tgz", ".xz", ".7z", ".rar")
+        ]:
             raise Unreadable(f"no work was found. If it's inside {archives[0]}, unpack that first")
         return work
     except (Unreadable, OSError) as error:
@@ -94,7 +97,9 @@ def find_work(listing: Listing, wanted: Sequence[str]) -> Submission:
 
 def only(paths: list[PurePosixPath], what: str) -> PurePosixPath:
     if len(paths) > 1:
-        raise Unreadable(f"there is more than one {what} ({', '.join(map(str, sorted(paths)[:3]))}). Keep only the one to be graded")
+        raise Unreadable(
+            f"there is more than one {what} ({', '.join(map(str, sorted(paths)[:3]))}). Keep only the one to be graded"
+        )
     return paths[0]
 
 
@@ -147,29 +152,45 @@ def find_raft(listing: Listing) -> tuple[dict[str, bytes], list[str]]:
 
 @functools.cache
 def templates() -> list[dict[str, bytes]]:
-    return [sources(files.list_directory(path), PurePosixPath())[0] for path in Path(labs.COURSE, "templates").iterdir() if path.is_dir()]
+    return [
+        sources(files.list_directory(path), PurePosixPath())[0]
+        for path in Path(labs.COURSE, "templates").iterdir()
+        if path.is_dir()
+    ]
 
 
 def sources(listing: Listing, directory: PurePosixPath) -> tuple[dict[str, bytes], list[str]]:
     found, skipped = {}, []
-    for path in sorted(path for path in listing if path.is_relative_to(directory) and path.name not in ("challenges.txt", "submission.json")):
+    for path in sorted(
+        path
+        for path in listing
+        if path.is_relative_to(directory) and path.name not in ("challenges.txt", "submission.json")
+    ):
         name, reader = str(path.relative_to(directory)), listing[path]
         if any(str(parent) in found for parent in PurePosixPath(name).parents):
             raise Unreadable(f"a directory in the path {name} is also a file")
-        if reader and len(content := reader(MAX_TEXT_BYTES + 1)) <= MAX_TEXT_BYTES and b"\0" not in (text := unix_text(content)):
+        if (
+            reader
+            and len(content := reader(MAX_TEXT_BYTES + 1)) <= MAX_TEXT_BYTES
+            and b"\0" not in (text := unix_text(content))
+        ):
             found[name] = text
         else:
             skipped.append(name)
         if len(found) + len(skipped) > MAX_RAFT_FILES or sum(map(len, found.values())) > MAX_RAFT_BYTES:
-            raise Unreadable(f"the directory with run-raft has more than {MAX_RAFT_FILES:,} files or {MAX_RAFT_BYTES:,} bytes of text")
+            raise Unreadable(
+                f"the directory with run-raft has more than {MAX_RAFT_FILES:,} files or {MAX_RAFT_BYTES:,} bytes of text"
+            )
     notes = [f"Your Raft: {directory / 'run-raft'}"]
     return found, notes + ([f"Left out (binary, over 1 MB or a symlink): {', '.join(skipped)}"] if skipped else [])
 
 
 # ---- On the student's machine
 
+
 def lab_reports(directory: Path) -> Iterator[LabReport]:
     """The last result of each lab below the directory."""
+
     def warn(error):
         print(f"labs: {printable(error.filename)} cannot be read by this user.", file=sys.stderr)
 
@@ -186,7 +207,12 @@ def lab_report(lab: Path, top: Path) -> LabReport:
 
     try:
         state, last_check = load(lab / ".lab/state.json"), lab / ".lab/result.json"
-        fields = [state["student"], state["lab"], state["hints"], load(last_check) if last_check.exists() else "never checked"]
+        fields = [
+            state["student"],
+            state["lab"],
+            state["hints"],
+            load(last_check) if last_check.exists() else "never checked",
+        ]
     except (OSError, ValueError, LookupError, TypeError, RecursionError):
         fields = ["?", os.path.relpath(lab, top), "?", "cannot be read"]
     return LabReport(*map(printable, fields))
@@ -203,21 +229,37 @@ def pack(work: Submission, reports: list[LabReport], path: Path) -> None:
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("name", help="the name your teacher knows you by; your work is packed as NAME.zip in the current directory")
-    parser.add_argument("directory", nargs="?", default=".", type=Path, help="has your labs, Raft, snapshots and challenges.txt (default: .)")
+    parser.add_argument(
+        "name", help="the name your teacher knows you by; your work is packed as NAME.zip in the current directory"
+    )
+    parser.add_argument(
+        "directory",
+        nargs="?",
+        default=".",
+        type=Path,
+        help="has your labs, Raft, snapshots and challenges.txt (default: .)",
+    )
 
 
 def main(options: argparse.Namespace) -> int:
     if not re.fullmatch(r"\w[\w .'@+-]{0,60}", options.name):
         sys.exit("labs: give your name first, such as `labs submit anna`.")
     try:
-        work, reports = find_work(files.list_directory(options.directory), ASSIGNMENTS), list(lab_reports(options.directory))
+        work, reports = (
+            find_work(files.list_directory(options.directory), ASSIGNMENTS),
+            list(lab_reports(options.directory)),
+        )
         if work.problems or not (work.raft or work.urls or work.snapshots or reports):
-            raise Unreadable("; ".join(work.problems) or f"{options.directory.resolve()} has no lab, run-raft, snapshot or challenge URL")
+            raise Unreadable(
+                "; ".join(work.problems)
+                or f"{options.directory.resolve()} has no lab, run-raft, snapshot or challenge URL"
+            )
         pack(work, reports, Path(f"{options.name}.zip"))
     except (Unreadable, OSError) as error:
         sys.exit(f"labs: nothing was packed: {error}.")
-    print(f"Raft:        {printable(' '.join(work.raft), 2000) or 'none'}\nChallenges:  {len(work.urls)} in challenges.txt")
+    print(
+        f"Raft:        {printable(' '.join(work.raft), 2000) or 'none'}\nChallenges:  {len(work.urls)} in challenges.txt"
+    )
     print(f"Snapshots:   {' '.join(work.snapshots) or 'none'}")
     for report in reports:
         print(f"Lab:         {report.lab}: {report.result}")

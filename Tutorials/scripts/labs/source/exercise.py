@@ -19,6 +19,7 @@ The source has no markers. We find functions by name, as the book's excerpts do.
 
 READ NEXT  scripts.py
 """
+
 from __future__ import annotations
 
 import difflib
@@ -39,8 +40,16 @@ from labs.source import package, report, scripts
 CHECKS = pathlib.Path(labs.CONTENT, "source/Checks")
 
 #: The files that each player needs besides Checks.swift.
-HELPERS = {"ServerPlayer.swift": ["ClusterPlayer.swift", "RaftProbe.swift", "MemberPlayer.swift", "MemberModel.swift", "MemberProbes.swift",
-                                  package.CHECKOUT / "Tests/Modules/StateMachine/MVCCTests/Model.swift"]}
+HELPERS = {
+    "ServerPlayer.swift": [
+        "ClusterPlayer.swift",
+        "RaftProbe.swift",
+        "MemberPlayer.swift",
+        "MemberModel.swift",
+        "MemberProbes.swift",
+        package.CHECKOUT / "Tests/Modules/StateMachine/MVCCTests/Model.swift",
+    ]
+}
 COMMANDS = """
 ## Commands
 
@@ -75,7 +84,7 @@ def with_body(text, name, body):
     first, last = excerpts.extent(lines, name)
     opening = next(number for number in range(first, last) if lines[number].endswith("{"))
     indentation = lines[last].removesuffix("}") + "    "
-    lines[opening + 1:last] = [textwrap.indent(textwrap.dedent(body).strip("\n"), indentation)]
+    lines[opening + 1 : last] = [textwrap.indent(textwrap.dedent(body).strip("\n"), indentation)]
     return "\n".join(lines)
 
 
@@ -92,7 +101,9 @@ class Exercise(Definition):
         self.definition = labs.load(f"source/exercises/{name}.py")
         self.hints = self.definition.HINTS
         self.functions = getattr(self.definition, "FUNCTIONS", {})
-        files = [CHECKS / file for file in ("Checks.swift", self.definition.PLAYER, *HELPERS.get(self.definition.PLAYER, []))]
+        files = [
+            CHECKS / file for file in ("Checks.swift", self.definition.PLAYER, *HELPERS.get(self.definition.PLAYER, []))
+        ]
         self.checks = {f"Checks/{file.name}": file.read_bytes() for file in files}
 
     # ---- Versions of the source
@@ -121,7 +132,9 @@ class Exercise(Definition):
     def untouched(self):
         if not self.functions:
             return self.with_bug(*self.definition.BUG)
-        return self.with_bodies({name: f"// Write this function.\n{body}" for name, (_, body) in self.functions.items()})
+        return self.with_bodies(
+            {name: f"// Write this function.\n{body}" for name, (_, body) in self.functions.items()}
+        )
 
     def cases(self) -> Iterator[tuple[str, package.Files, str]]:
         """For the test: a name, the files, and words that the result must contain."""
@@ -130,7 +143,11 @@ class Exercise(Definition):
             bodies = self.definition.OTHER_STYLE
             for words, (correct, wrong) in self.definition.MISTAKES.items():
                 package.replace("".join(bodies.values()), correct, wrong)
-                yield f"mistake `{words}`", self.with_bodies({name: body.replace(correct, wrong) for name, body in bodies.items()}), words
+                yield (
+                    f"mistake `{words}`",
+                    self.with_bodies({name: body.replace(correct, wrong) for name, body in bodies.items()}),
+                    words,
+                )
             yield "another style", self.with_bodies(bodies), "solved"
         else:
             for words, (correct, wrong) in getattr(self.definition, "MISTAKES", {}).items():
@@ -139,7 +156,11 @@ class Exercise(Definition):
 
     def built(self, lab, product):
         # The simulator does the checking, so we always use our own copy of it.
-        theirs = {path: content for path, content in package.read(lab.directory, "Sources").items() if not path.startswith("Sources/Simulation/")}
+        theirs = {
+            path: content
+            for path, content in package.read(lab.directory, "Sources").items()
+            if not path.startswith("Sources/Simulation/")
+        }
         files = {**package.cut(self.checks, with_server=product == "etcd"), **theirs}
         if sys.stderr.isatty():
             print("Building. The first build takes a few minutes.", file=sys.stderr)
@@ -150,7 +171,9 @@ class Exercise(Definition):
 
         The scripts only test the task's functions thoroughly, so they can't vouch for such a change."""
         editable = [(path, name) for name, (path, _) in self.functions.items()]
-        if not editable and self.definition.BUG[1] not in self.definition.BUG[2]:  # If the bug only adds lines, all of ours must stay.
+        if (
+            not editable and self.definition.BUG[1] not in self.definition.BUG[2]
+        ):  # If the bug only adds lines, all of ours must stay.
             editable = [(self.definition.BUG[0], self.definition.BUGGY_FUNCTION)]
         for path, content in sorted(self.without_spoilers().items()):
             if files.get(path, content) == content:
@@ -158,26 +181,30 @@ class Exercise(Definition):
             lines = content.decode().split("\n")
             for name in (name for file, name in editable if file == path):
                 first, last = excerpts.extent(lines, name)
-                del lines[first:last + 1]
+                del lines[first : last + 1]
 
             # Our remaining lines must all still be there, in order, with anything in between.
             theirs = "".join(code_lines(files[path].decode(errors="replace")))
             for line, code in zip(lines, code_lines("\n".join(lines))):
                 if code not in theirs:
                     return f"`{line.strip()}` in {path}"
-                theirs = theirs[theirs.index(code) + len(code):]
+                theirs = theirs[theirs.index(code) + len(code) :]
         return None
 
     # ---- Commands
 
     def check_requirements(self) -> None:
         if not (shutil.which("swift") and (package.CHECKOUT / "Package.swift").exists()):
-            sys.exit("labs: a source lab needs `swift` on PATH and a checkout of the repository. See Tutorials/tutorials/01-install.md.")
+            sys.exit(
+                "labs: a source lab needs `swift` on PATH and a checkout of the repository. See Tutorials/tutorials/01-install.md."
+            )
 
     def start(self, lab: labs.Lab, choose: Random) -> None:
         package.write(package.without_checks(self.untouched()), lab.directory)
         lab.write("promises.txt", self.definition.PROMISES.lstrip())
-        headers = [content.decode().split("\n\n")[0] for path, content in self.checks.items() if path != "Checks/Model.swift"]
+        headers = [
+            content.decode().split("\n\n")[0] for path, content in self.checks.items() if path != "Checks/Model.swift"
+        ]
         lab.write("commands.txt", re.sub(r"(?m)^// ?", "", "\n\n\n".join(headers)) + "\n")
 
     def task(self, lab: labs.Lab) -> str:
@@ -188,11 +215,21 @@ class Exercise(Definition):
     def check(self, lab: labs.Lab) -> str:
         with self.built(lab, "checks") as binary:
             if failure := scripts.first_failure(binary, self.definition.PROMISES, self.definition.RANDOM):
-                raise labs.Mistake(failure.title, failure.promise, report.failure(lab, binary, scripts.shrink(binary, failure.run)))
+                raise labs.Mistake(
+                    failure.title, failure.promise, report.failure(lab, binary, scripts.shrink(binary, failure.run))
+                )
         if edit := self.stray_edit(package.read(lab.directory, "Sources")):
-            raise labs.Mistake("a change outside the task", f"""The scripts pass, but they don't cover your change at or just before {edit}.
-                The lab can be solved without it, so please undo it.""", "")
-        ending = "`labs cluster` starts real servers with your code." if self.functions else "Tutorials/teaching/labs.md has the real story."
+            raise labs.Mistake(
+                "a change outside the task",
+                f"""The scripts pass, but they don't cover your change at or just before {edit}.
+                The lab can be solved without it, so please undo it.""",
+                "",
+            )
+        ending = (
+            "`labs cluster` starts real servers with your code."
+            if self.functions
+            else "Tutorials/teaching/labs.md has the real story."
+        )
         return f"Your code keeps every promise, in the fixed scripts and in the random ones. {ending}"
 
     def run(self, lab: labs.Lab, file: str) -> int:
@@ -207,7 +244,11 @@ class Exercise(Definition):
     def solve(self, lab: labs.Lab) -> int:
         for path, ours in sorted(package.cut(self.checks).items()):
             if path.startswith("Sources/") and path.endswith(".swift"):
-                sys.stdout.writelines(difflib.unified_diff(lab.read(path).splitlines(True), ours.decode().splitlines(True), path, "the project"))
+                sys.stdout.writelines(
+                    difflib.unified_diff(
+                        lab.read(path).splitlines(True), ours.decode().splitlines(True), path, "the project"
+                    )
+                )
         return 0
 
     def cluster(self, lab: labs.Lab) -> int:
@@ -224,8 +265,10 @@ class Exercise(Definition):
         lab.create_members(names)
         lab.save()
         lab.write_env()
-        print("Three new servers are running your code, and `labs stop` shuts them down. Try:\n\n"
-              "    source ./env; etcdctl put color blue; member kill n1; etcdctl get color")
+        print(
+            "Three new servers are running your code, and `labs stop` shuts them down. Try:\n\n"
+            "    source ./env; etcdctl put color blue; member kill n1; etcdctl get color"
+        )
         return 0
 
     def try_cases(self, name: str, directory: str, only_solution: bool) -> CaseResults:
@@ -236,4 +279,7 @@ class Exercise(Definition):
             package.write(files, directory)
             solved, result, explanation, details = self.evaluate(lab)
             is_expected = solved == (words == "solved") and words in f"{result} {explanation}"
-            yield case, None if is_expected else f"expected `{words}`, but the check says `{result}`: {explanation}\n{details}"
+            yield (
+                case,
+                None if is_expected else f"expected `{words}`, but the check says `{result}`: {explanation}\n{details}",
+            )

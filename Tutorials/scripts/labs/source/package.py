@@ -6,6 +6,7 @@ minus the other targets. We remove the flaws (the bugs that tests can switch on)
 Labs in the same directory share one build in .labs-build, and we only rewrite the files that differ, so the second lab compiles quickly.
 Set LABS_BUILD to put that build somewhere else.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -71,15 +72,18 @@ def replace(text: str, old: str, new: str) -> str:
 
 def without_spoiler(path: str, text: str, words: str) -> str:
     """Drops the comment paragraph that contains these words, however its lines are wrapped."""
-    found = [paragraph for paragraph in re.finditer(r"(?m)(^ *///? .+\n)+", text)
-             if words in " ".join(re.sub(r"(?m)^ *///?", "", paragraph[0]).split())]
+    found = [
+        paragraph
+        for paragraph in re.finditer(r"(?m)(^ *///? .+\n)+", text)
+        if words in " ".join(re.sub(r"(?m)^ *///?", "", paragraph[0]).split())
+    ]
     if len(found) != 1:
         raise Misfit(f"{path} has {len(found)} comment paragraphs with `{words}`, but SPOILERS needs exactly one")
-    before, after = text[:found[0].start()], text[found[0].end():]
+    before, after = text[: found[0].start()], text[found[0].end() :]
 
     # In a longer comment, also drop the empty line that separated the paragraph from its neighbor.
     if separator := re.match(r" *///?\n", after):
-        return before + after[separator.end():]
+        return before + after[separator.end() :]
     return re.sub(r"(?m)^ *///?\n\Z", "", before) + after
 
 
@@ -113,18 +117,26 @@ def manifest(modules, imports):
         return ", ".join(f'"{name}"' for name in sorted(names))
 
     text = (CHECKOUT / "Package.swift").read_text()
-    return replace(text, "// SwiftPM compiles a module again", f"""// Only what this exercise needs.
+    return replace(
+        text,
+        "// SwiftPM compiles a module again",
+        f"""// Only what this exercise needs.
 let modulesOfExercise: Set<String> = [{strings(modules)}]
 package.products = []
 package.targets.removeAll {{ !modulesOfExercise.contains($0.name) }}
 package.targets.append(.executableTarget(name: "checks", dependencies: [{strings(imports)}], path: "Checks"))
 
-// SwiftPM compiles a module again""")
+// SwiftPM compiles a module again""",
+    )
 
 
 def read(root: str | pathlib.Path, directory: str) -> Files:
     """Skips hidden files, such as those of an editor."""
-    return {file.relative_to(root).as_posix(): file.read_bytes() for file in pathlib.Path(root, directory).rglob("[!.]*") if file.is_file()}
+    return {
+        file.relative_to(root).as_posix(): file.read_bytes()
+        for file in pathlib.Path(root, directory).rglob("[!.]*")
+        if file.is_file()
+    }
 
 
 def cut(checks: Files, with_server: bool = False) -> Files:
@@ -167,9 +179,19 @@ def built(files: Files, product: str, directory: str | pathlib.Path) -> Iterator
     with open(directory / "lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         write(files, directory)
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCD") and name != "CI"}
-        result = subprocess.run(["swift", "build", "--disable-index-store", "--product", product], cwd=directory, env=environment,
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace", check=False)
+        environment = {
+            name: value for name, value in os.environ.items() if not name.startswith("ETCD") and name != "CI"
+        }
+        result = subprocess.run(
+            ["swift", "build", "--disable-index-store", "--product", product],
+            cwd=directory,
+            env=environment,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            errors="replace",
+            check=False,
+        )
         if result.returncode != 0:
             raise BuildError(re.sub(r"\x1b\[[\d;]*m", "", result.stdout).replace(f"{directory}/", ""))
         yield directory / ".build/debug" / product

@@ -4,6 +4,7 @@ A diagram of a run that looks healthy sends the student the wrong way. So `labs 
 that shouldn't have happened, and we can find that event in the trace and point at it. A crash, a wrong return value or a missing reply
 gets the transcript alone.
 """
+
 import re
 import shutil
 from pathlib import Path
@@ -20,8 +21,10 @@ EVIDENCE = {
     r"term (\d+) has the leaders \d+ and (\d+)": r"n\2 becomes leader in term \1",
     r"leader (\d+) of term (\d+) lacks": r"n\1 becomes leader in term \2",
 }
-KEY_EVENT = re.compile(r"n\d+ (becomes leader|grants .* its vote|crashes|starts"
-                       r"|receives the request|appends|has fsynced its WAL|commits|reads|replies)")
+KEY_EVENT = re.compile(
+    r"n\d+ (becomes leader|grants .* its vote|crashes|starts"
+    r"|receives the request|appends|has fsynced its WAL|commits|reads|replies)"
+)
 TRANSCRIPT_LINES, TIMELINE_LINES = 60, 16
 
 
@@ -41,7 +44,9 @@ def whole_run(lab: labs.Lab, trace: str, kind: str) -> str:
 
 def timeline(lab: labs.Lab, binary: Path, run: scripts.Run) -> str:
     """Returns the key events leading up to the wrong one, or nothing if the trace has no such event."""
-    wrong = next((found.expand(line) for pattern, line in EVIDENCE.items() if (found := re.search(pattern, run.problem))), None)
+    wrong = next(
+        (found.expand(line) for pattern, line in EVIDENCE.items() if (found := re.search(pattern, run.problem))), None
+    )
     if not wrong:
         return ""
     trace = scripts.play(binary, run.steps, with_trace=True).trace
@@ -49,7 +54,10 @@ def timeline(lab: labs.Lab, binary: Path, run: scripts.Run) -> str:
     while events and not re.search(rf"{wrong}\b", events[-1]):
         events.pop()
     shown = "\n".join(events[-TIMELINE_LINES:])
-    return shown and f"\nThe last key events, with their time in milliseconds and a column per member:\n\n{shown}   <- this shouldn't happen\n"
+    return (
+        shown
+        and f"\nThe last key events, with their time in milliseconds and a column per member:\n\n{shown}   <- this shouldn't happen\n"
+    )
 
 
 def failure(lab: labs.Lab, binary: Path, run: scripts.Run) -> str:

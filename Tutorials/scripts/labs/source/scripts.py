@@ -6,6 +6,7 @@ Their seeds never change, which means the same code always gets the same verdict
 A random script can have thousands of steps, of which a handful matter. We shrink it by deleting steps for as long as it still fails in the
 same way. Every attempt is a new process, because wrong code may crash or never return.
 """
+
 from __future__ import annotations
 
 import os
@@ -53,14 +54,23 @@ class Failure:
 
 
 def play(binary: Path, steps: list[str], with_trace: bool = False) -> Run:
-    done = subprocess.run([binary, *["--trace"] * with_trace], input="\n".join(steps), capture_output=True, text=True, errors="replace",
-                          check=False, env={**os.environ, "SWIFT_BACKTRACE": "enable=no"})
+    done = subprocess.run(
+        [binary, *["--trace"] * with_trace],
+        input="\n".join(steps),
+        capture_output=True,
+        text=True,
+        errors="replace",
+        check=False,
+        env={**os.environ, "SWIFT_BACKTRACE": "enable=no"},
+    )
     transcript, _, trace = done.stdout.partition("TRACE\n")
     transcript, _, problem = transcript.partition("BROKEN: ")
     if done.returncode == -signal.SIGXCPU:
         problem = "this command never finishes. Look for a loop that makes no progress"
     elif done.returncode != 0:
-        problem = "the process crashed: " + (done.stderr.strip().split("\n")[0] or "probably a bad index, an overflow or endless recursion")
+        problem = "the process crashed: " + (
+            done.stderr.strip().split("\n")[0] or "probably a bad index, an overflow or endless recursion"
+        )
 
     # The simulator repeats the name of a Raft invariant.
     return Run(steps, transcript, re.sub(r"^([\w-]+): \1", r"\1", problem).strip(), trace)
@@ -91,7 +101,7 @@ def shrink(binary: Path, run: Run) -> Run:
         for end in range(count - 1, 0, -length):
             if end >= len(steps) or time.monotonic() > deadline:
                 continue
-            attempt = play(binary, steps[:max(0, end - length)] + steps[end:])
+            attempt = play(binary, steps[: max(0, end - length)] + steps[end:])
             if attempt.kind == run.kind:
                 run, steps = attempt, attempt.steps_until_failure()
 

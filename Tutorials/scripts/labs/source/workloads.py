@@ -11,6 +11,7 @@ So how do we know the right results? In one of three ways:
 
 The workloads here are shared. Those that only suit one lab are in its exercise file.
 """
+
 from __future__ import annotations
 
 import functools
@@ -22,18 +23,25 @@ Workload = Callable[[Random], list[str]]
 
 def cases(case: Callable[[Random], Iterable[str]], count: int) -> Workload:
     """Turns a generator of one self-contained case into a workload. The shortest cases go first, so a student sees the simplest failure."""
+
     @functools.wraps(case)
     def workload(random):
         return sorted(filter(None, ("\n".join(case(random)) for _ in range(count))), key=len)
+
     return workload
 
 
 def labeled(**values: list | int) -> str:
     """For example, `log 1 1 2 compacted 1`. Empty lists and bare zeros are left out."""
-    return " ".join(f"{name} {' '.join(map(str, value)) if isinstance(value, list) else value}" for name, value in values.items() if value)
+    return " ".join(
+        f"{name} {' '.join(map(str, value)) if isinstance(value, list) else value}"
+        for name, value in values.items()
+        if value
+    )
 
 
 # ---- A cluster
+
 
 def chaos(random: Random) -> list[str]:
     """The cluster passes the project's own fault simulator, which also covers snapshots, leases and membership changes."""
@@ -43,21 +51,39 @@ def chaos(random: Random) -> list[str]:
 def cluster_faults(random: Random) -> list[str]:
     """Through crashes, partitions and slow disks, the cluster commits only durable entries and never serves a stale read."""
     names = [f"n{number + 1}" for number in range(random.choice([1, 2, 3, 3, 4, 5]))]
-    steps = [f"option checkquorum {random.choice(['on', 'off', 'off'])}", "option prevote off", f"members {' '.join(names)}", "elect n1; run 20"]
+    steps = [
+        f"option checkquorum {random.choice(['on', 'off', 'off'])}",
+        "option prevote off",
+        f"members {' '.join(names)}",
+        "elect n1; run 20",
+    ]
     leader = "n1"
     for value in range(1, 25):
         name = random.choice([leader, random.choice(names)])
         others = [other for other in names if other != name]
-        faults = [[f"crash {name}; restart {name}"], [f"disk {name} slow {random.choice([5, 40])}"], [f"disk {name} normal"], [f"campaign {name}"]]
+        faults = [
+            [f"crash {name}; restart {name}"],
+            [f"disk {name} slow {random.choice([5, 40])}"],
+            [f"disk {name} normal"],
+            [f"campaign {name}"],
+        ]
         if others and random.random() < 0.25:
             leader = random.choice(others)
-            faults = [["heal", f"partition {name} | {' '.join(others)}", f"campaign {leader}; run 60"], ["heal", f"campaign {leader}; run 60"]]
+            faults = [
+                ["heal", f"partition {name} | {' '.join(others)}", f"campaign {leader}; run 60"],
+                ["heal", f"campaign {leader}; run 60"],
+            ]
         steps += random.choice(faults) if random.random() < 0.5 else []
-        steps += [f"put {random.choice([leader, name])} x={value}", f"run {random.choice([0, 1, 3, 20, 20, 60])}", f"read {name} x"]
+        steps += [
+            f"put {random.choice([leader, name])} x={value}",
+            f"run {random.choice([0, 1, 3, 20, 20, 60])}",
+            f"read {name} x",
+        ]
     return [*steps, "heal", "run 300"]
 
 
 # ---- A single member
+
 
 def key_history(random: Random) -> tuple[dict[tuple[int, int], str], tuple[int, int]]:
     """Returns one key's changes, such as {(4, 1): "del 4.1"}, and a revision and sub revision somewhere among them."""
@@ -74,13 +100,19 @@ def key_compaction(random: Random) -> Iterable[str]:
     """After a compaction, the index only has the changes that a read or a watcher can still ask for."""
     changes, (target, _) = key_history(random)
     newest = max((revision for revision in changes if revision[0] <= target), default=None)
-    kept = [change for (main, sub), change in changes.items() if main > target or ((main, sub) == newest and (main == target or "put" in change))]
+    kept = [
+        change
+        for (main, sub), change in changes.items()
+        if main > target or ((main, sub) == newest and (main == target or "put" in change))
+    ]
     yield f"cut at {target} in {' '.join(changes.values())} => {', '.join(kept) or 'nothing'}"
 
 
 def write(random: Random, value: int) -> str:
     key, other = random.sample("abc", 2)
-    return random.choice([f"put {key} {value}"] * 3 + [f"del {key}"] * 2 + [f"txn if k yes then del {key}, put {other} {value}"])
+    return random.choice(
+        [f"put {key} {value}"] * 3 + [f"del {key}"] * 2 + [f"txn if k yes then del {key}, put {other} {value}"]
+    )
 
 
 def branch(random: Random, value: int, revision: int) -> str:
@@ -89,8 +121,16 @@ def branch(random: Random, value: int, revision: int) -> str:
     for key in random.sample("abcde", random.randint(1, 5)):
         lease = random.choice(["", "", "", " 7", " 7", " 8"])
         read = f"get {random.choice('abc')}{random.choice(['', '', f' {max(1, revision + random.randint(-3, 2))}'])}"
-        operation = random.choice([f"put {key} {value}{lease}", f"put {key} {value}{' same' * (lease == ' 8')}",
-                                   f"keep {key}{lease}", f"del {key}", read, read])
+        operation = random.choice(
+            [
+                f"put {key} {value}{lease}",
+                f"put {key} {value}{' same' * (lease == ' 8')}",
+                f"keep {key}{lease}",
+                f"del {key}",
+                read,
+                read,
+            ]
+        )
         operations.append("nested " * random.choice([0, 0, 0, 1, 1, 3]) + operation)
     return ", ".join(operations)
 
@@ -101,7 +141,9 @@ def store_requests(random: Random) -> list[str]:
     for value in range(1, 21):
         revision = 2 + value  # Only an estimate, since not every request changes something.
         steps.append(write(random, value))
-        steps.append(f"txn if k {random.choice(['yes', 'no'])} then {branch(random, value, revision)} else {branch(random, value, revision)}")
+        steps.append(
+            f"txn if k {random.choice(['yes', 'no'])} then {branch(random, value, revision)} else {branch(random, value, revision)}"
+        )
         steps.append(f"get {random.choice('abc')} {random.randint(max(1, revision - 6), revision + 2)}")
         if random.random() < 0.25:
             steps += [f"compact {random.randint(max(2, revision - 3), revision + 2)}", "wait 300; history"]
@@ -110,14 +152,29 @@ def store_requests(random: Random) -> list[str]:
 
 def watches(random: Random) -> list[str]:
     """Every watcher gets each of its events once, in order and ahead of any progress notification, unless they've been compacted."""
-    steps = ["model", random.choice(["restart slow-client", "restart short-turns", "restart slow-client short-turns"]), "put k yes"]
+    steps = [
+        "model",
+        random.choice(["restart slow-client", "restart short-turns", "restart slow-client short-turns"]),
+        "put k yes",
+    ]
     for value in range(1, 21):
         stream, revision = random.choice([1, 1, 2]), random.randint(max(1, value - 6), value + 3)
         watch = f"watch {random.choice('aab*')} {random.choice([0, revision, revision])} {stream}"
         steps.append(write(random, value))
-        steps += random.choices([watch, f"{watch}; {'turn; ' * (value % 3)}progress {stream}", f"{watch}; {write(random, value)}",
-                                 f"progress {stream}", f"drain {stream}", "settle", f"cancel {random.randint(1, 6)}", f"compact {revision}"],
-                                weights=[2, 2, 1, 3, 5, 2, 1, 1], k=2)
+        steps += random.choices(
+            [
+                watch,
+                f"{watch}; {'turn; ' * (value % 3)}progress {stream}",
+                f"{watch}; {write(random, value)}",
+                f"progress {stream}",
+                f"drain {stream}",
+                "settle",
+                f"cancel {random.randint(1, 6)}",
+                f"compact {revision}",
+            ],
+            weights=[2, 2, 1, 3, 5, 2, 1, 1],
+            k=2,
+        )
     steps[1] += random.choice(["", " large-revisions"])
     return [*steps, "settle"]
 
@@ -128,8 +185,14 @@ def progress_requests(random: Random) -> list[str]:
     starts = random.choices([0, 2, revision, revision + 1, revision + 2], k=random.randint(1, 3))
     canceled = random.randint(1, len(starts) + 2)
     left = [start for watcher, start in enumerate(starts, 1) if watcher != canceled]
-    lines = ["restart slow-client", "put k 2", *(f"watch k {start}" for start in starts), *(f"put k {value + 1}" for value in range(2, revision)),
-             *[f"cancel {canceled}"] * (canceled <= len(starts)), "settle",
-             *random.choice([[], ["watch k 2 2"]]),  # A slow client on another stream makes no difference.
-             f"progress => {f'progress {revision}' if left and max(left) <= revision else 'nothing'}"]
+    lines = [
+        "restart slow-client",
+        "put k 2",
+        *(f"watch k {start}" for start in starts),
+        *(f"put k {value + 1}" for value in range(2, revision)),
+        *[f"cancel {canceled}"] * (canceled <= len(starts)),
+        "settle",
+        *random.choice([[], ["watch k 2 2"]]),  # A slow client on another stream makes no difference.
+        f"progress => {f'progress {revision}' if left and max(left) <= revision else 'nothing'}",
+    ]
     return ["\n".join(lines)]

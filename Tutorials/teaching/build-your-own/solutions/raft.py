@@ -6,6 +6,7 @@ refer to the Raft paper.
 The examiner carries out effects in order, and a member can crash between any two. That's why a member always persists
 its state before sending a message that depends on it.
 """
+
 from lines import serve
 
 BATCH = 2  # maximum entries per message, kept small so that the tests cover catching up over several messages
@@ -23,7 +24,7 @@ class Store:
         return len(self.puts) + 1
 
     def get(self, key, revision=None):
-        puts = self.puts[:revision - 1] if revision else self.puts
+        puts = self.puts[: revision - 1] if revision else self.puts
         return next((put[1] for put in reversed(puts) if put[0] == key), None)
 
     def put(self, command):
@@ -105,7 +106,7 @@ class Raft:
         return self.entries[self.place(index)]["term"] if self.snapshot["index"] < index <= self.last() else None
 
     def write(self, index, entries):
-        self.entries[self.place(index):] = entries
+        self.entries[self.place(index) :] = entries
         self.emit("write", index=index, entries=entries)
 
     def members(self, index=None):
@@ -113,7 +114,7 @@ class Raft:
 
         A membership change takes effect as soon as it's in the log, even before it's committed.
         """
-        for entry in reversed(self.entries if index is None else self.entries[:self.place(index) + 1]):
+        for entry in reversed(self.entries if index is None else self.entries[: self.place(index) + 1]):
             if entry["command"] and entry["command"]["type"] == "change":
                 return entry["command"]["members"]
         return self.snapshot["members"]
@@ -192,8 +193,15 @@ class Raft:
         first = self.next.setdefault(member, self.last())
         if first <= self.snapshot["index"]:
             return self.send(member, "snapshot", snapshot=self.snapshot, round=self.round)
-        self.send(member, "append", prevIndex=first - 1, prevTerm=self.term_at(first - 1), commit=self.commit,
-                  entries=self.entries[self.place(first):][:BATCH], round=self.round)
+        self.send(
+            member,
+            "append",
+            prevIndex=first - 1,
+            prevTerm=self.term_at(first - 1),
+            commit=self.commit,
+            entries=self.entries[self.place(first) :][:BATCH],
+            round=self.round,
+        )
 
     def on_appendReply(self, reply):
         member = reply["from"]
@@ -289,8 +297,14 @@ class Raft:
     # ---- Snapshots (§7)
 
     def on_compact(self, _):
-        self.keep({"index": self.commit, "term": self.term_at(self.commit), "members": self.members(self.commit),
-                   "data": list(self.store.puts)})
+        self.keep(
+            {
+                "index": self.commit,
+                "term": self.term_at(self.commit),
+                "members": self.members(self.commit),
+                "data": list(self.store.puts),
+            }
+        )
 
     def on_snapshot(self, message):
         if not self.follow(message):
@@ -310,7 +324,7 @@ class Raft:
         them toward a majority. Otherwise the whole log is discarded.
         """
         continues = self.term_at(snapshot["index"]) == snapshot["term"]
-        self.entries = self.entries[self.place(snapshot["index"]) + 1:] if continues else []
+        self.entries = self.entries[self.place(snapshot["index"]) + 1 :] if continues else []
         self.snapshot = snapshot
         self.emit("saveSnapshot", snapshot=snapshot)
 
@@ -343,8 +357,10 @@ class Raft:
         # The old and new majorities are only guaranteed to overlap if the member lists differ by one member, so the
         # leader rejects a change until the previous one is committed. It must also have committed an entry from its own
         # term, since another member may hold an earlier leader's uncommitted change.
-        is_pending = any(entry["command"] and entry["command"]["type"] == "change"
-                         for entry in self.entries[self.place(self.commit) + 1:])
+        is_pending = any(
+            entry["command"] and entry["command"]["type"] == "change"
+            for entry in self.entries[self.place(self.commit) + 1 :]
+        )
         if is_pending or not self.knows_all_commits():
             return self.emit("reply", id=request["id"], ok=False)
         self.on_put(request)

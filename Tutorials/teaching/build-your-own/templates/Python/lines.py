@@ -1,4 +1,5 @@
 """lines.py: reads the examiner's inputs and writes your responses. You don't need to change this file."""
+
 import json
 import sys
 

@@ -1,4 +1,5 @@
 """raft.py: your Raft implementation. For now, it requests votes on a timeout and ignores everything else."""
+
 from lines import serve
 
 
