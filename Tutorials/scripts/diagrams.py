@@ -1,4 +1,4 @@
-"""diagrams.py: compares a checked-in SVG diagram with a freshly drawn one, allowing for differences between distributions."""
+"""diagrams.py: compares a checked-in SVG diagram with a new one, allowing for differences between distributions."""
 
 import functools
 import html

@@ -6,7 +6,7 @@
 
 A handwritten list would go stale whenever a library gained a dependency, so we ask the system instead:
 
-    file --> the package that installed it --> its version, source package and copyright file --> the licenses that file refers to
+    file --> its package --> the version, source package and copyright file --> the licenses that file refers to
 
 That needs dpkg, on Debian or Ubuntu. A file that belongs to neither a package nor the Swift toolchain is an error, because we
 can't tell whether we're allowed to redistribute it.

@@ -1,4 +1,4 @@
-"""Certificates: encrypt a server, and let only clients with a certificate in."""
+"""Certificates: enable TLS on a server, and require a certificate from every client."""
 
 import os
 import subprocess

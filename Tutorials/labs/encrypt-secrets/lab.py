@@ -91,7 +91,7 @@ def check(lab):
 
 
 def places(first):
-    """The diagram of a mistake: the password has left the places before this one."""
+    """Draws the places where the password can remain. `first` still has it, and the earlier ones are clean."""
     names = ["the current value", "the history", "free pages in the file", "clean.db"]
     return "\n".join(
         f"{name:25}{'clean' if number < names.index(first) else 'has the password' if name == first else '?'}"

@@ -1,4 +1,4 @@
-"""Troubleshooting as in the CKA exam: after a move to another machine, the API server has the old address of etcd."""
+"""CKA-style troubleshooting: after a move to another machine, the API server still uses etcd's old address."""
 
 import re
 

@@ -1,6 +1,6 @@
 """Save a snapshot with kubeadm's certificates, and restore an older one.
 
-Two sets of deployments show which data is served: those in the older snapshot, and those of today.
+The older snapshot and today's cluster have different deployments, which tells the check whose data etcd is serving.
 """
 
 import os

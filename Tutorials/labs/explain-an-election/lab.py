@@ -1,4 +1,4 @@
-"""Explain an election: the student crashes a leader, and reads in the members' traces which member was elected, and by which votes.
+"""Explain an election: crash the leader, then use the traces to find out who was elected and who voted for it.
 
 The members record every event (Tutorials/reference/trace-format.md), so the check compares the answers with what really happened.
 """
@@ -18,7 +18,7 @@ MEMBERS = ["n1", "n2", "n3"]
 
 
 def start(lab, choose):
-    del choose  # which member is the first leader, and which the second, already differs each time
+    del choose  # The elections are already random.
     lab.create_members(MEMBERS, flags=["--trace-dir=traces/NAME"])
     lab.write(
         "answers.txt",
@@ -28,10 +28,9 @@ def start(lab, choose):
 
 
 def elections(lab):
-    """All leaders so far, as (term, name, names of the voters, ending), sorted by term. The ending is "transfer", "resignation",
-    or None if the leader has crashed or still leads.
+    """Returns every leader so far as (term, name, voters' names, ending), sorted by term.
 
-    The members delete their oldest events. So the first heartbeat in each file also shows who leads: its election may be deleted.
+    The ending is "transfer", "resignation", or None if the leader crashed or is still leading. Members delete their oldest events, which may include an election, so we also identify leaders by the first heartbeat in each file.
     """
     names, leaders, votes, endings = {}, {}, {}, {}
     led_terms = {}  # for each run of a member, the last term that it led
@@ -39,9 +38,9 @@ def elections(lab):
         leads = False
         for line in open(path, encoding="utf-8"):
             if not line.endswith("\n"):
-                continue  # the member crashed while it wrote this line
+                continue  # The member crashed while writing this line.
             if '"raft-message-' in line and (leads or '-sent","message":{"type":"heartbeat",' not in line):
-                continue  # nearly all lines are about messages, and decoding them takes long
+                continue  # Nearly all events are messages, and decoding them is slow.
             event = json.loads(line)
             member = event["member"]
             names[member] = path.split("/")[-2]
@@ -66,7 +65,10 @@ def elections(lab):
 
 
 def election_to_explain(lab, history):
-    """Two successive leaders. Stops and starts cause elections, too, so this prefers the crash that the answer names, and then the last crash."""
+    """Returns the leaders before and after the election that the student is explaining.
+
+    Stopping and starting members also causes elections, so we prefer the crash that matches the answer's term, and then the latest crash.
+    """
     after_crashes = [(old, new) for old, new in zip(history, history[1:]) if old[-1] is None]
     named = [
         (old, new) for old, new in after_crashes if re.search(rf"(?m)^term:\W*{new[0]}\b", lab.read("answers.txt"))

@@ -20,7 +20,7 @@ def start(lab, choose):
     lab.secrets["keys"] = {f"/orders/{choose.randrange(1000, 9999)}": choose.choice(["paid", "sent"]) for _ in range(3)}
     for key, value in lab.secrets["keys"].items():
         lab.etcdctl("put", key, value)
-    # `etcdctl defrag` begins with n1, so the plain command has the wrong order.
+    # `etcdctl defrag` starts with n1. Making n1 the leader forces the student to choose the order.
     lab.etcdctl("move-leader", f"{lab.status_of('n1')['header']['member_id']:x}")
     labs.wait_for(
         lambda: "space exceeded" in lab.run("etcdctl", "put", "/report", text="x" * 150_000)[1], "the database is full"
@@ -33,7 +33,7 @@ def start(lab, choose):
 
 
 def last_defragmentation(lab, name):
-    """When this member has last defragmented, and whether it was the leader then. None if it never has."""
+    """Returns when this member last defragmented and whether it was the leader then, or None if it never has."""
     last, leads = None, False
     for entry in map(json.loads, re.findall(r"(?m)^\{.*\}$", lab.read(f"logs/{name}.log"))):
         if entry["msg"] == "leadership changed":
@@ -61,7 +61,7 @@ def check(lab):
             are what's filling the database. Run `labs reset` to start over.""",
             [r"\$ etcdctl .*del <- the history remains"],
         )
-    # All commands that have worked, in their order, as one word each.
+    # The student's successful commands, in order, as one word each.
     done = " ".join(
         word for status, command in lab.trace() if status == 0 for word in re.findall("compact|defrag|disarm", command)
     )

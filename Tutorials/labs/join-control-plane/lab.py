@@ -1,4 +1,4 @@
-"""Two joins with the real kubeadm, and the replacement of a member whose WAL is corrupt."""
+"""Join two control plane nodes with the real kubeadm, then replace a member whose WAL is corrupt."""
 
 import json
 
@@ -32,7 +32,7 @@ def start(lab, choose):
 
 
 def members(cp1):
-    """The members of etcd by the names of their nodes. A member that has never started has no name, but has an address."""
+    """Maps node names to etcd members. It matches by address, because a member has no name until it starts."""
     listed = json.loads(node.must_etcdctl(cp1, "member", "list", "-w", "json"))["members"]
     return {
         name: member
@@ -43,7 +43,7 @@ def members(cp1):
 
 
 def break_a_node(lab):
-    """`break-a-node`: overwrites the beginning of a member's log, as a failing disk could."""
+    """`break-a-node`: overwrites the start of a member's WAL segments, as a failing disk could."""
     nodes = node.nodes(lab)
     listed, victim = members(nodes["cp1"]), nodes[lab.secrets["victim"]]
     if "broken" in lab.secrets or sum(not member.get("isLearner") for member in listed.values()) < 3:

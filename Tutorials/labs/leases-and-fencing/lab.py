@@ -1,8 +1,11 @@
-"""Leases and fencing: a lock whose lease expires during a pause protects nothing, unless the write itself checks the lock.
+"""Leases and fencing: a lock's lease can expire during a pause, so the write itself has to check the lock.
 
-The check runs the student's script four times: undisturbed after it has waited for the lock, with a lease that expires during
-the pause in the script, and twice with one that expires at the last moment, between the student's last read and the write. Then
-another worker deposits 100, except in the last run.
+The check runs the student's script four times:
+
+1. The script waits for the lock, then holds it to the end.
+2. The lease expires during the script's pause, and another worker deposits 100.
+3. The lease expires between the script's last read and its write, and another worker deposits 100.
+4. The lease expires at that same point, but there's no other worker.
 """
 
 import os
@@ -32,14 +35,14 @@ balance=$(etcdctl get --print-value-only /balance)
 ./slow
 etcdctl put /balance $((balance + $1))
 """
-# The check uses this program instead of etcdctl. It lets the lease expire immediately before the first write.
+# A wrapper around etcdctl that expires the lease immediately before the first write.
 LATE = """#!/bin/sh
 case " $* " in *" put "*|*" txn "*)
     if [ ! -e .lab/expired ]; then touch .lab/expired; EXPIRE=$LATE ./slow >/dev/null; fi;;
 esac
 exec {program} "$@"
 """
-# Has the lock until the student's script waits for it. So the script starts later than its key was created, as with several workers.
+# Holds the lock until the student's script is waiting for it. The script then starts some time after its lock key was created, as it would with several workers.
 QUEUE = """#!/bin/sh
 etcdctl lock account .lab/observed "$1" &
 until [ "$(etcdctl get account/ --prefix --keys-only | grep -c .)" -ge 2 ]; do sleep 0.05; done
@@ -61,7 +64,7 @@ def start(lab, choose):
 
 
 def deposit(lab, *settings, script="observed"):
-    """Runs the student's script under the lock. Returns the change of the balance, whether the script reported success, and its output."""
+    """Runs the student's script under the lock. Returns the balance change, whether it exited 0, and its output."""
     before = lab.etcdctl("get", "--print-value-only", "/balance").strip()
     lab.etcdctl("put", "/balance", "1000")
     lab.write(".lab/status", "")
@@ -80,7 +83,7 @@ def deposit(lab, *settings, script="observed"):
 
 
 def deposit_late(lab, expire):
-    """Lets the lease expire immediately before the script writes. Returns the change of the balance."""
+    """Expires the lease immediately before the script writes. Returns the balance change."""
     if os.path.exists(lab.path(".lab/expired")):
         os.remove(lab.path(".lab/expired"))
     return deposit(lab, f"PATH={lab.path('.lab/late')}:{lab.environment()['PATH']}", f"LATE={expire}")[0]

@@ -86,7 +86,7 @@ def draw(operations):
 
 
 def mark(history, moments):
-    """The history, and below it the moments that explain the answer."""
+    """Draws the history, with the moments that explain the answer marked below it."""
     operations = history["operations"]
     written = [one["value"] for one in operations if one["kind"] == "write"]
     line = ""

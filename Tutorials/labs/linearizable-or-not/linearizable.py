@@ -1,4 +1,4 @@
-"""linearizable.py: decides whether a history of one key is linearizable, and prints the answers for a file of histories.
+"""linearizable.py: checks whether each single-key history in a file is linearizable, and prints the answers.
 
 A history is a list of operations: {"client": "a", "kind": "write", "value": 7, "start": 0, "end": 4}. `end` is null if the
 client got no response. The history is linearizable if each operation can take effect at one moment between its start and
@@ -25,7 +25,7 @@ def linearizable(operations, value):
 
 
 def answers(path, change=lambda operations: operations):
-    """The answers for all histories in a file. `change` can alter the operations first, to show what a wrong rule would answer."""
+    """Returns the answer for each history in a file. `change` can alter the operations to imitate a wrong rule."""
     with open(path, encoding="utf-8") as file:
         histories = json.load(file)
     return "".join(

@@ -54,7 +54,7 @@ def check(lab):
             )
     listed = lab.etcdctl("member", "list")
     members = [line.split(", ") for line in listed.splitlines()]
-    has_learner = any(member[-1] == "true" for member in members)  # `endpoint health` fails there
+    has_learner = any(member[-1] == "true" for member in members)  # `endpoint health` fails on a learner.
     rejected = [command for status, command in lab.trace() if status != 0 and "member add" in command]
     known = any(int(member[0], 16) == lab.secrets["old"] for member in members)
     if len(members) > 3 or (known and rejected):

@@ -1,4 +1,4 @@
-"""MVCC and watch: find out from the history of a key what happened to it, and then delete exactly the history not needed."""
+"""MVCC and watch: find a deleted value in a key's history, then compact everything before it."""
 
 import json
 

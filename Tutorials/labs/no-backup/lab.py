@@ -1,4 +1,7 @@
-"""A single member whose WAL and database are both corrupt. Salvage gets all keys out of them, and reports which value it cannot verify."""
+"""No backup: recover a single member whose WAL and database are both corrupt.
+
+`etcdutl salvage` recovers every key, and reports the value that it can't verify.
+"""
 
 import glob
 import os

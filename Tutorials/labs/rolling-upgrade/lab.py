@@ -1,4 +1,4 @@
-"""A rolling upgrade: roll back one that has failed, and repeat it while a client writes."""
+"""Rolling upgrade: roll back a failed upgrade, then redo it while a client keeps writing."""
 
 import datetime
 import json
@@ -110,11 +110,11 @@ def check_order(lab):
             return
 
 
-# ---- The versions, from the logs of the members
+# ---- Reconstructing the version history from the servers' logs
 
 
 def changes(directory, name):
-    """The times at which this member has begun or ceased to serve, or has learned of a new cluster version."""
+    """Yields (time, column, version) whenever this member started or stopped serving, or saw a new cluster version."""
     wanted = cluster = "3.6"
     with open(f"{directory}/logs/{name}.log", encoding="utf-8", errors="replace") as file:
         entries = [json.loads(line) for line in file if line.startswith("{") and line.endswith("}\n")]
@@ -132,7 +132,7 @@ def changes(directory, name):
 
 
 def history(directory):
-    """Pairs of a time and the versions from then on, beginning when all members have first served."""
+    """Returns (time, versions) for every change since all the members were first serving."""
     rows, row = [], {**dict.fromkeys(MEMBERS, DOWN), "cluster": "3.6"}
     for moment, name, version in sorted(
         (change for name in MEMBERS for change in changes(directory, name)), key=lambda change: change[0]

@@ -1,4 +1,7 @@
-"""Undo one deletion, and nothing else. A backup and the WAL after it still have the orders, although the history is compacted."""
+"""Undo a mistake: reverse one deletion and keep every other change.
+
+The history has been compacted, but a backup and the WAL written since then still contain the orders.
+"""
 
 import json
 

@@ -6,9 +6,10 @@
 
 An excerpt is a code block with one of these info strings after its opening backticks. This script adds a source link below it.
 
-    swift from=X.swift name=Raft.step             a whole function, type or property with its doc comment, filled in for you
-    swift from=X.swift name=execute(_ branch:)    one overload of a function, selected by the start of its parameter list
-    python from=x.py                              lines you paste in yourself. They must appear in the file, ignoring indentation
+    swift from=X.swift name=Raft.step             a whole declaration with its doc comment, filled in for you
+    swift from=X.swift name=execute(_ branch:)    one overload, selected by the start of its parameter list
+    python from=x.py                              lines you paste in yourself. They must appear in the file,
+                                                  ignoring indentation
 
 Our Swift files are formatted with `swift format`, so we can assume a declaration ends at the first closing brace with the same indentation.
 """

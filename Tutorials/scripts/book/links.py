@@ -10,7 +10,7 @@ PLAYERS = "Visualizer/Pictures/"
 
 
 def broken(site):
-    """Yields an error message for each link that is broken, or that wouldn't work offline or under a different URL path."""
+    """Yields an error for each link that is broken, or that wouldn't work offline or under a different URL path."""
     pages = {page: page.read_text() for page in site.rglob("*.html") if PLAYERS not in page.as_posix()}
     names = {str(page): set(re.findall(r'\bid="([^"]*)"', text)) for page, text in pages.items()}
     for page, text in sorted(pages.items()):

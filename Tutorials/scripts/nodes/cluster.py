@@ -1,12 +1,11 @@
-"""cluster.py: the directory that holds the disks of some nodes, and what can be asked about them from outside.
+"""cluster.py: the directory that holds the nodes' disks, and ways to inspect the nodes from outside.
 
     DIR/cp1/etc, var, opt, srv, root    what the node cp1 sees as /etc, /var, ..., and its home directory
-    DIR/.nodes/cluster.json             the settings
-    DIR/.nodes/cp1.json                 what the kubelet of cp1 runs now
-    DIR/.nodes/bin                      the commands that a shell on a node finds first
+    DIR/.nodes/cluster.json             the configuration
+    DIR/.nodes/cp1.json                 what cp1's kubelet is currently running
+    DIR/.nodes/bin                      commands that come first on a node's PATH
 
-Where the system forbids namespaces, there is one node, and it sees the machine as it is. `translate` then replaces the paths and
-addresses in manifests and tasks with some that an ordinary user can have.
+If the host doesn't allow namespaces, there's only one node, and it shares the host's files and network. `translate` then rewrites the paths and addresses in manifests and tasks to ones that an unprivileged user can use.
 
 READ NEXT  machine.py
 """
@@ -27,14 +26,14 @@ PROGRAM = [sys.executable, "-B", str(HERE / "nodes")]
 #: Each node has its own of these. It shares the others, such as /usr, /tmp and /home, with the real machine.
 OWN_DIRECTORIES = ["/etc", "/var", "/opt", "/srv"]
 MANIFESTS = "/etc/kubernetes/manifests"
-#: The name of all API servers together. Real clusters have a load balancer; here, a client tries one address after the other.
+#: A host name that resolves to every API server. Real clusters use a load balancer, but here a client tries each address in turn.
 COMMON_NAME = "control-plane"
 MACHINES_OF_RECIPES = ["n1", "n2", "n3", "admin"]
 PATIENCE_SECONDS = 300 * int(os.environ.get("ETCD_TEST_SLOWER") or 1)
 
 
 class Problem(Exception):
-    """Something that the user can mend. The text says how."""
+    """An error that the user can fix. The message says how."""
 
 
 def wait_for(condition, what):
@@ -47,14 +46,14 @@ def wait_for(condition, what):
 
 
 def write_at_once(path, text):
-    """A reader sees the old text or the new one."""
+    """Replaces a file so that readers see either the old contents or the new ones."""
     temporary = path.with_name(f".{path.name}.new")
     temporary.write_text(text)
     temporary.replace(path)
 
 
 def identify(process):
-    """The ID of a running process and its start time, which tells it from a later one with the same ID. None if it has ended."""
+    """Returns a process's PID and start time, or None if it has exited. The start time guards against PID reuse."""
     with contextlib.suppress(OSError):
         fields = pathlib.Path(f"/proc/{process}/stat").read_text(errors="replace").rpartition(")")[2].split()
         return None if fields[0] == "Z" else [process, fields[19]]
@@ -102,26 +101,26 @@ class Node:
         self.status_file = cluster.private / f"{self.name}.json"
 
     def path(self, path):
-        """Where a file of this node is, for a process on any node or on none."""
+        """Maps a path on this node to one that works from the host and from any node."""
         path = os.path.normpath(path)
         is_own = any(is_below(path, own) for own in OWN_DIRECTORIES) and not is_below(path, str(self.cluster.directory))
         return self.disk / path[1:] if is_own else pathlib.Path(path)
 
     def read(self, path):
-        """The content of a file, or nothing if it cannot be read."""
+        """Returns a file's contents, or an empty string if it can't be read."""
         with contextlib.suppress(OSError):
             return self.path(path).read_text(errors="replace")
         return ""
 
     def status(self):
-        """What the kubelet has reported last (see `Kubelet.publish`), or None if it does not run."""
+        """Returns the kubelet's latest status (see `Kubelet.publish`), or None if it isn't running."""
         with contextlib.suppress(FileNotFoundError):
             status = json.loads(self.status_file.read_text())
             return status if identify(status["kubelet"][0]) == status["kubelet"] else None
         return None
 
     def pods(self):
-        """A process may have ended since the kubelet has last looked."""
+        """Returns each pod's status, corrected for processes that have exited since the kubelet last checked."""
         pods = (self.status() or {}).get("pods", {})
         for pod in pods.values():
             if pod["process"] and identify(pod["process"][0]) != pod["process"]:
@@ -129,7 +128,10 @@ class Node:
         return pods
 
     def manifests(self):
-        """The text of each manifest. Like the real kubelet, this includes etcd.bak, but not the short-lived files of sed and vim."""
+        """Returns the text of each manifest, by file name.
+
+        Like the real kubelet, this includes backups such as etcd.bak. It skips the temporary files of sed and vim.
+        """
         directory = self.path(MANIFESTS)
         names = sorted(os.listdir(directory)) if directory.is_dir() else []
         return {
@@ -139,7 +141,7 @@ class Node:
         }
 
     def run(self, *command, text=""):
-        """Runs a command on this node. Returns its exit status and all that it prints."""
+        """Runs a command on this node. Returns its exit status and its combined stdout and stderr."""
         done = subprocess.run(
             [*PROGRAM, f"--dir={self.cluster.directory}", "enter", self.name, *map(str, command)],
             input=text,

@@ -1,12 +1,11 @@
-"""container.py: runs the command of a manifest so that it sees only its program and its volumes.
+"""container.py: runs a manifest's command so that it can only see its binary and its volumes.
 
     in the container                                  on the node
     /var/lib/etcd            --- volume etcd-data --> /var/lib/etcd, or whatever `hostPath` says
     /etc/kubernetes/pki/etcd --- volume etcd-certs -> /etc/kubernetes/pki/etcd
     any other path                                    nowhere: empty at each start, and lost at the end
 
-There are no images. The first word of the command selects a program of this machine, so `etcd` is this project's server.
-The kubelet starts this file as a script, which prepares the mounts and then becomes the program.
+There are no images. The command's first word selects a binary on the host, so `etcd` is this project's server. The kubelet runs this file as a script, which sets up the mounts and then execs the binary.
 
 READ NEXT  probes.py
 """
@@ -52,7 +51,7 @@ def start(node, manifest, log):
 
 
 def prepare_volume(node, mount):
-    """The path to mount, or None if the container can do without. Nothing is created outside the node's own disk."""
+    """Returns the path to mount, or None to skip the volume. Never creates anything outside the node's own disk."""
     path = node.path(mount.host)
     if mount.kind.endswith("OrCreate") and not path.exists():
         if not path.resolve().is_relative_to(node.disk):

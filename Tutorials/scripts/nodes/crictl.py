@@ -1,8 +1,8 @@
-"""crictl.py: the commands with which an administrator looks at a node when kubectl does not work.
+"""crictl.py: the commands an administrator uses to inspect a node when kubectl doesn't work.
 
-    crictl ps [-a] [-q] [--name NAME]    the containers that run; with -a, also those that have ended
-    crictl logs [--tail N] [-p] ID       what a container has printed; with -p, the one before it. A name works as an ID
-    crictl stop ID...                    stops containers, which the kubelet then starts again
+    crictl ps [-a] [-q] [--name NAME]    lists running containers; with -a, also those that have exited
+    crictl logs [--tail N] [-p] ID       prints a container's output; with -p, the previous one's. A name works as an ID
+    crictl stop ID...                    stops containers, which the kubelet then restarts
     journalctl -u kubelet [-n N]         what the kubelet has done, and why
 
 READ NEXT  Tutorials/tutorials/21-kubernetes.md
@@ -76,5 +76,5 @@ def journalctl(node, arguments):
 
 
 def print_end(text, count):
-    """All lines if `count` is 0."""
+    """Prints the last `count` lines, or all of them if `count` is 0."""
     print("".join(text.splitlines(keepends=True)[-count:]), end="")

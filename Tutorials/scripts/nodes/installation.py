@@ -1,8 +1,8 @@
 """installation.py: creates the nodes, and lets the real kubeadm install a control plane on the first one.
 
     create     empty disks, and the commands for a shell on a node
-    install    the phases of `kubeadm init`: certificates, kubeconfig files and manifests. The kubelet starts the manifests, and
-               kubeadm stores in the cluster what other nodes need to join
+    install    the phases of `kubeadm init`: certificates, kubeconfig files and manifests. The kubelet starts the
+               pods, and kubeadm uploads the configuration that other nodes need to join
 
 READ NEXT  crictl.py
 """
@@ -30,10 +30,9 @@ On Ubuntu, allow them with `sudo sysctl kernel.apparmor_restrict_unprivileged_us
 
 
 def find_kubernetes():
-    """The script asks before it downloads anything, and says itself what is missing."""
-    path = ":".join(
-        folder for folder in os.environ["PATH"].split(":") if not folder.endswith("/.nodes/bin")
-    )  # not those of other nodes
+    """Returns the directory with the Kubernetes binaries. kubernetes.sh asks before it downloads anything."""
+    # Skip the wrapper scripts that belong to other nodes.
+    path = ":".join(folder for folder in os.environ["PATH"].split(":") if not folder.endswith("/.nodes/bin"))
     found = subprocess.run(
         ["bash", HERE.parent / "kubernetes.sh"], stdout=subprocess.PIPE, text=True, env=os.environ | {"PATH": path}
     )
@@ -43,7 +42,7 @@ def find_kubernetes():
 
 
 def create(directory, etcd, count=1, only_api_server=False):
-    """`etcd` is the path of our server."""
+    """Creates the Kubernetes nodes without starting them. `etcd` is the path to our server."""
     kubernetes, directory = find_kubernetes(), pathlib.Path(directory).resolve()
     has_namespaces = machine.find_ip() and namespaces.are_allowed()
     if count > 1 and not has_namespaces:
@@ -89,7 +88,10 @@ def write_settings(directory, programs, tools, **settings):
 
 
 def files_of(programs):
-    """What a container needs instead of an image: the programs, their libraries, and a shell for the scripts of an archive."""
+    """Returns the host directories that stand in for a container image.
+
+    They hold the binaries, their libraries, and a shell for the release archive's wrapper scripts.
+    """
     listed = subprocess.run(["ldd", *programs], capture_output=True, text=True).stdout
     folders = {os.path.dirname(path) for path in [*programs, *re.findall(r"(/.+) \(0x", listed)]}
     folders |= {os.path.normpath(f"{folder}/../lib") for folder in folders if os.path.isdir(f"{folder}/../lib/loader")}
@@ -174,7 +176,7 @@ def phase(cluster, *words, variables=()):
 
 
 def install(cluster):
-    """The kubelets must run. Returns when all pods of the first node are ready."""
+    """Installs the control plane on the first node and waits for its pods. The kubelets must already be running."""
     node, manifests = (
         cluster.first,
         [["etcd", "local"], *(["control-plane", name] for name in cluster.settings["components"])],
@@ -191,7 +193,7 @@ def install(cluster):
 
 
 def admit_administrator(cluster):
-    """admin.conf has no rights until kubeadm grants them, which it does before it first stores something."""
+    """Makes admin.conf usable. It has no permissions until kubeadm grants them, just before its first upload."""
     node = cluster.first
     if cluster.has_namespaces:
         phase(cluster, "upload-config", "all" if len(cluster.nodes) > 1 else "kubeadm")

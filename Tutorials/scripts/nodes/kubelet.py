@@ -1,15 +1,14 @@
-"""kubelet.py: the only imitation on these nodes. It keeps one process running for each file in /etc/kubernetes/manifests.
+"""kubelet.py: a simplified kubelet that keeps one process running for each file in /etc/kubernetes/manifests.
 
 The real kubelet needs a container runtime and images. This one follows the same rules for static pods:
 
     a manifest appears            start its command (container.py)
     it changes or disappears      stop the process, and start the new command
-    the process ends              start it again, after a pause that doubles each time
+    the process exits             restart it, with exponential backoff
     a probe fails too often       stop the process (probes.py)
     a manifest cannot be used     run nothing for it, and say why in the log, which `journalctl -u kubelet` shows
 
-It is less patient than the real one, so that nobody has to wait: it notices a change at once instead of within 20 seconds, kills a
-process 2 seconds after asking it to stop instead of 30, and pauses for at most 16 seconds instead of 5 minutes.
+Its delays are shorter than the real one's, to save students from waiting. It notices a change immediately instead of within 20 seconds, kills a process 2 seconds after asking it to stop instead of 30, and backs off for at most 16 seconds instead of 5 minutes.
 
 READ NEXT  manifest.py
 """
@@ -36,7 +35,7 @@ def digest(manifests):
 
 
 def last_words(log):
-    """The line of a log that most probably says why its program has ended."""
+    """Returns the log line that's most likely to explain why the process exited."""
     lines = [line for line in log[-100_000:].splitlines() if line.strip()]
     if "Usage:" in lines[1:]:
         return lines[lines.index("Usage:", 1) - 1]
@@ -101,7 +100,7 @@ class Pod:
         self.process = None
 
     def status(self):
-        """`problem` is the reason why the last process has ended, so it remains while the next one runs."""
+        """Returns the status to publish. `problem` says why the last process exited, even once a new one is running."""
         return {
             "id": self.id,
             "file": self.file,
@@ -131,7 +130,7 @@ class Kubelet:
         finally:
             for pod in self.pods.values():
                 if pod.process and pod.manifest.name != "etcd":
-                    pod.process.kill()  # It keeps nothing but what is in etcd.
+                    pod.process.kill()  # All its state is in etcd, so it needs no graceful shutdown.
                 pod.stop()
 
     def follow(self, manifests):
@@ -153,7 +152,7 @@ class Kubelet:
         self.pods, self.manifests = wanted, manifests
 
     def publish(self):
-        """Writes what `crictl` and the labs read. By `manifests`, they see whether the kubelet has noticed a change yet."""
+        """Writes the status file for `crictl` and the labs. The digest tells them whether we've seen a change yet."""
         status = {
             "kubelet": identify(os.getpid()),
             "manifests": digest(self.manifests),

@@ -1,12 +1,12 @@
 """machine.py: turns processes into machines, each with a disk, a name and an address.
 
                  cp1                  cp2                  cp3
-              10.0.0.11            10.0.0.12            10.0.0.13        a kubelet, in mount, network and UTS namespaces of its own
-                  | eth0               | eth0               | eth0       one end of a virtual cable
+              10.0.0.11            10.0.0.12            10.0.0.13        kubelets, in mount, network and UTS namespaces
+                  | eth0               | eth0               | eth0       one end of a veth pair (a virtual cable)
                   +--------------------+--------------------+
                                 the switch, 10.0.0.1                     their parent, in a user and a network namespace
 
-No cable leads to the real machine, so the nodes cannot reach its network or take its ports. Each process ends with its parent.
+The switch isn't connected to the host, so the nodes can't reach its network or take its ports. Each process is killed when its parent exits.
 
 READ NEXT  kubelet.py
 """
@@ -53,7 +53,7 @@ def create_disk(node):
 
 
 def run_switch(cluster):
-    """Starts the kubelets, and runs until a signal ends it or one of them ends."""
+    """Starts the kubelets, and runs until it receives a signal or one of them exits."""
     if cluster.has_namespaces:
         namespaces.create(
             *(["user", "net"] if cluster.has_kubernetes else ["net"])
@@ -82,7 +82,7 @@ def switch_process(cluster):
 
 
 def boot(node):
-    """Makes this process, a child of the switch, the first one of the node."""
+    """Turns this process, a child of the switch, into the node's first process."""
     namespaces.end_with_parent()
     if not node.cluster.has_namespaces:
         return
@@ -105,7 +105,7 @@ def boot(node):
 
 
 def mount_disk(node):
-    """The mounts hide what is at their paths, so everything that is still needed is opened before the first one."""
+    """Mounts the node's directories. A mount hides whatever was at its path, so we open all the sources first."""
 
     def opened(path):
         return f"/proc/self/fd/{os.open(path, os.O_PATH)}"
@@ -120,7 +120,7 @@ def mount_disk(node):
         *((opened(node.path(own)), own) for own in OWN_DIRECTORIES if os.path.isdir(own)),
         *((opened(path), path) for path in sorted(hidden)),
     ]
-    namespaces.mount_empty("/run")  # It has the sockets with which kubeadm would reach the real systemd.
+    namespaces.mount_empty("/run")  # Hide the sockets that kubeadm would use to reach the host's systemd.
     for source, target in mounts:
         namespaces.bind(source, target)
     for name in ("usr", "lib"):  # for links such as /etc/os-release -> ../usr/lib/os-release

@@ -1,7 +1,6 @@
-"""manifest.py: reads the manifest of a static pod, and says in a sentence what is wrong with one.
+"""manifest.py: parses a static pod's manifest, and explains what's wrong with an invalid one.
 
-It reads the part of YAML that kubeadm writes and that people add by hand: mappings and lists, by indentation or in brackets, and
-comments. Every value stays a string.
+It supports the subset of YAML that kubeadm writes and people add by hand: comments, and mappings and lists in block or flow style. Every value stays a string.
 
 READ NEXT  container.py
 """
@@ -50,11 +49,11 @@ class Manifest:
         }
 
     def flag(self, name):
-        """The value of a flag, or nothing. The last one counts."""
+        """Returns a flag's last value, or an empty string if it isn't set."""
         return ["", *(word.partition("=")[2] for word in self.command if word.startswith(f"--{name}="))][-1]
 
     def host_path(self, path):
-        """Where a path of the container is on the node, or None if no volume is mounted there."""
+        """Maps a path in the container to its path on the node, or None if no volume is mounted there."""
         for mount in sorted(self.mounts, key=lambda mount: -len(mount.inside)):
             if is_below(path, mount.inside):
                 return mount.host + path[len(mount.inside) :]
@@ -133,7 +132,7 @@ def is_item(line):
 
 
 def block(lines):
-    """Takes the list or the mapping that begins with the first line."""
+    """Consumes and returns the list or mapping that starts on the first line."""
     indentation, is_list = lines[0].indentation, is_item(lines[0])
     entries = []
     while lines and lines[0].indentation == indentation and is_item(lines[0]) == is_list:

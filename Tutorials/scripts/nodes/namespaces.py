@@ -2,7 +2,7 @@
 
 A namespace is one process's view of a part of the system. Containers are made of them, and so are our nodes:
 
-    user      an ordinary user is root inside it, and may create the others. Outside, this root has only the user's rights
+    user      makes an unprivileged user root inside it, so it can create the others. It grants no rights outside
     mount     which directory is seen at which path
     network   addresses and ports, so each node has its own 127.0.0.1:2379
     UTS       the host name
@@ -51,7 +51,10 @@ def join(process):
 
 
 def are_allowed():
-    """Docker and Ubuntu forbid them by default. Ubuntu lets a process create them, but not use them, so this also tries a mount."""
+    """Returns whether we can use namespaces, which Docker and Ubuntu forbid by default.
+
+    Ubuntu lets a process create them but not use them, so this also tries a mount.
+    """
     attempt = "import namespaces as n; n.create('user', 'net', 'uts', 'mnt'); n.mount_empty('/run')"
     return (
         subprocess.run(
@@ -70,12 +73,12 @@ def mount(source, target, flags, kind=None):
 
 
 def mount_empty(target):
-    """Hides a directory below an empty one, which exists only in memory."""
+    """Hides a directory by mounting an empty tmpfs over it."""
     mount("none", target, 0, b"tmpfs")
 
 
 def bind(source, target, read_only=False):
-    """Lets a file or a directory also be seen at `target`."""
+    """Bind-mounts a file or directory at `target`, creating the mount point if necessary."""
     if not os.path.exists(target):
         os.makedirs(target if os.path.isdir(source) else os.path.dirname(target), exist_ok=True)
         if not os.path.isdir(source):

@@ -1,11 +1,11 @@
-"""probes.py: asks a container how it is, at the URLs that its manifest names.
+"""probes.py: checks a container's health at the URLs given in its manifest.
 
     startup     until it succeeds once, the others wait. If that takes too long, the container is restarted
     readiness   while it fails, the pod is not ready. etcd's is /readyz, which needs a leader
-    liveness    if it fails several times in a row, the container is restarted. etcd's is /livez, which needs no leader, because a
-                restart would not bring the other members back
+    liveness    if it fails several times in a row, the container is restarted. etcd's is /livez, which doesn't need a
+                leader, because a restart wouldn't bring the other members back
 
-The real kubelet waits ten seconds before the first probe. This one begins at once, but gives the container as much time in all.
+The real kubelet waits ten seconds before the first probe. Ours starts immediately, but allows the same total time.
 
 READ NEXT  reports.py
 """
@@ -30,7 +30,7 @@ def succeeds(probe):
 
 
 class Prober:
-    """Probes one process until it ends. `failure` is a reason to restart it."""
+    """Probes one process until it exits. Sets `failure` to the reason if the process should be restarted."""
 
     def __init__(self, probes, process):
         self.probes, self.process = probes, process

@@ -4,7 +4,7 @@
     a mirror pod for each static pod       `kubeadm join` finds the members of etcd in their annotations
     "ok" at 127.0.0.1:10248/healthz        `kubeadm join` waits for it
 
-A real kubelet that joins exchanges its token for a certificate of its own. This one uses the certificate of the administrator.
+When a real kubelet joins, it exchanges its token for its own certificate. Ours uses the administrator's certificate.
 
 READ NEXT  installation.py
 """
@@ -37,7 +37,7 @@ class Health(http.server.BaseHTTPRequestHandler):
 
 
 def report(kubelet):
-    """A node belongs to the cluster while it has the file kubelet.conf, which `kubeadm reset` deletes."""
+    """Reports to the API server every second, as long as the node has kubelet.conf (`kubeadm reset` deletes it)."""
     node, reporter = kubelet.node, None
     credentials = node.cluster.private / "kubelet.conf"
     configuration, token = (node.path(f"/etc/kubernetes/{name}.conf") for name in ("kubelet", "bootstrap-kubelet"))
@@ -61,7 +61,7 @@ class Reporter(PretendNode):
             super().handle(pod)
 
     def mirror(self, pods):
-        """Compares with the API server each time, because a restore of etcd can bring back any older state."""
+        """Syncs the mirror pods. It lists them every time, because restoring etcd can bring back any older state."""
         if not (self.read() or self.register()):
             return
         listed = json.loads(

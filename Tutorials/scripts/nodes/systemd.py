@@ -40,7 +40,7 @@ CGROUPS = pathlib.Path("/sys/fs/cgroup")
 
 
 def create_image():
-    """Does nothing if the image is up to date."""
+    """Bootstraps the Debian image, unless it's already up to date."""
     if os.geteuid() != 0 or not all(map(shutil.which, ["mmdebstrap", "systemd-nspawn", "ip"])):
         raise Problem("These machines need root and the packages mmdebstrap, systemd-container and iproute2.")
     IMAGE.parent.mkdir(exist_ok=True)
@@ -83,9 +83,8 @@ def install_binaries(node, directory, name):
         for file in files:
             if not (target / os.path.basename(file)).exists():
                 shutil.copy(file, target)
-    if (
-        directory.parent / "lib/loader"
-    ).is_dir():  # In our archive, bin only contains scripts that start the binaries in lib.
+    # In our archive, bin only contains scripts that start the binaries in lib.
+    if (directory.parent / "lib/loader").is_dir():
         shutil.copytree(directory.parent / "lib", node.path(f"/opt/{name}/lib"), symlinks=True)
 
 

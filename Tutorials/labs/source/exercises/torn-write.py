@@ -72,9 +72,8 @@ def random_record(random):
     yield f"record {start} {end}"
     for sector in random.choices(range(first - 1, first + count + 1), k=random.randint(1, 2)):
         zeros = range(max(start, near_boundary(sector)), min(end, near_boundary(sector + 1)))
-        gap = random.choice(
-            [len(zeros), len(zeros), random.randint(0, len(zeros))]
-        )  # Sometimes one byte in the middle isn't zero.
+        # Sometimes one byte in the middle isn't zero.
+        gap = random.choice([len(zeros), len(zeros), random.randint(0, len(zeros))])
         for part in filter(None, [zeros[:gap], zeros[gap + 1 :]]):
             written -= set(part)
             yield f"zeros {part.start} {part.stop}"
