@@ -69,9 +69,8 @@ def source_url(name, version):
 @functools.cache
 def package(name):
     fields = "${Package}|${Version}|${source:Package}|${source:Version}|${Built-Using}"
-    name, version, source, source_version, built_using = output(
-        "dpkg-query", "--show", f"--showformat={fields}", name
-    ).split("|")
+    record = output("dpkg-query", "--show", f"--showformat={fields}", name)
+    name, version, source, source_version, built_using = record.split("|")
     # A statically linked binary also contains code from the source packages that it lists under Built-Using.
     sources = [(source, source_version), *re.findall(r"(\S+) \(= (\S+)\)", built_using)]
     file = Path("/usr/share/doc", name, "copyright")

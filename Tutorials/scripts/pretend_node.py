@@ -76,7 +76,8 @@ def now(pattern="%Y-%m-%dT%H:%M:%SZ"):
 
 class PretendNode:
     def __init__(self, api, name):
-        self.api, self.name = api, name
+        self.api = api
+        self.name = name
 
     def register(self):
         """Creates the Node, or marks an existing one as ready. Returns whether that succeeded."""
@@ -138,7 +139,8 @@ class PretendNode:
                 self.handle(event["object"])
 
     def handle(self, pod):
-        metadata, status = pod["metadata"], pod["status"]
+        metadata = pod["metadata"]
+        status = pod["status"]
         path = f"/api/v1/namespaces/{metadata['namespace']}/pods/{metadata['name']}"
         is_ready = any(
             condition["type"] == "Ready" and condition["status"] == "True" for condition in status.get("conditions", [])

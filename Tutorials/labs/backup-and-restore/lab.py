@@ -7,6 +7,7 @@ from the keys alone which state the members serve: the one before the accident, 
 import os
 
 import labs
+from labs import Mistake
 
 HINTS = [
     "A backup is a snapshot of one member: `etcdctl --endpoints $N1 snapshot save backup.db`. Save it before you run ./accident.",
@@ -49,7 +50,6 @@ def start(lab, choose):
 
 
 def check(lab):
-    Mistake = labs.Mistake
     (prediction,) = lab.yes_or_no("prediction")
     accident = any("put /orders/late/1" in command for _, command in lab.trace())
     if not os.path.exists(lab.path("backup.db")) and accident:

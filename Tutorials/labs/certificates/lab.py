@@ -4,6 +4,7 @@ import os
 import subprocess
 
 import labs
+from labs import Mistake
 
 HINTS = [
     "Creating a certificate takes two commands. `openssl req -newkey rsa:2048 -nodes -subj /CN=n1 -keyout server.key -out server.csr` "
@@ -41,7 +42,7 @@ def start(lab, choose):
 
 
 def check(lab):
-    Mistake, url = labs.Mistake, lab.values["url"]
+    url = lab.values["url"]
     (prediction,) = lab.yes_or_no("prediction")
     for name in ["server.crt", "server.key", "client.crt", "client.key"]:
         if not os.path.exists(lab.path(name)):
@@ -57,10 +58,8 @@ def check(lab):
                 reject it. Don't create a new CA, since the other clients all trust this one. openssl printed: {output.strip()}""",
                 [".lab/ca.crt: subject", f"{name}: issuer <- must be the CA"],
             )
-    if (
-        "does match"
-        not in lab.run("openssl", "x509", "-in", "server.crt", "-noout", "-checkip", lab.values["address"])[1]
-    ):
+    _, address_check = lab.run("openssl", "x509", "-in", "server.crt", "-noout", "-checkip", lab.values["address"])
+    if "does match" not in address_check:
         raise Mistake(
             "certificate without the address",
             f"""server.crt has no subjectAltName for {lab.values["address"]}, so clients will reject

@@ -6,8 +6,7 @@ the API server encrypts  ->  the secret is written again  ->  the history is com
 import base64
 import json
 
-import labs
-from labs import node
+from labs import Mistake, node
 
 HINTS = [
     "Use `grep -a` to search a binary file. To generate an encryption key, run `head -c 32 /dev/urandom | base64`.",
@@ -60,7 +59,8 @@ def start(lab, choose):
 
 
 def check(lab):
-    Mistake, cp1, password = labs.Mistake, node.nodes(lab)["cp1"], lab.secrets["password"]
+    cp1 = node.nodes(lab)["cp1"]
+    password = lab.secrets["password"]
     if lab.answers("password") != [password]:
         raise Mistake(
             "wrong password",
@@ -103,7 +103,7 @@ def check_api_server(cp1):
     manifest = node.manifest_of(cp1, "kube-apiserver")
     path = manifest.flag("encryption-provider-config")
     if path and not manifest.host_path(path):
-        raise labs.Mistake(
+        raise Mistake(
             "configuration not mounted",
             f"""The API server can't start because its container has no volume mounted at {path}. Add
             a volume and a volumeMount, or move the file to a directory that's already mounted.""",
@@ -114,7 +114,7 @@ def check_api_server(cp1):
         )
     node.require_ready(cp1, "kube-apiserver")
     if not path:
-        raise labs.Mistake(
+        raise Mistake(
             "not encrypted",
             "kube-apiserver.yaml doesn't set --encryption-provider-config.",
             places("the current value"),
@@ -126,7 +126,7 @@ def check_api_server(cp1):
         if line.lstrip().startswith("-")
     ]
     if providers and providers[0].startswith("identity"):
-        raise labs.Mistake(
+        raise Mistake(
             "identity comes first",
             """Writes use the first provider in the list, and `identity` means no encryption. Move it to
             the end and run `crictl stop kube-apiserver`.""",
@@ -135,7 +135,6 @@ def check_api_server(cp1):
 
 
 def check_etcd(lab, cp1, password):
-    Mistake = labs.Mistake
     node.require_ready(cp1, "etcd")
     if password in node.must_etcdctl(cp1, "get", KEY):
         raise Mistake(

@@ -2,8 +2,7 @@
 
 import re
 
-import labs
-from labs import node
+from labs import Mistake, node
 
 HINTS = [
     "`kubectl` talks to the API server. Does `crictl ps -a` show it as ready? Which address appears in `crictl logs kube-apiserver`?",
@@ -36,7 +35,7 @@ def start(lab, choose):
 
 
 def check(lab):
-    Mistake, cp1 = labs.Mistake, node.nodes(lab)["cp1"]
+    cp1 = node.nodes(lab)["cp1"]
     (component,) = lab.answers("component")
     etcd = node.manifest_of(cp1, "etcd")
     if lab.values["old"] in etcd.flag("listen-client-urls"):
@@ -70,7 +69,6 @@ def check(lab):
 
 
 def check_address(lab, servers, etcd):
-    Mistake = labs.Mistake
     addresses = [
         "etcd.yaml: --listen-client-urls <- etcd is here",
         "kube-apiserver.yaml: --etcd-servers <- the API server looks here",
@@ -95,9 +93,8 @@ def check_address(lab, servers, etcd):
             a client, so it needs one of the URLs in --listen-client-urls.""",
             ["etcd.yaml: --listen-peer-urls <- for peers", *addresses],
         )
-    named = re.sub(
-        r"https://|/", "", re.sub(r"\blocalhost\b", "127.0.0.1", servers).replace("cp1:", "10.0.0.11:")
-    ).split(",")
+    resolved = re.sub(r"\blocalhost\b", "127.0.0.1", servers).replace("cp1:", "10.0.0.11:")
+    named = re.sub(r"https://|/", "", resolved).split(",")
     urls = etcd.flag("listen-client-urls")
     if "0.0.0.0" not in urls and not {f"https://{name}" for name in named} & set(urls.split(",")):
         raise Mistake(

@@ -6,8 +6,7 @@ The older snapshot and today's cluster have different deployments, which tells t
 import os
 import re
 
-import labs
-from labs import node
+from labs import Mistake, node
 
 HINTS = [
     "On the node, etcdctl needs --cacert, --cert and --key. You can use etcd's own files in /etc/kubernetes/pki/etcd.",
@@ -58,7 +57,7 @@ def check(lab):
     node.require_ready(cp1, "kube-apiserver")
     status, shown = cp1.run("kubectl", "--request-timeout=60s", "get", "deployments", "-o", "name")
     if status != 0 or sorted(re.findall(r"deployment.apps/(\S+)", shown)) != lab.secrets["previous"]:
-        raise labs.Mistake(
+        raise Mistake(
             "API server not restarted",
             """etcd has the restored deployments, but `kubectl get deployments` doesn't show them,
             because the API server is answering from a cache that it filled before the restore. Restart it with `crictl stop kube-apiserver`. In a
@@ -70,7 +69,7 @@ def check(lab):
 
 
 def check_etcd(lab, cp1):
-    Mistake, manifest = labs.Mistake, node.manifest_of(cp1, "etcd")
+    manifest = node.manifest_of(cp1, "etcd")
     if not (data := manifest.host_path(manifest.flag("data-dir"))):
         raise Mistake(
             "data dir changed instead of the host path",
@@ -120,7 +119,7 @@ def check_etcd(lab, cp1):
 
 
 def check_snapshot(lab, cp1):
-    Mistake, saved = labs.Mistake, cp1.path(SAVED)
+    saved = cp1.path(SAVED)
     if os.path.exists(saved):
         status, output = lab.run("etcdutl", "snapshot", "status", str(saved))
         if status != 0:
@@ -132,19 +131,19 @@ def check_snapshot(lab, cp1):
                 older snapshot, so that you don't lose the current data if the restore goes wrong.""",
             )
         return
-    attempt = [(status, command.strip()) for status, command in lab.trace() if "snapshot save" in command][-1:]
-    explanation = f"You ran `{attempt[0][1]}`. " if attempt else ""
-    if attempt and attempt[0][0] == 0:
+    attempts = [(status, command.strip()) for status, command in lab.trace() if "snapshot save" in command]
+    status, command = attempts[-1] if attempts else (None, "")
+    explanation = f"You ran `{command}`. " if attempts else ""
+    if status == 0:
         raise Mistake("no snapshot", f"{explanation}That saved a snapshot, but not as {SAVED}.")
-    if re.search(r"--(cert-file|key-file|trusted-ca-file)", explanation):
+    if re.search(r"--(cert-file|key-file|trusted-ca-file)", command):
         raise Mistake(
             "certificate flags taken from the manifest",
-            explanation
-            + """--cert-file, --key-file and --trusted-ca-file are server
+            f"""{explanation}--cert-file, --key-file and --trusted-ca-file are server
             flags. The etcdctl equivalents are --cert, --key and --cacert.""",
             ["snapshot save <- it failed", "etcd.yaml: --cert-file <- a server flag"],
         )
-    if attempt and "--cacert" not in explanation:
+    if attempts and "--cacert" not in command:
         raise Mistake(
             "no certificates",
             explanation + "This etcd requires a client certificate. Add --cacert, --cert and --key.",

@@ -8,6 +8,7 @@ import json
 import re
 
 import labs
+from labs import Mistake
 
 HINTS = [
     "`etcdctl endpoint status -w table` shows the leader and the term, and `member status` maps endpoints to member names.",
@@ -32,7 +33,10 @@ def elections(lab):
 
     The ending is "transfer", "resignation", or None if the leader crashed or is still leading. Members delete their oldest events, which may include an election, so we also identify leaders by the first heartbeat in each file.
     """
-    names, leaders, votes, endings = {}, {}, {}, {}
+    names = {}
+    leaders = {}
+    votes = {}
+    endings = {}
     led_terms = {}  # for each run of a member, the last term that it led
     for path in sorted(glob.glob(lab.path("traces/*/*.ndjson"))):
         leads = False
@@ -77,7 +81,6 @@ def election_to_explain(lab, history):
 
 
 def check(lab):
-    Mistake = labs.Mistake
     (prediction,) = lab.answers("prediction")
     history = elections(lab)
     ended = [name for name in MEMBERS if not lab.process(name)]
@@ -100,7 +103,7 @@ def check(lab):
     if len(history) < 2:
         raise Mistake(
             "no election yet",
-            f"{history[0][1]} is still the leader in term {history[0][0]}. Crash it with `member kill {history[0][1]}`.",
+            f"{last} is still the leader in term {last_term}. Crash it with `member kill {last}`.",
         )
     (old_term, old, _, ending), (term, new, voters, _) = election_to_explain(lab, history)
     elected = f"{new} becomes leader in term {term}"

@@ -4,6 +4,7 @@ import json
 import re
 
 import labs
+from labs import Mistake
 
 HINTS = [
     "Start by discarding the old values with `etcdctl compaction REVISION`. `etcdctl get /report --keys-only -w fields` prints the revision to use.",
@@ -26,15 +27,15 @@ def start(lab, choose):
         lambda: "space exceeded" in lab.run("etcdctl", "put", "/report", text="x" * 150_000)[1], "the database is full"
     )
     labs.wait_for(lambda: "NOSPACE" in lab.etcdctl("alarm", "list"), "the NOSPACE alarm is raised")
-    lab.secrets["revision"] = json.loads(lab.etcdctl("get", "/report", "--keys-only", "-w", "json"))["header"][
-        "revision"
-    ]
+    response = json.loads(lab.etcdctl("get", "/report", "--keys-only", "-w", "json"))
+    lab.secrets["revision"] = response["header"]["revision"]
     lab.write("answers.txt", "# Is compaction alone enough to let the shop write again? yes or no\nprediction:\n")
 
 
 def last_defragmentation(lab, name):
     """Returns when this member last defragmented and whether it was the leader then, or None if it never has."""
-    last, leads = None, False
+    last = None
+    leads = False
     for entry in map(json.loads, re.findall(r"(?m)^\{.*\}$", lab.read(f"logs/{name}.log"))):
         if entry["msg"] == "leadership changed":
             leads = entry["role"] == "leader"
@@ -44,7 +45,6 @@ def last_defragmentation(lab, name):
 
 
 def check(lab):
-    Mistake = labs.Mistake
     (prediction,) = lab.yes_or_no("prediction")
     for name in MEMBERS:
         if lab.status_of(name).get("dbSizeQuota") != QUOTA:
@@ -80,7 +80,6 @@ def check(lab):
 
 def check_files(lab, done):
     """Raises a Mistake unless the history was compacted, and then each member defragmented, the leader last."""
-    Mistake = labs.Mistake
     last = {name: last_defragmentation(lab, name) for name in MEMBERS}
     missing = [name for name in MEMBERS if not last[name]]
     is_compacted = lab.run("etcdctl", "get", "/report", "--keys-only", f"--rev={lab.secrets['revision'] - 2}")[0] != 0

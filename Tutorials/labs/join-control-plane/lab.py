@@ -3,7 +3,7 @@
 import json
 
 import labs
-from labs import node
+from labs import Mistake, node
 
 HINTS = [
     "On each node, `crictl ps -a` shows which containers are running, and `journalctl -u kubelet` tells you why one exited.",
@@ -45,7 +45,8 @@ def members(cp1):
 def break_a_node(lab):
     """`break-a-node`: overwrites the start of a member's WAL segments, as a failing disk could."""
     nodes = node.nodes(lab)
-    listed, victim = members(nodes["cp1"]), nodes[lab.secrets["victim"]]
+    listed = members(nodes["cp1"])
+    victim = nodes[lab.secrets["victim"]]
     if "broken" in lab.secrets or sum(not member.get("isLearner") for member in listed.values()) < 3:
         raise SystemExit("break-a-node works once, after all three nodes have joined.")
     for log in victim.path("/var/lib/etcd/member/wal").glob("*.wal"):
@@ -58,8 +59,9 @@ def break_a_node(lab):
 
 
 def check(lab):
-    Mistake, nodes = labs.Mistake, node.nodes(lab)
-    cp1, victim = nodes["cp1"], nodes[lab.secrets["victim"]]
+    nodes = node.nodes(lab)
+    cp1 = nodes["cp1"]
+    victim = nodes[lab.secrets["victim"]]
     node.manifest_of(cp1, "etcd")
     listed = members(cp1)
     diagram = draw(nodes, listed)
@@ -101,14 +103,14 @@ def check(lab):
 def check_join(other, cp1, diagram):
     authority = f"{node.PKI}/ca.crt"
     if other.read(authority) not in ("", cp1.read(authority)):
-        raise labs.Mistake(
+        raise Mistake(
             "joined without the certificates",
             f"""Without --certificate-key, kubeadm created new CAs on {other.name}, and cp1
             doesn't trust them. Run `kubeadm reset -f` on {other.name} and join again with the key.""",
             diagram,
         )
     if other.read("/etc/kubernetes/kubelet.conf") and not other.read(authority):
-        raise labs.Mistake(
+        raise Mistake(
             "joined as a worker",
             f"""Without --control-plane, {other.name} gets neither etcd nor an API server. Run
             `kubeadm reset -f` there and `kubectl delete node {other.name}` on cp1, and join again.""",
@@ -117,7 +119,7 @@ def check_join(other, cp1, diagram):
 
 
 def check_repair(victim, member, broken, diagram):
-    Mistake, logs = labs.Mistake, list(victim.path("/var/lib/etcd/member/wal").glob("*.wal"))
+    logs = list(victim.path("/var/lib/etcd/member/wal").glob("*.wal"))
     is_damaged = any(is_overwritten(log) for log in logs)
     if not member:
         raise Mistake(
@@ -156,7 +158,8 @@ def is_overwritten(log):
 def draw(nodes, listed):
     lines = ["node  in the member list        its etcd"]
     for name, other in nodes.items():
-        member, pod = listed.get(name), other.pods().get("etcd")
+        member = listed.get(name)
+        pod = other.pods().get("etcd")
         role = f"{'learner' if member.get('isLearner') else 'voter'} {member['ID']:x}" if member else "no"
         lines.append(f"{name:6}{role:26}{'no manifest' if not pod else 'ready' if pod['ready'] else 'not ready'}")
     return "\n".join(lines)

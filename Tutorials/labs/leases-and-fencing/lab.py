@@ -13,6 +13,7 @@ import shlex
 import time
 
 import labs
+from labs import Mistake
 
 HINTS = [
     "A lock is a key attached to a lease, and ETCD_LOCK_KEY holds its name. When the lease expires, etcd deletes the key, but it has no way "
@@ -75,7 +76,7 @@ def deposit(lab, *settings, script="observed"):
     after = lab.etcdctl("get", "--print-value-only", "/balance").strip()
     lab.etcdctl("put", "/balance", before)
     if not after.isdecimal():
-        raise labs.Mistake(
+        raise Mistake(
             "deposit does not work",
             f"After `deposit {lab.values['amount']}`, the balance was `{after}`, which is not a number.",
         )
@@ -90,7 +91,7 @@ def deposit_late(lab, expire):
 
 
 def check(lab):
-    Mistake, amount = labs.Mistake, lab.values["amount"]
+    amount = lab.values["amount"]
     (prediction,) = lab.answers("prediction")
     lab.status_of("n1")
     lost = ["writes account/ <- `deposit` has the lock", "deletes account/ <- its lease expires"]

@@ -1,8 +1,10 @@
 """Linearizable or not: the student checks five small histories. Each of them exposes one typical misunderstanding."""
 
 import json
+from typing import NamedTuple
 
 import labs
+from labs import Mistake
 
 HINTS = [
     "For each operation, look for a point between its start and end where it could have taken effect.",
@@ -10,55 +12,70 @@ HINTS = [
     "A write that got no response may take effect at any time after it started, even much later, or not at all.",
 ]
 
-# Each history: the mistake that a wrong answer reveals, its explanation, the operations (client, kind, value, start, end), and the
-# moments that the diagram marks: the read that breaks the order, or when each operation can have taken effect. The value is 0 for
-# the one before, and 1 or 2 for a written one.
+
+class History(NamedTuple):
+    #: The misunderstanding that a wrong answer reveals.
+    mistake: str
+    explanation: str
+    #: Each is (client, kind, value, start, end). Value 0 stands for the initial value, and 1 and 2 for written ones.
+    operations: list
+    #: The diagram's labels by time: the read that breaks the order, or when each operation could have taken effect.
+    marks: dict
+    is_linearizable: bool
+
+
 HISTORIES = [
-    (
+    History(
         "stale read accepted",
         """The write finished before the read started, so the read must return the new value. In etcd, a serializable read can
         return a stale value like this, but a linearizable read can't.""",
         [("a", "write", 1, 0, 4), ("b", "read", 0, 6, 10)],
         {6: "breaks the order: must read {1}"},
+        is_linearizable=False,
     ),
-    (
+    History(
         "overlapping operations put in order",
         """The read overlaps the write, so it can take effect first, regardless of which one started or
         finished earlier.""",
         [("a", "write", 1, 0, 6), ("b", "read", 0, 3, 9), ("b", "read", 1, 11, 14)],
         {3: "read {0}", 6: "write {1}", 11: "read {1}"},
+        is_linearizable=True,
     ),
-    (
+    History(
         "overlapping operations put in order",
         """The two writes overlap, so either one can take effect last. It doesn't have to be the one that
         finished last.""",
         [("a", "write", 1, 0, 8), ("b", "write", 2, 1, 6), ("c", "read", 2, 10, 14)],
         {1: "write {1}", 5: "write {2}", 10: "read {2}"},
+        is_linearizable=True,
     ),
-    (
+    History(
         "timeout treated as failure",
         """The write got no response, but that doesn't mean it failed. It can still take effect after the client gives
         up, in this case between the two reads.""",
         [("a", "write", 1, 0, None), ("b", "read", 0, 6, 9), ("b", "read", 1, 11, 14)],
         {6: "read {0}", 9: "write {1}", 12: "read {1}"},
+        is_linearizable=True,
     ),
-    (
+    History(
         "values that go back accepted",
         """The first read returned the new value, so the write had already taken effect. A later read can't go back
         to the old value.""",
         [("a", "write", 1, 0, 14), ("b", "read", 1, 1, 5), ("c", "read", 0, 7, 11)],
         {7: "breaks the order: must read {1}"},
+        is_linearizable=False,
     ),
 ]
 
 
 def start(lab, choose):
-    histories, page = {}, ""
+    histories = {}
+    page = ""
     for number, kind in enumerate(choose.sample(range(len(HISTORIES)), len(HISTORIES)), 1):
         values = choose.sample(range(10, 99), 3)
         operations = [
-            dict(zip(("client", "kind", "value", "start", "end"), (client, action, values[value], begin, end)))
-            for client, action, value, begin, end in HISTORIES[kind][2]
+            {"client": client, "kind": action, "value": values[value], "start": begin, "end": end}
+            for client, action, value, begin, end in HISTORIES[kind].operations
         ]
         histories[f"history{number}"] = {"before": values[0], "operations": operations}
         lab.secrets[f"history{number}"] = kind
@@ -98,12 +115,12 @@ def mark(history, moments):
 def check(lab):
     given = dict(zip(lab.secrets, lab.yes_or_no(*lab.secrets)))
     for name, kind in sorted(lab.secrets.items(), key=lambda item: item[1]):
-        is_linearizable = not any("breaks the order" in words for words in HISTORIES[kind][3].values())
-        if (given[name] == "yes") != is_linearizable:
-            raise labs.Mistake(
-                HISTORIES[kind][0],
-                f"{name} is {'' if is_linearizable else 'not '}linearizable. {HISTORIES[kind][1]}",
-                mark(json.loads(lab.read("histories.json"))[name], HISTORIES[kind][3]),
+        history = HISTORIES[kind]
+        if (given[name] == "yes") != history.is_linearizable:
+            raise Mistake(
+                history.mistake,
+                f"{name} is {'' if history.is_linearizable else 'not '}linearizable. {history.explanation}",
+                mark(json.loads(lab.read("histories.json"))[name], history.marks),
             )
     return "All five are correct. This project's tests apply the same rule to histories with thousands of operations."
 

@@ -4,6 +4,7 @@ import shutil
 import signal
 
 import labs
+from labs import Mistake
 
 HINTS = [
     "Remove the old member first. Find its ID with `etcdctl member list`, then run `etcdctl member remove ID`.",
@@ -38,7 +39,7 @@ def start(lab, choose):
 
 
 def check(lab):
-    Mistake, lost = labs.Mistake, lab.values["lost"]
+    lost = lab.values["lost"]
     (prediction,) = lab.yes_or_no("prediction")
     left = [name for name in MEMBERS if name != lost]
     for name in left:
@@ -113,11 +114,13 @@ def check(lab):
         lab.status_of(lost)  # raises a Mistake that explains this
     problem = lab.problem(lost)
     if not lab.process(lost) or lab.status_of(lost)["header"]["cluster_id"] != lab.secrets["cluster"]:
+        if f"{lab.secrets['old']:x}" in problem:
+            problem = ""  # This error dates from before the old member was removed.
         raise Mistake(
             "added but not started",
             f"""You've added {lost}, but it isn't running as part of the cluster. Set
             --initial-cluster-state=existing in its .flags file, since `new` would bootstrap a separate cluster. Then run `member start {lost}`.
-            {"" if f"{lab.secrets['old']:x}" in problem else problem}""",  # that was before the old member was removed
+            {problem}""",
             [
                 "proposes entry .*: add",
                 "configuration: voters",

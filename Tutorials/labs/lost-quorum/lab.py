@@ -4,6 +4,7 @@ import shutil
 import signal
 
 import labs
+from labs import Mistake
 
 HINTS = [
     "In this lab the survivor has every acknowledged write, but it can't reach quorum alone. `--force-new-cluster` makes it the only member.",
@@ -37,7 +38,6 @@ def start(lab, choose):
 
 
 def check(lab):
-    Mistake = labs.Mistake
     (prediction,) = lab.yes_or_no("prediction")
     survivor = lab.values["survivor"]
     lab.status_of(survivor)

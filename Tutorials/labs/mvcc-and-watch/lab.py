@@ -3,6 +3,7 @@
 import json
 
 import labs
+from labs import Mistake
 
 HINTS = [
     "`etcdctl watch /config/limit --rev=1` replays every change to the key. Add `-w json` to see the revisions, and press Ctrl-C to stop.",
@@ -16,9 +17,8 @@ def start(lab, choose):
     limits = choose.sample(range(100, 999), 8)
     before = choose.randrange(3, 6)  # how many values the key had before it was deleted
     for position, limit in enumerate(limits):
-        for _ in range(
-            choose.randrange(1, 4) if position else 5
-        ):  # so that no revision of the key is as small as its version
+        # Write other keys in between, so the key's revisions are always too large to be confused with its versions.
+        for _ in range(choose.randrange(1, 4) if position else 5):
             lab.etcdctl("put", f"/config/{choose.choice(['color', 'region', 'theme'])}", str(choose.randrange(100)))
         if position == before:
             lab.etcdctl("del", "/config/limit")
@@ -35,7 +35,7 @@ def start(lab, choose):
 
 
 def check(lab):
-    Mistake, secrets = labs.Mistake, lab.secrets
+    secrets = lab.secrets
     (prediction,) = lab.answers("prediction")
     lab.status_of("n1")
     table = ["revisions of /config/limit"]

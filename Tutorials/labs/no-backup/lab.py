@@ -8,6 +8,7 @@ import os
 import sys
 
 import labs
+from labs import Mistake
 
 HINTS = [
     "The write-ahead log (WAL) holds the commands, and the database holds their results. `etcdutl salvage n1.etcd --dry-run` reports what can "
@@ -58,14 +59,13 @@ def zero(path, key, size):
     """Overwrites each block of this size that contains the key."""
     with open(path, "r+b") as file:
         data = file.read(1 << 20)
-        place = -1
-        while (place := data.find(key.encode(), place + 1)) >= 0:
-            file.seek(place // size * size)
+        offset = -1
+        while (offset := data.find(key.encode(), offset + 1)) >= 0:
+            file.seek(offset // size * size)
             file.write(bytes(size))
 
 
 def check(lab):
-    Mistake = labs.Mistake
     (prediction,) = lab.yes_or_no("prediction")
     if (
         not glob.glob(lab.path("*/member/wal/*.wal"))

@@ -6,6 +6,7 @@ import os
 import re
 
 import labs
+from labs import Mistake
 
 HINTS = [
     "`member status` tells you why a member isn't running. Fix that member first, because the cluster needs both of the others while it's down.",
@@ -41,7 +42,7 @@ def start(lab, choose):
 
 
 def check(lab):
-    Mistake, first = labs.Mistake, lab.values["first"]
+    first = lab.values["first"]
     (prediction,) = lab.answers("prediction")
     lab.check_restarted(*MEMBERS)
     check_order(lab)
@@ -100,7 +101,7 @@ def check_order(lab):
     for moment, row in history(lab.directory):
         down = [name for name in MEMBERS if row[name] == DOWN]
         if len(down) > 1:
-            raise labs.Mistake(
+            raise Mistake(
                 "two members down at once",
                 f"""{" and ".join(down)} were down at the same time, so the shop couldn't write. Before
                 you restart a member, use `etcdctl endpoint health` to check that the other two are healthy. Run `labs reset` to start over.""",
@@ -133,10 +134,10 @@ def changes(directory, name):
 
 def history(directory):
     """Returns (time, versions) for every change since all the members were first serving."""
-    rows, row = [], {**dict.fromkeys(MEMBERS, DOWN), "cluster": "3.6"}
-    for moment, name, version in sorted(
-        (change for name in MEMBERS for change in changes(directory, name)), key=lambda change: change[0]
-    ):
+    rows = []
+    row = {**dict.fromkeys(MEMBERS, DOWN), "cluster": "3.6"}
+    all_changes = [change for name in MEMBERS for change in changes(directory, name)]
+    for moment, name, version in sorted(all_changes, key=lambda change: change[0]):
         if row[name] != version:
             row = {**row, name: version}
             if rows or DOWN not in row.values():

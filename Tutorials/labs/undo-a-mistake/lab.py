@@ -6,6 +6,7 @@ The history has been compacted, but a backup and the WAL written since then stil
 import json
 
 import labs
+from labs import Mistake
 
 HINTS = [
     "The write-ahead log (WAL) in n1.etcd still has every command. Stop n1 and list them with "
@@ -47,7 +48,7 @@ def start(lab, choose):
 
 
 def check(lab):
-    Mistake, wanted = labs.Mistake, lab.secrets["orders"]
+    wanted = lab.secrets["orders"]
     (prediction,) = lab.yes_or_no("prediction")
     lab.check_restarted("n1")
     lab.status_of("n1")

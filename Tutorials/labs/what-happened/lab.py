@@ -9,6 +9,7 @@ import os
 import shutil
 
 import labs
+from labs import Mistake
 
 HINTS = [
     "heartbeats: see how much etcd_disk_wal_fsync_duration_seconds_sum grew between the two metrics files, and compare that with the total of "
@@ -30,18 +31,15 @@ def start(lab, _):
 def check(lab):
     delay, member, key = lab.answers("heartbeats", "clocks", "requests")
     if delay not in ("processor", "cpu"):
-        raise labs.Mistake(
-            "the disk was blamed"
-            if delay == "disk"
-            else "the network was blamed"
-            if delay == "network"
-            else "no answer",
+        mistakes = {"disk": "the disk was blamed", "network": "the network was blamed"}
+        raise Mistake(
+            mistakes.get(delay, "no answer"),
             """The leader measures this delay before it sends the heartbeat, which rules out the network. The warning about the
                            disk is only a guess, and the metrics show that fsync accounts for almost none of the delay.""",
             "total heartbeat delay ############################  14.1 s\ntotal fsync time      #  0.4 s",
         )
     if member != "node-3":
-        raise labs.Mistake(
+        raise Mistake(
             "the accused member was blamed",
             """A member reports clock drift when a peer's clock is behind its own. If one member
             complains about both of the others, it's the odd one out.""",
@@ -49,7 +47,7 @@ def check(lab):
             "node-1  08:14:15.953\nnode-2  08:14:15.953\nnode-3  08:14:22.953  <- 7 s ahead",
         )
     if key.rstrip("/") != "/registry/events":
-        raise labs.Mistake(
+        raise Mistake(
             "a waiting request was blamed",
             """Most of the slow requests read a single key and were only waiting for the CPU. Look
             for the one with a large response.""",

@@ -42,8 +42,9 @@ def find(lines, label):
     path, _, parameters = label.partition("(")
     kind, _, name = path.rpartition(".")
     # Skip variables indented by more than one level, which we assume are local.
+    modifiers = r"(?:[\w()@]+ )*"
     start = re.compile(
-        rf"(?: *(?:[\w()@]+ )*(?:func|struct|enum|class|protocol)| {{0,4}}(?:[\w()@]+ )*(?:var|let)) {re.escape(name)}\b"
+        rf"(?: *{modifiers}(?:func|struct|enum|class|protocol)| {{0,4}}{modifiers}(?:var|let)) {re.escape(name)}\b"
     )
     found = [number for number, line in enumerate(lines) if start.match(line)]
     found = [
@@ -52,6 +53,10 @@ def find(lines, label):
         if " ".join(lines[number : number + 2]).partition("(")[2].lstrip().startswith(parameters.removesuffix(")"))
     ]
     return [number for number in found if owner(lines, number) == kind] or found
+
+
+def has_open_bracket(code):
+    return code.count("(") + code.count("[") > code.count(")") + code.count("]")
 
 
 def extent(lines, label):
@@ -63,9 +68,7 @@ def extent(lines, label):
     first = last = found[0]
     indentation = re.match(" *", lines[first])[0]
     # A parameter list can span several lines. A declaration without a body ends once its brackets are balanced.
-    while sum(map("".join(lines[first : last + 1]).count, "([")) > sum(
-        map("".join(lines[first : last + 1]).count, ")]")
-    ):
+    while has_open_bracket("".join(lines[first : last + 1])):
         last += 1
     if lines[last].endswith("{") or lines[last + 1].lstrip().startswith(("->", "throws", "{")):
         last = lines.index(indentation + "}", last)
@@ -89,7 +92,8 @@ def refreshed(text, folder):
     """Returns a page's text with up-to-date excerpts and line numbers. Source paths are relative to `folder`."""
 
     def refresh(block):
-        source, code = folder / block["path"], block["code"]
+        source = folder / block["path"]
+        code = block["code"]
         try:
             lines = source.read_text().split("\n")
             first, last = extent(lines, block["name"]) if block["name"] else extent_of_quote(lines, code)

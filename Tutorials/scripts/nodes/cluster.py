@@ -27,9 +27,9 @@ PROGRAM = [sys.executable, "-B", str(HERE / "nodes")]
 OWN_DIRECTORIES = ["/etc", "/var", "/opt", "/srv"]
 MANIFESTS = "/etc/kubernetes/manifests"
 #: A host name that resolves to every API server. Real clusters use a load balancer, but here a client tries each address in turn.
-COMMON_NAME = "control-plane"
-MACHINES_OF_RECIPES = ["n1", "n2", "n3", "admin"]
-PATIENCE_SECONDS = 300 * int(os.environ.get("ETCD_TEST_SLOWER") or 1)
+CONTROL_PLANE_HOST = "control-plane"
+RECIPE_MACHINES = ["n1", "n2", "n3", "admin"]
+TIMEOUT_SECONDS = 300 * int(os.environ.get("ETCD_TEST_SLOWER") or 1)
 
 
 class Problem(Exception):
@@ -37,15 +37,15 @@ class Problem(Exception):
 
 
 def wait_for(condition, what):
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while not (result := condition()):
         if time.monotonic() > deadline:
-            raise Problem(f"Not within {PATIENCE_SECONDS} seconds: {what}.")
+            raise Problem(f"Not within {TIMEOUT_SECONDS} seconds: {what}.")
         time.sleep(0.1)
     return result
 
 
-def write_at_once(path, text):
+def write_atomically(path, text):
     """Replaces a file so that readers see either the old contents or the new ones."""
     temporary = path.with_name(f".{path.name}.new")
     temporary.write_text(text)
@@ -56,7 +56,9 @@ def identify(process):
     """Returns a process's PID and start time, or None if it has exited. The start time guards against PID reuse."""
     with contextlib.suppress(OSError):
         fields = pathlib.Path(f"/proc/{process}/stat").read_text(errors="replace").rpartition(")")[2].split()
-        return None if fields[0] == "Z" else [process, fields[19]]
+        state = fields[0]
+        start_time = fields[19]
+        return None if state == "Z" else [process, start_time]
     return None
 
 
@@ -71,9 +73,7 @@ class Cluster:
         self.has_namespaces = self.settings["loopback"] is None
         self.has_kubernetes = bool(self.settings["components"])
         names = (
-            [f"cp{number + 1}" for number in range(self.settings["count"])]
-            if self.has_kubernetes
-            else MACHINES_OF_RECIPES
+            [f"cp{number + 1}" for number in range(self.settings["count"])] if self.has_kubernetes else RECIPE_MACHINES
         )
         self.nodes = {name: Node(self, name, number) for number, name in enumerate(names, 1)}
         self.first = self.nodes[names[0]]
@@ -96,7 +96,9 @@ class Cluster:
 
 class Node:
     def __init__(self, cluster, name, number):
-        self.cluster, self.name, self.address = cluster, name, f"10.0.0.{10 + number}"
+        self.cluster = cluster
+        self.name = name
+        self.address = f"10.0.0.{10 + number}"
         self.disk = cluster.directory / self.name
         self.status_file = cluster.private / f"{self.name}.json"
 
@@ -149,7 +151,7 @@ class Node:
             stderr=subprocess.STDOUT,
             text=True,
             errors="replace",
-            timeout=PATIENCE_SECONDS,
+            timeout=TIMEOUT_SECONDS,
         )
         return done.returncode, done.stdout
 

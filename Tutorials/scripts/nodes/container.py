@@ -22,7 +22,8 @@ from manifest import Invalid
 
 
 def start(node, manifest, log):
-    cluster, root = node.cluster, node.cluster.private / "containers" / f"{node.name}-{manifest.name}"
+    cluster = node.cluster
+    root = node.cluster.private / "containers" / f"{node.name}-{manifest.name}"
     name, *arguments = manifest.command
     if not (program := cluster.settings["programs"].get(os.path.basename(name))):
         raise Invalid(f"there is no program `{name}`. This kubelet can run {', '.join(cluster.settings['programs'])}")

@@ -35,7 +35,7 @@ def crictl(node, arguments):
         list_containers(node, options)
     elif options.command == "logs":
         log = find(node, options.id)["log"]
-        print_end(node.read(f"{os.path.dirname(log)}/previous.log" if options.previous else log), options.tail)
+        print_tail(node.read(f"{os.path.dirname(log)}/previous.log" if options.previous else log), options.tail)
     else:
         for pod in [find(node, name) for name in options.ids]:
             stop(pod)
@@ -46,7 +46,9 @@ def list_containers(node, options):
         print(f"{'CONTAINER':15}{'STATE':9}{'READY':7}{'ATTEMPT':9}NAME")
     for name, pod in sorted(node.pods().items()):
         if (pod["process"] or options.all) and re.search(options.name, name):
-            columns = f"{'Running' if pod['process'] else 'Exited':9}{'yes' if pod['ready'] else 'no':7}{pod['starts'] - 1:<9}{name}"
+            state = "Running" if pod["process"] else "Exited"
+            ready = "yes" if pod["ready"] else "no"
+            columns = f"{state:9}{ready:7}{pod['starts'] - 1:<9}{name}"
             print(pod["id"] if options.quiet else f"{pod['id']:15}{columns}")
 
 
@@ -59,7 +61,9 @@ def find(node, word):
 
 
 def stop(pod):
-    deadline, how = time.monotonic() + 2, signal.SIGTERM
+    """Sends SIGTERM, then SIGKILL if the process outlasts the grace period. Signal 0, in between, does nothing."""
+    deadline = time.monotonic() + kubelet.GRACE_SECONDS
+    how = signal.SIGTERM
     while pod["process"] and identify(pod["process"][0]) == pod["process"]:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pod["process"][0], how)
@@ -72,9 +76,9 @@ def journalctl(node, arguments):
         prog="journalctl", description="This journalctl shows only the log of the kubelet."
     )
     parser.add_argument("-n", "--lines", type=int, default=0)
-    print_end(node.read(kubelet.LOG), parser.parse_known_args(arguments)[0].lines)
+    print_tail(node.read(kubelet.LOG), parser.parse_known_args(arguments)[0].lines)
 
 
-def print_end(text, count):
+def print_tail(text, count):
     """Prints the last `count` lines, or all of them if `count` is 0."""
     print("".join(text.splitlines(keepends=True)[-count:]), end="")

@@ -20,7 +20,7 @@ import sys
 import machine
 import namespaces
 import systemd
-from cluster import COMMON_NAME, HERE, MANIFESTS, PROGRAM, Cluster, Problem, wait_for
+from cluster import CONTROL_PLANE_HOST, HERE, MANIFESTS, PROGRAM, Cluster, Problem, wait_for
 
 CONFIGURATION = "/etc/kubernetes/kubeadm.yaml"
 COMPONENTS = ["apiserver", "controller-manager", "scheduler"]
@@ -43,13 +43,13 @@ def find_kubernetes():
 
 def create(directory, etcd, count=1, only_api_server=False):
     """Creates the Kubernetes nodes without starting them. `etcd` is the path to our server."""
-    kubernetes, directory = find_kubernetes(), pathlib.Path(directory).resolve()
+    kubernetes = find_kubernetes()
+    directory = pathlib.Path(directory).resolve()
     has_namespaces = machine.find_ip() and namespaces.are_allowed()
     if count > 1 and not has_namespaces:
         raise Problem(NEEDS_NAMESPACES)
-    programs = {"etcd": os.path.realpath(etcd)} | {
-        f"kube-{name}": os.path.realpath(kubernetes / f"kube-{name}") for name in COMPONENTS
-    }
+    programs = {"etcd": os.path.realpath(etcd)}
+    programs |= {f"kube-{name}": os.path.realpath(kubernetes / f"kube-{name}") for name in COMPONENTS}
     tools = {name: os.path.realpath(kubernetes / name) for name in ("kubeadm", "kubectl")}
     cluster = write_settings(
         directory,
@@ -75,7 +75,7 @@ def create_for_recipes(directory, etcd):
 
 
 def write_settings(directory, programs, tools, **settings):
-    image = files_of(programs.values())
+    image = image_directories(programs.values())
     settings |= {
         "programs": programs,
         "image": image,
@@ -87,7 +87,7 @@ def write_settings(directory, programs, tools, **settings):
     return Cluster(directory)
 
 
-def files_of(programs):
+def image_directories(programs):
     """Returns the host directories that stand in for a container image.
 
     They hold the binaries, their libraries, and a shell for the release archive's wrapper scripts.
@@ -154,7 +154,7 @@ def kubeadm_configuration(cluster):
         "encryptionAlgorithm": "ECDSA-P256",
     }
     if len(cluster.nodes) > 1:
-        common["controlPlaneEndpoint"] = f"{COMMON_NAME}:6443"
+        common["controlPlaneEndpoint"] = f"{CONTROL_PLANE_HOST}:6443"
     if not cluster.has_namespaces:
         addresses = [cluster.translate(address) for address in ("127.0.0.1", node.address)]
         common |= {
@@ -177,10 +177,8 @@ def phase(cluster, *words, variables=()):
 
 def install(cluster):
     """Installs the control plane on the first node and waits for its pods. The kubelets must already be running."""
-    node, manifests = (
-        cluster.first,
-        [["etcd", "local"], *(["control-plane", name] for name in cluster.settings["components"])],
-    )
+    node = cluster.first
+    manifests = [["etcd", "local"], *(["control-plane", name] for name in cluster.settings["components"])]
     node.path(CONFIGURATION).write_text(kubeadm_configuration(cluster))
     phase(cluster, "certs", "all")
     phase(cluster, "kubeconfig", "all", f"--kubeconfig-dir={node.path('/etc/kubernetes')}")
@@ -189,10 +187,10 @@ def install(cluster):
         if count in (1, 2, len(manifests)):  # etcd, then the API server, then its clients
             wait_until_ready(node, count)
         if count == 2:
-            admit_administrator(cluster)
+            authorize_admin(cluster)
 
 
-def admit_administrator(cluster):
+def authorize_admin(cluster):
     """Makes admin.conf usable. It has no permissions until kubeadm grants them, just before its first upload."""
     node = cluster.first
     if cluster.has_namespaces:

@@ -23,18 +23,24 @@ import time
 
 import container
 import reports
-from cluster import identify, write_at_once
+from cluster import identify, write_atomically
 from manifest import Invalid, Manifest
 from probes import Prober
 
 LOG = "/var/log/kubelet.log"
+#: How long a process has to exit after SIGTERM.
+GRACE_SECONDS = 2
+FIRST_BACKOFF_SECONDS = 0.5
+MAX_BACKOFF_SECONDS = 16
+#: A process that ran for this long is restarted without any backoff.
+STABLE_SECONDS = 60
 
 
 def digest(manifests):
     return hashlib.sha256(json.dumps(manifests).encode()).hexdigest()
 
 
-def last_words(log):
+def exit_reason(log):
     """Returns the log line that's most likely to explain why the process exited."""
     lines = [line for line in log[-100_000:].splitlines() if line.strip()]
     if "Usage:" in lines[1:]:
@@ -52,10 +58,17 @@ class Pod:
     """One manifest, and the process that runs for it."""
 
     def __init__(self, kubelet, file, text, manifest):
-        self.node, self.say, self.file, self.text, self.manifest = kubelet.node, kubelet.say, file, text, manifest
+        self.node = kubelet.node
+        self.write_log = kubelet.write_log
+        self.file = file
+        self.text = text
+        self.manifest = manifest
         self.log = self.node.path(f"/var/log/pods/kube-system_{manifest.name}-{self.node.name}/{manifest.name}/0.log")
         self.process = self.prober = self.id = self.problem = None
-        self.starts, self.started, self.pause, self.next_start = 0, 0, 0, 0
+        self.starts = 0
+        self.started = 0
+        self.backoff = 0
+        self.next_start = 0
 
     def keep_running(self):
         if not self.process:
@@ -66,11 +79,13 @@ class Pod:
             self.note_failure(f"was stopped, because {self.prober.failure}")
         elif (status := self.process.poll()) is not None:
             self.process = None
-            reason = last_words(self.node.read(self.log))
+            reason = exit_reason(self.node.read(self.log))
             self.note_failure(f"has ended with status {status}: {reason}" if status > 0 else "was stopped")
 
     def start(self):
-        self.id, self.starts, self.started = secrets.token_hex(7)[:13], self.starts + 1, time.time()
+        self.id = secrets.token_hex(7)[:13]
+        self.starts = self.starts + 1
+        self.started = time.time()
         try:
             self.log.parent.mkdir(parents=True, exist_ok=True)
             if self.log.exists():
@@ -81,19 +96,22 @@ class Pod:
             self.note_failure(f"cannot start: {error}")
             return
         self.prober = Prober(self.manifest.probes, self.process)
-        self.say(f"{self.manifest.name} starts, from {self.file}")
+        self.write_log(f"{self.manifest.name} starts, from {self.file}")
 
     def note_failure(self, what):
         self.problem = f"{self.manifest.name} {what}"
-        self.pause = min(2 * self.pause or 0.5, 16) if time.time() - self.started < 60 else 0
-        self.next_start = time.monotonic() + self.pause
-        self.say(self.problem)
+        if time.time() - self.started < STABLE_SECONDS:
+            self.backoff = min(2 * self.backoff or FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
+        else:
+            self.backoff = 0
+        self.next_start = time.monotonic() + self.backoff
+        self.write_log(self.problem)
 
     def stop(self):
         if self.process:
             self.process.terminate()
             try:
-                self.process.wait(2)
+                self.process.wait(GRACE_SECONDS)
             except subprocess.TimeoutExpired:
                 self.process.kill()
                 self.process.wait()
@@ -115,14 +133,17 @@ class Pod:
 
 class Kubelet:
     def __init__(self, node):
-        self.node, self.pods, self.manifests, self.published = node, {}, None, None
+        self.node = node
+        self.pods = {}
+        self.manifests = None
+        self.published = None
 
     def run(self):
         reports.start(self)
         try:
             while True:
                 if (manifests := self.node.manifests()) != self.manifests:
-                    self.follow(manifests)
+                    self.sync_pods(manifests)
                 for pod in self.pods.values():
                     pod.keep_running()
                 self.publish()
@@ -133,7 +154,7 @@ class Kubelet:
                     pod.process.kill()  # All its state is in etcd, so it needs no graceful shutdown.
                 pod.stop()
 
-    def follow(self, manifests):
+    def sync_pods(self, manifests):
         wanted = {}
         for file, text in manifests.items():
             try:
@@ -142,14 +163,16 @@ class Kubelet:
                     raise Invalid(f"{wanted[manifest.name].file} describes the pod {manifest.name}, too")
                 wanted[manifest.name] = Pod(self, file, text, manifest)
             except Invalid as error:
-                self.say(f"{file} is ignored: {error}")
+                self.write_log(f"{file} is ignored: {error}")
         for name, pod in self.pods.items():
             if name in wanted and wanted[name].text == pod.text:
-                pod.file, wanted[name] = wanted[name].file, pod
+                pod.file = wanted[name].file
+                wanted[name] = pod
             else:
-                self.say(f"{name} stops, because {pod.file} has changed or is gone")
+                self.write_log(f"{name} stops, because {pod.file} has changed or is gone")
                 pod.stop()
-        self.pods, self.manifests = wanted, manifests
+        self.pods = wanted
+        self.manifests = manifests
 
     def publish(self):
         """Writes the status file for `crictl` and the labs. The digest tells them whether we've seen a change yet."""
@@ -159,10 +182,10 @@ class Kubelet:
             "pods": {name: pod.status() for name, pod in self.pods.items()},
         }
         if status != self.published:
-            write_at_once(self.node.status_file, json.dumps(status))
+            write_atomically(self.node.status_file, json.dumps(status))
             self.published = status
 
-    def say(self, sentence):
+    def write_log(self, message):
         self.node.path(LOG).parent.mkdir(parents=True, exist_ok=True)
         with open(self.node.path(LOG), "a", encoding="utf-8") as log:
-            log.write(f"{time.strftime('%H:%M:%S')} {self.node.name} kubelet: {sentence}\n")
+            log.write(f"{time.strftime('%H:%M:%S')} {self.node.name} kubelet: {message}\n")

@@ -20,7 +20,7 @@ import subprocess
 
 import namespaces
 import systemd
-from cluster import COMMON_NAME, OWN_DIRECTORIES, PROGRAM, Problem, identify, write_at_once
+from cluster import CONTROL_PLANE_HOST, OWN_DIRECTORIES, PROGRAM, Problem, identify, write_atomically
 
 #: Where a node sees the /etc of the real machine. Its own /etc has links to the users, the editor's settings and so on.
 REAL_ETC = "/run/machine/etc"
@@ -41,7 +41,7 @@ def create_disk(node):
         (node.disk / directory).mkdir(parents=True)
     if not node.cluster.has_namespaces:
         return
-    hosts = "".join(f"{other.address} {other.name} {COMMON_NAME}\n" for other in node.cluster.nodes.values())
+    hosts = "".join(f"{other.address} {other.name} {CONTROL_PLANE_HOST}\n" for other in node.cluster.nodes.values())
     for name, text in {
         "hosts": f"127.0.0.1 localhost\n{hosts}",
         "hostname": f"{node.name}\n",
@@ -55,14 +55,14 @@ def create_disk(node):
 def run_switch(cluster):
     """Starts the kubelets, and runs until it receives a signal or one of them exits."""
     if cluster.has_namespaces:
-        namespaces.create(
-            *(["user", "net"] if cluster.has_kubernetes else ["net"])
-        )  # systemd needs more than one user.
+        # systemd needs more than one user, so its machines can't run in our user namespace.
+        kinds = ["user", "net"] if cluster.has_kubernetes else ["net"]
+        namespaces.create(*kinds)
         ip("link add name switch type bridge", "address add 10.0.0.1/24 dev switch", "link set switch up")
     kubelets = []
     first_process = "kubelet" if cluster.has_kubernetes else "systemd"
     try:
-        write_at_once(cluster.private / "switch", " ".join(map(str, identify(os.getpid()))))
+        write_atomically(cluster.private / "switch", " ".join(map(str, identify(os.getpid()))))
         kubelets += (
             subprocess.Popen([*PROGRAM, f"--dir={cluster.directory}", first_process, name]) for name in cluster.nodes
         )
@@ -129,7 +129,8 @@ def mount_disk(node):
 
 def enter(node, command):
     """Replaces this process with a command on the node, or with a shell."""
-    cluster, directory = node.cluster, os.getcwd()
+    cluster = node.cluster
+    directory = os.getcwd()
     if not (status := node.status()):
         raise Problem(f"{node.name} is switched off. `nodes start` starts it, or `labs start` in a lab.")
     if not cluster.has_kubernetes:

@@ -26,7 +26,8 @@ class Manifest:
         pod = parse(text)
         if field(pod, "kind", str) != "Pod":
             raise Invalid("its `kind` is not Pod")
-        self.metadata, spec = field(pod, "metadata", dict), field(pod, "spec", dict)
+        self.metadata = field(pod, "metadata", dict)
+        spec = field(pod, "spec", dict)
         self.name = field(self.metadata, "name", str)
         if not re.fullmatch(r"[a-z0-9][a-z0-9.-]{0,200}", self.name):
             raise Invalid(f"the name `{self.name}` may only contain lowercase letters, digits, dots and dashes")
@@ -68,19 +69,16 @@ class Manifest:
         }
         port = field(request, "port", str)
         defaults = {"initialDelaySeconds": "0", "periodSeconds": "10", "timeoutSeconds": "1", "failureThreshold": "3"}
-        numbers = {name: field(probe, name, str, default) for name, default in defaults.items()} | {
-            "port": ports.get(port, port)
-        }
+        numbers = {name: field(probe, name, str, default) for name, default in defaults.items()}
+        numbers["port"] = ports.get(port, port)
         for name, number in numbers.items():
             if not re.fullmatch("[0-9]{1,5}", number):
                 raise Invalid(f"`{name}` of its {kind} probe must be a number, and is `{number}`")
-        scheme, host, path = (
-            field(request, *names)
-            for names in (("scheme", str, "HTTP"), ("host", str, "127.0.0.1"), ("path", str, "/"))
-        )
-        return {"url": f"{scheme.lower()}://{host}:{numbers['port']}{path}"} | {
-            name: int(number) for name, number in numbers.items()
-        }
+        scheme = field(request, "scheme", str, "HTTP")
+        host = field(request, "host", str, "127.0.0.1")
+        path = field(request, "path", str, "/")
+        url = f"{scheme.lower()}://{host}:{numbers['port']}{path}"
+        return {"url": url} | {name: int(number) for name, number in numbers.items()}
 
 
 def read_mount(mount, volumes):
@@ -133,7 +131,8 @@ def is_item(line):
 
 def block(lines):
     """Consumes and returns the list or mapping that starts on the first line."""
-    indentation, is_list = lines[0].indentation, is_item(lines[0])
+    indentation = lines[0].indentation
+    is_list = is_item(lines[0])
     entries = []
     while lines and lines[0].indentation == indentation and is_item(lines[0]) == is_list:
         entries.append((item if is_list else pair)(lines))

@@ -17,7 +17,14 @@ import subprocess
 import sys
 
 KINDS = {"user": 0x10000000, "net": 0x40000000, "uts": 0x04000000, "mnt": 0x00020000}
-READ_ONLY, REMOUNT, BIND, RECURSIVE, PRIVATE = 1, 32, 0x1000, 0x4000, 0x40000
+# Flags for mount(2).
+READ_ONLY = 1
+REMOUNT = 32
+BIND = 0x1000
+RECURSIVE = 0x4000
+PRIVATE = 0x40000
+
+PR_SET_PDEATHSIG = 1
 LIBC = ctypes.CDLL(None, use_errno=True)
 
 
@@ -28,7 +35,8 @@ def call(name, *arguments, subject=""):
 
 def create(*kinds):
     """Moves this process into new namespaces."""
-    user, group = os.geteuid(), os.getegid()
+    user = os.geteuid()
+    group = os.getegid()
     call("unshare", sum(KINDS[kind] for kind in kinds))
     if "user" in kinds:
         for name, text in ("setgroups", "deny"), ("uid_map", f"0 {user} 1"), ("gid_map", f"0 {group} 1"):
@@ -56,16 +64,12 @@ def are_allowed():
     Ubuntu lets a process create them but not use them, so this also tries a mount.
     """
     attempt = "import namespaces as n; n.create('user', 'net', 'uts', 'mnt'); n.mount_empty('/run')"
-    return (
-        subprocess.run(
-            [sys.executable, "-B", "-c", attempt], cwd=os.path.dirname(__file__), capture_output=True
-        ).returncode
-        == 0
-    )
+    result = subprocess.run([sys.executable, "-B", "-c", attempt], cwd=os.path.dirname(__file__), capture_output=True)
+    return result.returncode == 0
 
 
 def end_with_parent():
-    call("prctl", 1, signal.SIGKILL)  # PR_SET_PDEATHSIG
+    call("prctl", PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
 def mount(source, target, flags, kind=None):

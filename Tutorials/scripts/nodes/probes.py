@@ -17,7 +17,8 @@ import time
 import urllib.request
 
 UNVERIFIED = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-UNVERIFIED.check_hostname, UNVERIFIED.verify_mode = False, ssl.CERT_NONE  # as in the real kubelet
+UNVERIFIED.check_hostname = False
+UNVERIFIED.verify_mode = ssl.CERT_NONE  # as in the real kubelet
 CLIENT = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=UNVERIFIED))
 
 
@@ -33,8 +34,10 @@ class Prober:
     """Probes one process until it exits. Sets `failure` to the reason if the process should be restarted."""
 
     def __init__(self, probes, process):
-        self.probes, self.process = probes, process
-        self.is_ready, self.failure = False, None
+        self.probes = probes
+        self.process = process
+        self.is_ready = False
+        self.failure = None
         threading.Thread(target=self.run, daemon=True).start()
 
     def run(self):

@@ -38,7 +38,8 @@ class Health(http.server.BaseHTTPRequestHandler):
 
 def report(kubelet):
     """Reports to the API server every second, as long as the node has kubelet.conf (`kubeadm reset` deletes it)."""
-    node, reporter = kubelet.node, None
+    node = kubelet.node
+    reporter = None
     credentials = node.cluster.private / "kubelet.conf"
     configuration, token = (node.path(f"/etc/kubernetes/{name}.conf") for name in ("kubelet", "bootstrap-kubelet"))
     while True:
@@ -64,9 +65,8 @@ class Reporter(PretendNode):
         """Syncs the mirror pods. It lists them every time, because restoring etcd can bring back any older state."""
         if not (self.read() or self.register()):
             return
-        listed = json.loads(
-            self.api.call("GET", f"{PODS}?fieldSelector=spec.nodeName%3D{self.name}") or '{"items": []}'
-        )["items"]
+        response = self.api.call("GET", f"{PODS}?fieldSelector=spec.nodeName%3D{self.name}")
+        listed = json.loads(response)["items"] if response else []
         mirrors = {pod["metadata"]["name"]: pod for pod in listed if MIRROR in pod["metadata"].get("annotations", {})}
         wanted = {f"{name}-{self.name}": pod for name, pod in pods.items()}
         for name, mirror in mirrors.items():

@@ -23,7 +23,7 @@ import subprocess
 import sys
 
 import namespaces
-from cluster import HERE, Problem, identify, wait_for, write_at_once
+from cluster import HERE, Problem, identify, wait_for, write_atomically
 
 IMAGE = pathlib.Path(os.environ.get("ETCD_DEBIAN") or HERE.parents[2] / ".debian", "machine").resolve()
 PACKAGES = "systemd,systemd-sysv,dbus,cron,openssh-server,iproute2,procps,curl,openssl,nano"
@@ -130,7 +130,7 @@ def run_machine(node):
     )
     try:
         init = wait_for(lambda: booted_init(nspawn, cgroup), f"{node.name} boots")
-        write_at_once(node.status_file, json.dumps({"kubelet": identify(init)}))  # `nodes enter` joins this process.
+        write_atomically(node.status_file, json.dumps({"kubelet": identify(init)}))  # `nodes enter` joins this process.
         nspawn.wait()
     finally:
         nspawn.kill()

@@ -34,23 +34,15 @@ def do_jobs(etcd, lease):
     for order, job in etcd.get_prefix("/shop/jobs/"):
         result = order + b", packed by " + NAME.encode()
         done = job["key"].replace(b"/jobs/", b"/done/")
-        etcd.transaction(
-            {
-                "compare": [
-                    {"key": encode(LEADER), "target": "LEASE", "result": "EQUAL", "lease": lease.id},
-                    {
-                        "key": encode(job["key"]),
-                        "target": "MOD",
-                        "result": "EQUAL",
-                        "mod_revision": job["mod_revision"],
-                    },
-                ],
-                "success": [
-                    {"request_put": {"key": encode(done), "value": encode(result)}},
-                    {"request_delete_range": {"key": encode(job["key"])}},
-                ],
-            }
-        )
+        compare = [
+            {"key": encode(LEADER), "target": "LEASE", "result": "EQUAL", "lease": lease.id},
+            {"key": encode(job["key"]), "target": "MOD", "result": "EQUAL", "mod_revision": job["mod_revision"]},
+        ]
+        success = [
+            {"request_put": {"key": encode(done), "value": encode(result)}},
+            {"request_delete_range": {"key": encode(job["key"])}},
+        ]
+        etcd.transaction({"compare": compare, "success": success})
 
 
 def wait_for_change(etcd, revision):

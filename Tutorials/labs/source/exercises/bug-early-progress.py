@@ -9,7 +9,9 @@ There's one bug in Sources, and `labs check` reproduces the incident. Find the b
 
 from labs.source import workloads
 
-CHAPTER, PLAYER, DIAGRAM = "watches.md", "ServerPlayer.swift", "mvcc"
+CHAPTER = "watches.md"
+PLAYER = "ServerPlayer.swift"
+DIAGRAM = "mvcc"
 BUGGY_FUNCTION = "sendProgress(on stream:)"
 BUG = (
     "Sources/StateMachine/Watch/WatchProgress.swift",

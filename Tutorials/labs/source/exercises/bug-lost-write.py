@@ -9,7 +9,9 @@ There's one bug in Sources, and `labs check` reproduces the incident. Find the b
 
 from labs.source import workloads
 
-CHAPTER, PLAYER, DIAGRAM = "replication.md", "ServerPlayer.swift", "timeline"
+CHAPTER = "replication.md"
+PLAYER = "ServerPlayer.swift"
+DIAGRAM = "timeline"
 BUGGY_FUNCTION = "propose(_ entries:)"
 BUG = (
     "Sources/Consensus/Raft/Proposals.swift",

@@ -9,7 +9,9 @@ There's one bug in Sources, and `labs check` reproduces the incident with that m
 
 from labs.source import workloads
 
-CHAPTER, PLAYER, DIAGRAM = "member.md", "ServerPlayer.swift", "mvcc"
+CHAPTER = "member.md"
+PLAYER = "ServerPlayer.swift"
+DIAGRAM = "mvcc"
 BUGGY_FUNCTION = "issueIfDue"
 BUG = (
     "Sources/Member/Member/Maintenance/PageBatches.swift",

@@ -9,7 +9,9 @@ There's one bug in Sources, and `labs check` reproduces the incident. Find the b
 
 from labs.source import workloads
 
-CHAPTER, PLAYER, DIAGRAM = "mvcc.md", "ServerPlayer.swift", "mvcc"
+CHAPTER = "mvcc.md"
+PLAYER = "ServerPlayer.swift"
+DIAGRAM = "mvcc"
 BUGGY_FUNCTION = "cut(_ row:)"
 BUG = (
     "Sources/StateMachine/MVCC/Index/KeyTable.swift",

@@ -9,7 +9,9 @@ There's one bug in Sources, and `labs check` reproduces the incident. Find the b
 
 from labs.source import workloads
 
-CHAPTER, PLAYER, DIAGRAM = "reads.md", "ServerPlayer.swift", "timeline"
+CHAPTER = "reads.md"
+PLAYER = "ServerPlayer.swift"
+DIAGRAM = "timeline"
 BUGGY_FUNCTION = "canSkipReadIndex"
 BUG = ("Sources/Member/Member/SharedState.swift", "raft.isOnlyVoter && isLeader", "isLeader")
 SPOILERS = {
@@ -60,10 +62,12 @@ def random_replay(random):
 def random_takeovers(random):
     """A leader that's been replaced without knowing it doesn't serve old values, whatever its term and the cluster's size."""
     names = [f"n{number + 1}" for number in range(random.randint(3, 5))]
-    steps, leader = [f"option checkquorum off; members {' '.join(names)}; elect n1; run 20"], "n1"
+    steps = [f"option checkquorum off; members {' '.join(names)}; elect n1; run 20"]
+    leader = "n1"
     for value in range(5):
         others = [name for name in names if name != leader]
-        old, leader = leader, random.choice(others)
+        old = leader
+        leader = random.choice(others)
         steps += [
             f"partition {old} | {' '.join(others)}",
             f"campaign {leader}; run 30",

@@ -16,7 +16,9 @@ You can use:
 
 from labs.source import workloads
 
-CHAPTER, PLAYER, DIAGRAM = "watches.md", "ServerPlayer.swift", "mvcc"
+CHAPTER = "watches.md"
+PLAYER = "ServerPlayer.swift"
+DIAGRAM = "mvcc"
 FUNCTIONS = {
     "fallBehind": ("Sources/StateMachine/Watch/WatchStates.swift", ""),
     "finishReading(_ row:)": ("Sources/StateMachine/Watch/WatchCatchUp.swift", "becomeSynced(row)"),

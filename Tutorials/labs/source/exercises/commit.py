@@ -17,7 +17,9 @@ The project's code also handles joint configurations, but you can ignore them be
 
 from labs.source import workloads
 
-CHAPTER, PLAYER, DIAGRAM = "replication.md", "ServerPlayer.swift", "timeline"
+CHAPTER = "replication.md"
+PLAYER = "ServerPlayer.swift"
+DIAGRAM = "timeline"
 FUNCTIONS = {"committableIndex": ("Sources/Consensus/Raft/Safety.swift", "return nil")}
 HINTS = [
     "Sort the match indexes. If they're 4, 7 and 9, what's the highest index that a majority has on disk? What about 4, 7, 8 and 9?",
@@ -68,9 +70,10 @@ MISTAKES = {
 def random_leader(random):
     """The leader commits as far as it safely can, whatever the cluster's size and however far each member has got."""
     log = sorted(random.choices([1, 2, 3, 5], k=random.choice([1, 2, 3, 4, 6, 9, 30])))
-    voters, learners = (
-        random.choices(range(len(log) + 1), k=count) for count in (random.randint(1, 9), random.choice([0, 0, 1, 2]))
-    )
+    voter_count = random.randint(1, 9)
+    learner_count = random.choice([0, 0, 1, 2])
+    voters = random.choices(range(len(log) + 1), k=voter_count)
+    learners = random.choices(range(len(log) + 1), k=learner_count)
     committed = random.choice([0, random.randint(0, len(log))])
     safe = [
         index

@@ -16,7 +16,9 @@ You can use:
 
 from labs.source import workloads
 
-CHAPTER, PLAYER, DIAGRAM = "leases.md", "ServerPlayer.swift", "mvcc"
+CHAPTER = "leases.md"
+PLAYER = "ServerPlayer.swift"
+DIAGRAM = "mvcc"
 FILE = "Sources/Member/Member/Leases/LeaseClock.swift"
 FUNCTIONS = {"renew": (FILE, "return true"), "examine": (FILE, "")}
 HINTS = [
@@ -62,11 +64,13 @@ MISTAKES = {
 
 def random_leases(random):
     """A lease expires at the latest deadline it was given, and can be renewed until it's being revoked."""
-    now, deadlines = 0, {}
+    now = 0
+    deadlines = {}
     yield "clock new"
     for _ in range(random.randint(2, 10)):
         # The clock works in steps of 100 ms. We look between steps, and keep deadlines inside them, so there's only one right answer.
-        lease, deadline = random.choice([1, 1, 2]), now + random.choice([1, 99, 99, 101, 199, 199, 299, 1001, 70050])
+        lease = random.choice([1, 1, 2])
+        deadline = now + random.choice([1, 99, 99, 101, 199, 199, 299, 1001, 70050])
         action = random.choice(["renew"] * 3 + ["advance"] * 3 + (["remove"] if lease in deadlines else ["add"] * 12))
         if action == "add":
             deadlines[lease] = deadline

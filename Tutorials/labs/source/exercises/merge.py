@@ -17,7 +17,9 @@ You can use:
 
 from labs.source import workloads
 
-CHAPTER, PLAYER, DIAGRAM = "replication.md", "ServerPlayer.swift", "replication"
+CHAPTER = "replication.md"
+PLAYER = "ServerPlayer.swift"
+DIAGRAM = "replication"
 FUNCTIONS = {"firstToAppend": ("Sources/Consensus/Raft/Safety.swift", "return nil")}
 SPOILERS = {"Sources/Consensus/Raft/Replication.swift": ["Skip the entries the follower already has"]}
 HINTS = [
@@ -72,14 +74,16 @@ def random_append(random):
         for terms in random.sample([[2, 4, 6], [3, 5]], 2)
     )
     start = random.randint(0, len(shared))
-    end, committed = random.randint(start, len(leader)), random.randint(0, start)
+    end = random.randint(start, len(leader))
+    committed = random.randint(0, start)
     state = workloads.labeled(
         log=follower,
         committed=[committed],
         compacted=random.randint(0, committed),
         receives=leader[start:end] or ["nothing"],
     )
-    yield f"follower with {state} from {start + 1} => {f'position {len(shared) - start}' if end > len(shared) else 'nil'}"
+    expected = f"position {len(shared) - start}" if end > len(shared) else "nil"
+    yield f"follower with {state} from {start + 1} => {expected}"
 
 
 RANDOM = {workloads.cases(random_append, 2000): 1, workloads.cluster_faults: 6}

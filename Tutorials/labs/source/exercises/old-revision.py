@@ -18,7 +18,9 @@ newest change that the read can see, or nil if there isn't one. You can ignore t
 
 from labs.source import workloads
 
-CHAPTER, PLAYER, DIAGRAM = "mvcc.md", "ServerPlayer.swift", "mvcc"
+CHAPTER = "mvcc.md"
+PLAYER = "ServerPlayer.swift"
+DIAGRAM = "mvcc"
 FUNCTIONS = {
     "OlderChanges.find": ("Sources/StateMachine/MVCC/Index/OlderChanges.swift", "return nil"),
     "KeyTable.find": (
@@ -75,7 +77,8 @@ def random_history(random):
     """A read finds the newest change it can see, wherever that is in the key's history."""
     changes, read = workloads.key_history(random)
     newest = ["", *(change for revision, change in changes.items() if revision < read)][-1]
-    yield f"find at {read[0]} before {read[1]} in {' '.join(changes.values())} => {newest if 'put' in newest else 'nil'}"
+    expected = newest if "put" in newest else "nil"
+    yield f"find at {read[0]} before {read[1]} in {' '.join(changes.values())} => {expected}"
 
 
 RANDOM = {

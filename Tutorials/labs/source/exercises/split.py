@@ -24,7 +24,8 @@ You can use:
 
 from labs.source import workloads
 
-CHAPTER, PLAYER = "btree.md", "TreePlayer.swift"
+CHAPTER = "btree.md"
+PLAYER = "TreePlayer.swift"
 FUNCTIONS = {"cuts": ("Sources/Storage/BoltFile/Tree/Insertion.swift", "return (index, index + 1)")}
 HINTS = [
     "Start by splitting in the middle. With ascending keys, the left piece never gets another key, which is why rule 1 leaves it full.",
@@ -70,18 +71,19 @@ MISTAKES = {
 
 def random_leaf(random):
     """A leaf is split by the three rules, whatever the sizes of its elements."""
-    capacity, unit = 4080, random.choice([24, 68, 340, 408])
+    capacity = 4080
+    unit = random.choice([24, 68, 340, 408])
 
     def size(most):
         return unit * random.randint(1, max(1, most // unit)) + random.choice([0, 0, 0, 0, 1, -1, 4])
 
-    new, largest, sizes = random.choice([size(500), size(2500), size(5000)]), random.choice([400, 1500, 4000]), []
+    new = random.choice([size(500), size(2500), size(5000)])
+    largest = random.choice([400, 1500, 4000])
+    sizes = []
     while sum(sizes) + (following := size(largest)) <= capacity:
         sizes.append(following)
-    index, is_rightmost = (
-        random.choice([0, len(sizes), random.randint(0, len(sizes)), len(sizes) // 2]),
-        random.random() < 0.5,
-    )
+    index = random.choice([0, len(sizes), random.randint(0, len(sizes)), len(sizes) // 2])
+    is_rightmost = random.random() < 0.5
     is_appended = is_rightmost and index == len(sizes)
     sizes.insert(index, new)
     (larger, cut), *others = sorted((max(sum(sizes[:cut]), sum(sizes[cut:])), cut) for cut in range(1, len(sizes)))

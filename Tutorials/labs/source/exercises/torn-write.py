@@ -17,7 +17,8 @@ You can use:
 
 from labs.source import workloads
 
-CHAPTER, PLAYER = "wal.md", "LogPlayer.swift"
+CHAPTER = "wal.md"
+PLAYER = "LogPlayer.swift"
 FUNCTIONS = {"hasZeroSector": ("Sources/Storage/WriteAheadLog/Frame.swift", "return false")}
 HINTS = [
     "Split the body at sector boundaries. The record is torn if any one piece is all zeros.",
@@ -66,7 +67,8 @@ def random_record(random):
     def near_boundary(sector):
         return max(0, 512 * sector + random.choice([0, 0, 0, -1, 1, -2, 2, random.randrange(512)]))
 
-    first, count = random.choice([0, 1, 2, 7, 1000]), random.choice([0, 1, 1, 2, 3, 12])
+    first = random.choice([0, 1, 2, 7, 1000])
+    count = random.choice([0, 1, 1, 2, 3, 12])
     start, end = sorted([near_boundary(first), near_boundary(first + count)])
     written = set(range(start, end))
     yield f"record {start} {end}"

@@ -21,7 +21,9 @@ In Swift, a call that can throw must be marked with `try`, which passes any erro
 
 from labs.source import workloads
 
-CHAPTER, PLAYER, DIAGRAM = "transactions.md", "ServerPlayer.swift", "mvcc"
+CHAPTER = "transactions.md"
+PLAYER = "ServerPlayer.swift"
+DIAGRAM = "mvcc"
 FILE = "Sources/StateMachine/MVCC/Transactions.swift"
 BEGINNING = """beginWrite()
 var choice = Choice(request, at: revision)

@@ -20,7 +20,9 @@ You can use:
 
 from labs.source import workloads
 
-CHAPTER, PLAYER, DIAGRAM = "elections.md", "ServerPlayer.swift", "election"
+CHAPTER = "elections.md"
+PLAYER = "ServerPlayer.swift"
+DIAGRAM = "election"
 FUNCTIONS = {"grantsVote": ("Sources/Consensus/Raft/Safety.swift", "return true")}
 SPOILERS = {"Sources/Consensus/Raft/Log.swift": ["length only breaks ties"]}
 HINTS = [
@@ -120,14 +122,19 @@ def random_requests(random):
         index = random.choice([0, 1, 2, 3, 4, 40])
         return random.randint(1, term) if index else 0, index
 
-    term, vote, leader = random.randint(1, 6), None, None
+    term = random.randint(1, 6)
+    vote = None
+    leader = None
     last = last_entry(term)
     yield f"voter in term {term} with last entry {last[1]} of term {last[0]}"
     for _ in range(random.randint(1, 4)):
-        kind, sender = random.choice(["vote", "vote", "pre-vote", "pre-vote", "heartbeat"]), random.choice(["n2", "n3"])
+        kind = random.choice(["vote", "vote", "pre-vote", "pre-vote", "heartbeat"])
+        sender = random.choice(["n2", "n3"])
         asked = term + random.choice([0, 0, 0, 1, 3])
         if asked > term and kind != "pre-vote":
-            term, vote, leader = asked, None, None
+            term = asked
+            vote = None
+            leader = None
         if kind == "heartbeat":
             leader = leader or sender
             yield f"heartbeat from {leader} in term {term}"
@@ -135,7 +142,8 @@ def random_requests(random):
         theirs = random.choice([last, last_entry(asked), last_entry(asked)])
         granted = theirs >= last and (asked > term or vote == sender or not (vote or leader))
         vote = sender if granted and kind == "vote" else vote
-        yield f"{kind} for {sender} in term {asked} with last entry {theirs[1]} of term {theirs[0]} => {'granted' if granted else 'refused'}"
+        expected = "granted" if granted else "refused"
+        yield f"{kind} for {sender} in term {asked} with last entry {theirs[1]} of term {theirs[0]} => {expected}"
 
 
 RANDOM = {workloads.cases(random_requests, 1500): 1, workloads.cluster_faults: 6}

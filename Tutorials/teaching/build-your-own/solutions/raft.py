@@ -87,7 +87,8 @@ class Raft:
         self.emit(kind, to=to, term=self.term, **fields)
 
     def save(self, term, vote):
-        self.term, self.vote = term, vote
+        self.term = term
+        self.vote = vote
         self.emit("save", term=term, vote=vote)
 
     # ---- The Raft log
@@ -134,7 +135,8 @@ class Raft:
             return
         # The election timeout has expired, so start a new term as a candidate. The candidate votes for itself and asks
         # the others for their votes.
-        self.role, self.votes = "candidate", {self.id}
+        self.role = "candidate"
+        self.votes = {self.id}
         self.save(self.term + 1, self.id)
         for member in self.others():
             self.send(member, "vote", lastIndex=self.last(), lastTerm=self.term_at(self.last()))
@@ -158,7 +160,9 @@ class Raft:
 
     def become_leader(self):
         self.role = "leader"
-        self.next, self.match, self.confirmed = {}, {}, {}
+        self.next = {}
+        self.match = {}
+        self.confirmed = {}
         # The leader can't commit entries from earlier terms directly, so it appends an empty entry in its own term.
         # Committing that one also commits everything before it.
         self.propose(None)
@@ -250,7 +254,8 @@ class Raft:
     def on_append(self, message):
         if not self.follow(message):
             return
-        previous, entries = message["prevIndex"], message["entries"]
+        previous = message["prevIndex"]
+        entries = message["entries"]
         # If the follower has compacted the preceding entry, it can't compare terms. It acknowledges its commit index
         # instead, which is safe because committed entries always match the leader's.
         if previous < self.snapshot["index"]:
@@ -281,7 +286,8 @@ class Raft:
                 self.apply(command)
 
     def apply(self, command):
-        replaced, revision = None, self.store.revision()
+        replaced = None
+        revision = self.store.revision()
         if command["type"] == "put":
             revision = self.store.put(command)
             replaced = self.store.get(command["key"], revision - 1)
@@ -313,7 +319,8 @@ class Raft:
         # Only install a snapshot that's ahead of the follower. An older one would roll back its state machine.
         if snapshot["index"] > self.commit:
             self.keep(snapshot)
-            self.commit, self.store.puts = snapshot["index"], list(snapshot["data"])
+            self.commit = snapshot["index"]
+            self.store.puts = list(snapshot["data"])
             self.store.notify()
         self.answer(message, True, snapshot["index"])
 

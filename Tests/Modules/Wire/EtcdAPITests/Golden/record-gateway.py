@@ -16,32 +16,37 @@ import time
 import urllib.error
 import urllib.request
 
-CLIENT, PEER = "http://127.0.0.1:31479", "http://127.0.0.1:31480"
-R, T, P, U, W = "/v3/kv/range", "/v3/kv/txn", "/v3/kv/put", "/v3/auth/user/add", "/v3/watch"
+CLIENT = "http://127.0.0.1:31479"
+PEER = "http://127.0.0.1:31480"
+RANGE = "/v3/kv/range"
+TXN = "/v3/kv/txn"
+PUT = "/v3/kv/put"
+USER_ADD = "/v3/auth/user/add"
+WATCH = "/v3/watch"
 
 REQUESTS = [
     # Valid requests. Each may depend on the ones before it.
-    (P, '{"key":"Zm9v","value":"YmFy"}'),
-    (P, '{"key":"Zm9v","value":"/+8=","prev_kv":true}'),
-    (P, '{"key":"Zm9v","value":"","prevKv":true}'),
-    (P, '{"key":"","value":"YmFy"}'),
-    (P, '{"key":"YQ==","lease":"5"}'),
-    (R, '{"key":"Zm9v"}'),
-    (R, '{"key":"Zm9v","revision":"2"}'),
-    (R, '{"key":"AA==","range_end":"AA==","limit":1}'),
-    (R, '{"key":"AA==","rangeEnd":"AA==","sortOrder":"DESCEND","sort_target":"VALUE","keys_only":true}'),
-    (R, '{"key":"AA==","range_end":"AA==","count_only":true}'),
-    (R, '{"key":"Zm9v","revision":100}'),
+    (PUT, '{"key":"Zm9v","value":"YmFy"}'),
+    (PUT, '{"key":"Zm9v","value":"/+8=","prev_kv":true}'),
+    (PUT, '{"key":"Zm9v","value":"","prevKv":true}'),
+    (PUT, '{"key":"","value":"YmFy"}'),
+    (PUT, '{"key":"YQ==","lease":"5"}'),
+    (RANGE, '{"key":"Zm9v"}'),
+    (RANGE, '{"key":"Zm9v","revision":"2"}'),
+    (RANGE, '{"key":"AA==","range_end":"AA==","limit":1}'),
+    (RANGE, '{"key":"AA==","rangeEnd":"AA==","sortOrder":"DESCEND","sort_target":"VALUE","keys_only":true}'),
+    (RANGE, '{"key":"AA==","range_end":"AA==","count_only":true}'),
+    (RANGE, '{"key":"Zm9v","revision":100}'),
     (
-        T,
+        TXN,
         '{"compare":[{"key":"Zm9v","modRevision":"5","target":"MOD"}],"success":[{"request_range":{"key":"Zm9v"}}],'
         '"failure":[{"requestPut":{"key":"YQ=="}},{"request_range":{"key":"YQ=="}},'
         '{"request_delete_range":{"key":"YQ==","prev_kv":true}},'
         '{"request_txn":{"compare":[{"key":"bm8=","target":"CREATE","create_revision":0}],'
         '"success":[{"request_range":{"key":"Zm9v"}}]}}]}',
     ),
-    (T, "{}"),
-    (T, '{"compare":[{"key":"Zm9v","result":"NOT_EQUAL","target":"VALUE","value":"YmFy"}]}'),
+    (TXN, "{}"),
+    (TXN, '{"compare":[{"key":"Zm9v","result":"NOT_EQUAL","target":"VALUE","value":"YmFy"}]}'),
     ("/v3/kv/deleterange", '{"key":"Zm9v","prev_kv":true}'),
     ("/v3/kv/deleterange", '{"key":"Zm9v"}'),
     ("/v3/kv/compaction", '{"revision":3,"physical":true}'),
@@ -65,11 +70,11 @@ REQUESTS = [
     ("/v3/maintenance/defragment", "{}"),
     ("/v3/maintenance/transfer-leadership", '{"targetID":"1"}'),
     ("/v3/auth/status", "{}"),
-    (U, '{"name":"root","password":"x"}'),
-    (U, '{"name":"root","password":"x"}'),
-    (U, '{"name":"a<b>&\\u2028\\u0001\\"\\\\/\\t\\b\\f \\u00e9 \\ud83d\\ude00","password":"x"}'),
-    (U, b'{"name":"\x80z\\ud800y\\udc00\x7f\xc3\\ud83d\\u0041","password":"x"}'),
-    (U, '{"name":"tls","options":{"no_password":true}}'),
+    (USER_ADD, '{"name":"root","password":"x"}'),
+    (USER_ADD, '{"name":"root","password":"x"}'),
+    (USER_ADD, '{"name":"a<b>&\\u2028\\u0001\\"\\\\/\\t\\b\\f \\u00e9 \\ud83d\\ude00","password":"x"}'),
+    (USER_ADD, b'{"name":"\x80z\\ud800y\\udc00\x7f\xc3\\ud83d\\u0041","password":"x"}'),
+    (USER_ADD, '{"name":"tls","options":{"no_password":true}}'),
     ("/v3/auth/user/list", "{}"),
     ("/v3/auth/user/get", '{"name":"tls"}'),
     ("/v3/auth/user/get", '{"name":"nobody<>"}'),
@@ -86,39 +91,39 @@ REQUESTS = [
     ("/v3/election/leader", '{"name":"ZQ=="}'),
     ("/v3/election/leader", '{"name":"YQ=="}'),
     ("/v3/election/proclaim", "{}"),
-    (W, '{"create_request":{"key":"AA==","range_end":"AA==","start_revision":"4","prev_kv":true}}'),
+    (WATCH, '{"create_request":{"key":"AA==","range_end":"AA==","start_revision":"4","prev_kv":true}}'),
     (
-        W,
+        WATCH,
         '{"create_request":{"key":"YQ==","watch_id":5,"filters":["NOPUT",1,null]}}{"cancelRequest":{"watch_id":5}}'
         '{"progress_request":{}}',
     ),
-    (W, '{"create_request":{"key":"YQ==","start_revision":1}}'),
-    (W, '{"create_request":{"key":"!"}}'),
-    (W, '{"create_request":{"key":"Zm9v","filters":"NOPUT"}}'),
-    (W, '{"create_request":{"key":"Zm9v","filters":["X"]}}'),
-    (W, '{"create'),
+    (WATCH, '{"create_request":{"key":"YQ==","start_revision":1}}'),
+    (WATCH, '{"create_request":{"key":"!"}}'),
+    (WATCH, '{"create_request":{"key":"Zm9v","filters":"NOPUT"}}'),
+    (WATCH, '{"create_request":{"key":"Zm9v","filters":["X"]}}'),
+    (WATCH, '{"create'),
     # Names, null, unknown fields, both forms of a name, repeated names.
-    (P, '{"key":"Zm9v","prev_kv":true,"prevKv":false}'),
-    (P, '{"key":"Zm9v","prevKv":false,"prev_kv":true}'),
-    (P, '{"key":"Zm9v","prevKv":null,"prev_kv":true}'),
-    (P, '{"key":"Zm9v","value":null}'),
-    (R, '{"key":"Zm9v","nope":{"a":[1,{"b":"}"}]}}'),
-    (R, '{"Key":"Zm9v"}'),
-    (R, '{"key":"Zm9v","key":"YQ=="}'),
-    (R, '{"ke\\u0079":"YQ=="}'),
-    (R, "null"),
-    (R, ""),
-    (R, "  \n"),
-    (R, '{"key":"Zm9v"} trailing'),
-    (R, "nullx"),
-    (T, '{"compare":[{"key":"Zm9v","version":"1","mod_revision":"5"}]}'),
-    (T, '{"compare":null,"success":[null]}'),
-    (T, '{"success":[{"request_range":null}]}'),
-    (T, '{"success":[{"request_range":{"key":"Zm9v"},"request_put":{"key":"YQ=="}}]}'),
-    (T, '{"success":[{"request_range":{"key":5},"request_put":{"key":"YQ=="}}]}'),
+    (PUT, '{"key":"Zm9v","prev_kv":true,"prevKv":false}'),
+    (PUT, '{"key":"Zm9v","prevKv":false,"prev_kv":true}'),
+    (PUT, '{"key":"Zm9v","prevKv":null,"prev_kv":true}'),
+    (PUT, '{"key":"Zm9v","value":null}'),
+    (RANGE, '{"key":"Zm9v","nope":{"a":[1,{"b":"}"}]}}'),
+    (RANGE, '{"Key":"Zm9v"}'),
+    (RANGE, '{"key":"Zm9v","key":"YQ=="}'),
+    (RANGE, '{"ke\\u0079":"YQ=="}'),
+    (RANGE, "null"),
+    (RANGE, ""),
+    (RANGE, "  \n"),
+    (RANGE, '{"key":"Zm9v"} trailing'),
+    (RANGE, "nullx"),
+    (TXN, '{"compare":[{"key":"Zm9v","version":"1","mod_revision":"5"}]}'),
+    (TXN, '{"compare":null,"success":[null]}'),
+    (TXN, '{"success":[{"request_range":null}]}'),
+    (TXN, '{"success":[{"request_range":{"key":"Zm9v"},"request_put":{"key":"YQ=="}}]}'),
+    (TXN, '{"success":[{"request_range":{"key":5},"request_put":{"key":"YQ=="}}]}'),
     # Numbers.
     *[
-        (P, '{"key":"Zm9v","lease":%s}' % n)
+        (PUT, '{"key":"Zm9v","lease":%s}' % n)
         for n in (
             '"0"',
             "0",
@@ -157,10 +162,10 @@ REQUESTS = [
             '"\t0"',
         )
     ],
-    (T, '{"compare":[{"key":"YQ==","result":"GREATER"}]}'),
-    (T, '{"compare":[{"key":"YQ==","result":1}]}'),
+    (TXN, '{"compare":[{"key":"YQ==","result":"GREATER"}]}'),
+    (TXN, '{"compare":[{"key":"YQ==","result":1}]}'),
     *[
-        (T, '{"compare":[{"key":"YQ==","result":%s}]}' % n)
+        (TXN, '{"compare":[{"key":"YQ==","result":%s}]}' % n)
         for n in (
             "77",
             '"1"',
@@ -182,10 +187,10 @@ REQUESTS = [
         ("/v3/maintenance/alarm", '{"memberID":%s}' % n)
         for n in ("18446744073709551615", "18446744073709551616", "-1", '"-1"', "-0", "1.0")
     ],
-    *[(R, '{"key":"YQ==","serializable":%s}' % n) for n in ("true", "false", "null", '"true"', "1", "[]", "{}")],
+    *[(RANGE, '{"key":"YQ==","serializable":%s}' % n) for n in ("true", "false", "null", '"true"', "1", "[]", "{}")],
     # Bytes and texts.
     *[
-        (R, '{"key":%s}' % n)
+        (RANGE, '{"key":%s}' % n)
         for n in (
             '"Y"',
             '"YQ"',
@@ -225,16 +230,16 @@ REQUESTS = [
         )
     ],
     *[("/v3/auth/user/get", '{"name":%s}' % n) for n in ("5", "null", "[]", "{}", "true", '"\\ud800x"')],
-    (U, '{"name":"o","password":"x","options":[]}'),
-    (U, '{"name":"o","options":5}'),
-    (U, '{"name":"o","options":"x"}'),
-    (T, '{"compare":{}}'),
-    (T, '{"compare":"x"}'),
-    (T, '{"compare":[5]}'),
-    (T, '{"compare":5}'),
+    (USER_ADD, '{"name":"o","password":"x","options":[]}'),
+    (USER_ADD, '{"name":"o","options":5}'),
+    (USER_ADD, '{"name":"o","options":"x"}'),
+    (TXN, '{"compare":{}}'),
+    (TXN, '{"compare":"x"}'),
+    (TXN, '{"compare":[5]}'),
+    (TXN, '{"compare":5}'),
     # Not JSON.
     *[
-        (R, n)
+        (RANGE, n)
         for n in (
             "[]",
             "5",
@@ -295,7 +300,7 @@ REQUESTS = [
         )
     ],
     *[
-        (R, n)
+        (RANGE, n)
         for n in (
             b'{"a":\x80}',
             b'{"a":\xad}',
@@ -306,10 +311,10 @@ REQUESTS = [
             b"\xef\xbb\xbf{}",
         )
     ],
-    (R, '{"a":"\n"}'),
-    (R, '{"a":"\t"}'),
-    (R, '{"a":' + "[" * 9999 + "]" * 9999 + ',"key":"YQ=="}'),
-    (R, '{"a":' + "[" * 10000 + "]" * 10000 + "}"),
+    (RANGE, '{"a":"\n"}'),
+    (RANGE, '{"a":"\t"}'),
+    (RANGE, '{"a":' + "[" * 9999 + "]" * 9999 + ',"key":"YQ=="}'),
+    (RANGE, '{"a":' + "[" * 10000 + "]" * 10000 + "}"),
 ]
 
 
@@ -345,7 +350,8 @@ def ask(path, body):
     if len(text) > 5000:
         # A long sequence of brackets, which the test generates again.
         row["body"] = "%d brackets" % text.count(b"[")
-    row["status"], row["reply"] = int(status), reply.decode()
+    row["status"] = int(status)
+    row["reply"] = reply.decode()
     return row
 
 

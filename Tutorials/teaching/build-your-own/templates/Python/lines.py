@@ -5,8 +5,10 @@ import sys
 
 
 def serve(make_member):
-    output, sys.stdout = sys.stdout, sys.stderr  # Keep `print` output out of the responses.
-    member, effects = None, []
+    output = sys.stdout
+    sys.stdout = sys.stderr  # Keep `print` output out of the responses.
+    member = None
+    effects = []
 
     def emit(kind, **fields):
         effects.append(json.dumps({"type": kind, **fields}))
