@@ -7,7 +7,8 @@ import subprocess
 
 GEOMETRY = re.compile(r' (?:c?[xy]|d|points|width|height|viewBox|transform)="[^"]*"')
 NUMBER = re.compile(r"-?[\d.]+")
-#: How far anything may move, in points. Each version of a font has slightly different metrics, which can shift the whole diagram.
+#: How far anything may move, in points. Each version of a font has slightly different metrics, which can shift the
+#: whole diagram.
 TOLERANCE = 2
 
 

@@ -8,8 +8,8 @@ A handwritten list would go stale whenever a library gained a dependency, so we 
 
     file --> its package --> the version, source package and copyright file --> the licenses that file refers to
 
-That needs dpkg, on Debian or Ubuntu. A file that belongs to neither a package nor the Swift toolchain is an error, because we
-can't tell whether we're allowed to redistribute it.
+That needs dpkg, on Debian or Ubuntu. A file that belongs to neither a package nor the Swift toolchain is an error,
+because we can't tell whether we're allowed to redistribute it.
 
 READ NEXT  ../project/archive.sh
 """

@@ -1,7 +1,7 @@
 """pretend_node.py: a fake Kubernetes node that reports its pods as running without starting any containers.
 
-The control plane never talks to containers. It only sees what a kubelet writes to the API server, so the following writes are enough
-for pods to be scheduled, rolling updates to progress and Jobs to complete:
+The control plane never talks to containers. It only sees what a kubelet writes to the API server, so the following
+writes are enough for pods to be scheduled, rolling updates to progress and Jobs to complete:
 
     at startup                    creates a Node that is ready and has capacity for pods
     every ten seconds             renews the node's Lease, which is its heartbeat
@@ -128,7 +128,10 @@ class PretendNode:
             self.register()
 
     def watch_pods(self):
-        """Handles pod events until the watch ends. Each watch starts with all existing pods, so none is missed in between."""
+        """Handles pod events until the watch ends.
+
+        Each watch starts with all existing pods, so none is missed in between.
+        """
         events = self.api.lines(
             "GET", f"/api/v1/pods?watch&timeoutSeconds=20&fieldSelector=spec.nodeName%3D{self.name}"
         )

@@ -10,9 +10,11 @@ import labs
 from labs import Mistake
 
 HINTS = [
-    "A backup is a snapshot of one member: `etcdctl --endpoints $N1 snapshot save backup.db`. Save it before you run ./accident.",
-    "Run `etcdutl snapshot restore backup.db` once per member. Give each its own --name, --initial-advertise-peer-urls and --data-dir, and "
-    "give all three the same --initial-cluster. You'll find the values in n1.flags, n2.flags and n3.flags.",
+    "A backup is a snapshot of one member: `etcdctl --endpoints $N1 snapshot save backup.db`. Save it before you run "
+    "./accident.",
+    "Run `etcdutl snapshot restore backup.db` once per member. Give each its own --name, "
+    "--initial-advertise-peer-urls and --data-dir, and give all three the same --initial-cluster. You'll find the "
+    "values in n1.flags, n2.flags and n3.flags.",
     "Stop the members, point --data-dir in each .flags file at that member's restored directory, and start them again.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
@@ -55,8 +57,8 @@ def check(lab):
     if not os.path.exists(lab.path("backup.db")) and accident:
         raise Mistake(
             "backup after the accident",
-            """The orders have been deleted and there's no backup.db. It's too late to take a snapshot, so
-            run `labs reset` to start over.""",
+            """The orders have been deleted and there's no backup.db. It's too late to take a snapshot, so run `labs
+            reset` to start over.""",
             ["delete /orders/ <- there is no snapshot from before"],
         )
     if not os.path.exists(lab.path("backup.db")):
@@ -67,8 +69,8 @@ def check(lab):
     if os.path.getsize(lab.path("backup.db")) % 512 == 0:
         raise Mistake(
             "copied the database file",
-            """backup.db doesn't end with a hash, so it's a copy of member/snap/db. That isn't a safe
-            backup: the server can write to the file while you copy it, and the latest writes may only be in the write-ahead log (WAL). Use
+            """backup.db doesn't end with a hash, so it's a copy of member/snap/db. That isn't a safe backup: the server
+            can write to the file while you copy it, and the latest writes may only be in the write-ahead log (WAL). Use
             `etcdctl snapshot save` instead.""",
             [
                 "writes /orders/(?!late) <- the last order before the accident",
@@ -81,9 +83,9 @@ def check(lab):
         if b"/orders/late/1" in file.read():
             raise Mistake(
                 "backup after the accident",
-                """backup.db contains the order that ./accident added, so you saved it too late and the
-                deleted orders aren't in it. Run `labs reset` to start over. You won't get a second chance in production, so take backups on a
-                schedule.""",
+                """backup.db contains the order that ./accident added, so you saved it too late and the deleted orders
+                aren't in it. Run `labs reset` to start over. You won't get a second chance in production, so take
+                backups on a schedule.""",
                 ["request: delete /orders/ <- the orders are lost", "snapshot save <- too late"],
             )
     lab.check_restarted(*MEMBERS)
@@ -93,8 +95,8 @@ def check(lab):
         if "to field mismatch" in mistake.explanation:
             raise Mistake(
                 "one restored directory copied to all members",
-                """The members are rejecting each other's messages because they all have
-                the same ID. A restored directory contains one member's ID, so you can't copy it to the others. Run `etcdutl snapshot restore`
+                """The members are rejecting each other's messages because they all have the same ID. A restored
+                directory contains one member's ID, so you can't copy it to the others. Run `etcdutl snapshot restore`
                 once per member, with that member's --name and --initial-advertise-peer-urls.""",
                 [
                     r"\$ .*snapshot restore <- this is one member",
@@ -107,8 +109,9 @@ def check(lab):
             raise
         raise Mistake(
             "not all members restored",
-            """Only some of the members are running on restored data. A restore creates a new cluster, so
-            the restored members and the old ones reject each other's messages. Restore the snapshot once per member, then restart all three.""",
+            """Only some of the members are running on restored data. A restore creates a new cluster, so the restored
+            members and the old ones reject each other's messages. Restore the snapshot once per member, then restart
+            all three.""",
             [r"\$ .*snapshot restore", "PreVote .*never received", "PreVote .*never received <- the others reject it"],
         ) from None
     if (
@@ -117,8 +120,8 @@ def check(lab):
     ):
         raise Mistake(
             "not restored yet",
-            """backup.db contains the orders, but the members are still serving the data from after the accident.
-            Use `etcdutl snapshot restore` to create a new data directory for each member.""",
+            """backup.db contains the orders, but the members are still serving the data from after the accident. Use
+            `etcdutl snapshot restore` to create a new data directory for each member.""",
             ["request: delete /orders/(?!late) <- the orders are lost"],
         )
     if (
@@ -127,9 +130,9 @@ def check(lab):
     ):
         raise Mistake(
             "restored without name and peer URLs",
-            """The three members aren't in the same cluster. Each restore needs that member's
-            --name and --initial-advertise-peer-urls, plus an --initial-cluster that lists all three. Otherwise each member forms its own cluster
-            and accepts writes that the others never see. Restore again with these flags.""",
+            """The three members aren't in the same cluster. Each restore needs that member's --name and
+            --initial-advertise-peer-urls, plus an --initial-cluster that lists all three. Otherwise each member forms
+            its own cluster and accepts writes that the others never see. Restore again with these flags.""",
             [
                 r"\$ .*snapshot restore",
                 "becomes leader",
@@ -145,15 +148,15 @@ def check(lab):
         if "/orders/late/1" in orders:
             raise Mistake(
                 "still using the old data directory",
-                f"""{name} is still serving the data from after the accident. A restore only creates a
-                new directory and doesn't switch the member over to it. Point --data-dir in {name}.flags at the restored directory and restart
-                {name}.""",
+                f"""{name} is still serving the data from after the accident. A restore only creates a new directory and
+                doesn't switch the member over to it. Point --data-dir in {name}.flags at the restored directory and
+                restart {name}.""",
                 [r"\$ .*snapshot restore", f"{name} starts", f"{name}.flags: --data-dir <- not the restored directory"],
             )
         raise Mistake("wrong orders", f"{name} has {len(orders)} orders, but the backup had {len(expected)}.")
-    return f"""All three members are serving the {len(expected)} orders from the backup. You predicted `{prediction}`. The order that arrived
-        after the backup is gone, because a snapshot captures a single point in time. With hourly backups, you can lose up to an hour of
-        writes."""
+    return f"""All three members are serving the {len(expected)} orders from the backup. You predicted `{prediction}`.
+        The order that arrived after the backup is gone, because a snapshot captures a single point in time. With hourly
+        backups, you can lose up to an hour of writes."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

@@ -7,12 +7,13 @@ import labs
 from labs import Mistake
 
 HINTS = [
-    "Creating a certificate takes two commands. `openssl req -newkey rsa:2048 -nodes -subj /CN=n1 -keyout server.key -out server.csr` "
-    "generates a key and a signing request, and `openssl x509 -req -in server.csr -CA ca.crt -CAkey ca.key -CAcreateserial -out server.crt` "
-    "signs the request.",
-    "The server's certificate must include its IP address. Put `subjectAltName=IP:` followed by the address in a file, and pass "
-    "`-extfile FILE` to `openssl x509`.",
-    "Add --cert-file, --key-file, --trusted-ca-file and --client-cert-auth=true to n1.flags, and use https in both client URLs.",
+    "Creating a certificate takes two commands. `openssl req -newkey rsa:2048 -nodes -subj /CN=n1 -keyout server.key "
+    "-out server.csr` generates a key and a signing request, and `openssl x509 -req -in server.csr -CA ca.crt -CAkey "
+    "ca.key -CAcreateserial -out server.crt` signs the request.",
+    "The server's certificate must include its IP address. Put `subjectAltName=IP:` followed by the address in a "
+    "file, and pass `-extfile FILE` to `openssl x509`.",
+    "Add --cert-file, --key-file, --trusted-ca-file and --client-cert-auth=true to n1.flags, and use https in both "
+    "client URLs.",
     "Try it as a client: `etcdctl --endpoints $URL --cacert ca.crt --cert client.crt --key client.key endpoint health`",
 ]
 
@@ -54,17 +55,17 @@ def check(lab):
         if status != 0:
             raise Mistake(
                 "not signed by the CA",
-                f"""{name} either has expired or wasn't signed with this lab's ca.key, so the other side will
-                reject it. Don't create a new CA, since the other clients all trust this one. openssl printed: {output.strip()}""",
+                f"""{name} either has expired or wasn't signed with this lab's ca.key, so the other side will reject it.
+                Don't create a new CA, since the other clients all trust this one. openssl printed: {output.strip()}""",
                 [".lab/ca.crt: subject", f"{name}: issuer <- must be the CA"],
             )
     _, address_check = lab.run("openssl", "x509", "-in", "server.crt", "-noout", "-checkip", lab.values["address"])
     if "does match" not in address_check:
         raise Mistake(
             "certificate without the address",
-            f"""server.crt has no subjectAltName for {lab.values["address"]}, so clients will reject
-            it. Many guides put the address in the common name (CN), but clients ignore that field. Sign server.csr again, and pass `-extfile` a
-            file containing subjectAltName=IP:{lab.values["address"]}.""",
+            f"""server.crt has no subjectAltName for {lab.values["address"]}, so clients will reject it. Many guides put
+            the address in the common name (CN), but clients ignore that field. Sign server.csr again, and pass
+            `-extfile` a file containing subjectAltName=IP:{lab.values["address"]}.""",
             [
                 "server.crt: subject <- clients ignore this",
                 f"server.crt: addresses <- must contain {lab.values['address']}",
@@ -74,16 +75,15 @@ def check(lab):
     if settings.get("listen-client-urls") != url:
         raise Mistake(
             "the server does not use https",
-            f"""n1 must run with exactly --listen-client-urls={url}. Edit n1.flags and run `member
-            restart`.""",
+            f"""n1 must run with exactly --listen-client-urls={url}. Edit n1.flags and run `member restart`.""",
             ["n1 starts", f"n1.flags: --listen-client-urls <- must be {url}"],
         )
     if settings.get("advertise-client-urls") != url:
         raise Mistake(
             "still advertising the old URL",
-            f"""n1 listens on {url} but advertises a different URL, as `etcdctl member list` shows.
-            Clients that get their endpoints from that list won't be able to connect. Set --advertise-client-urls={url} as well, and run `member
-            restart`.""",
+            f"""n1 listens on {url} but advertises a different URL, as `etcdctl member list` shows. Clients that get
+            their endpoints from that list won't be able to connect. Set --advertise-client-urls={url} as well, and run
+            `member restart`.""",
             ["n1.flags: --listen-client-urls <- n1 is here", "n1.flags: --advertise-client-urls <- clients look here"],
         )
     if not lab.process("n1"):
@@ -106,17 +106,17 @@ def check(lab):
     if lab.run(*client, "get", "color")[0] == 0:
         raise Mistake(
             "clients without a certificate are accepted",
-            """The connection is encrypted, but anyone can still read and write every key.
-            Set --trusted-ca-file=ca.crt so that the server only accepts certificates signed by that CA. Add --client-cert-auth=true as well, to
-            make the intent explicit.""",
+            """The connection is encrypted, but anyone can still read and write every key. Set --trusted-ca-file=ca.crt
+            so that the server only accepts certificates signed by that CA. Add --client-cert-auth=true as well, to make
+            the intent explicit.""",
             [
                 "request: get color <- from `labs check`, with client.crt",
                 "request: get color <- the same without a certificate",
                 "replies to <- so it can read everything",
             ],
         )
-    return f"""Only clients with a certificate signed by your CA can use {url}. You predicted `{prediction}`. With just --cert-file and
-        --key-file, the server proves its own identity but lets any client read."""
+    return f"""Only clients with a certificate signed by your CA can use {url}. You predicted `{prediction}`. With just
+        --cert-file and --key-file, the server proves its own identity but lets any client read."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

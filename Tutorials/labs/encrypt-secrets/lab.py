@@ -10,11 +10,12 @@ from labs import Mistake, node
 
 HINTS = [
     "Use `grep -a` to search a binary file. To generate an encryption key, run `head -c 32 /dev/urandom | base64`.",
-    """The API server already mounts /etc/kubernetes/pki, so you can put the configuration there. The first provider in the list encrypts new
-    writes, and the rest are only used for reading.""",
-    "Existing secrets stay unencrypted until you rewrite them: `kubectl get secrets -A -o json | kubectl replace -f -`.",
-    "`etcdctl compact --physical REVISION` discards the history before that revision, and `etcdctl defrag` then removes the leftover bytes "
-    "from the file.",
+    """The API server already mounts /etc/kubernetes/pki, so you can put the configuration there. The first provider in
+    the list encrypts new writes, and the rest are only used for reading.""",
+    "Existing secrets stay unencrypted until you rewrite them: `kubectl get secrets -A -o json | kubectl replace -f "
+    "-`.",
+    "`etcdctl compact --physical REVISION` discards the history before that revision, and `etcdctl defrag` then "
+    "removes the leftover bytes from the file.",
 ]
 TOUR = [
     "wrong-password",
@@ -82,12 +83,13 @@ def check(lab):
     if password in cp1.read(CLEAN):
         raise Mistake(
             "snapshot with the password",
-            """etcd's database is clean now, but clean.db was saved while it still held the password. Take
-            a new snapshot.""",
+            """etcd's database is clean now, but clean.db was saved while it still held the password. Take a new
+            snapshot.""",
             places("clean.db"),
         )
-    return """The password is gone from etcd's database and from clean.db, and kubectl can still read it. It's still in last-night.db, though, and
-        in etcd's write-ahead log until that segment is purged. Always change a password that has been stored unencrypted."""
+    return """The password is gone from etcd's database and from clean.db, and kubectl can still read it. It's still in
+        last-night.db, though, and in etcd's write-ahead log until that segment is purged. Always change a password that
+        has been stored unencrypted."""
 
 
 def places(first):
@@ -105,8 +107,8 @@ def check_api_server(cp1):
     if path and not manifest.host_path(path):
         raise Mistake(
             "configuration not mounted",
-            f"""The API server can't start because its container has no volume mounted at {path}. Add
-            a volume and a volumeMount, or move the file to a directory that's already mounted.""",
+            f"""The API server can't start because its container has no volume mounted at {path}. Add a volume and a
+            volumeMount, or move the file to a directory that's already mounted.""",
             [
                 "kube-apiserver.yaml: --encryption-provider-config <- in the container",
                 "kube-apiserver.yaml: mountPath: .*/pki <- mounted",
@@ -128,8 +130,8 @@ def check_api_server(cp1):
     if providers and providers[0].startswith("identity"):
         raise Mistake(
             "identity comes first",
-            """Writes use the first provider in the list, and `identity` means no encryption. Move it to
-            the end and run `crictl stop kube-apiserver`.""",
+            """Writes use the first provider in the list, and `identity` means no encryption. Move it to the end and run
+            `crictl stop kube-apiserver`.""",
             places("the current value"),
         )
 
@@ -139,24 +141,25 @@ def check_etcd(lab, cp1, password):
     if password in node.must_etcdctl(cp1, "get", KEY):
         raise Mistake(
             "secret not rewritten",
-            """The API server only encrypts a secret when it writes it, and this one hasn't been written
-            since you enabled encryption. Rewrite it with `kubectl replace`. If you already did, but edited the configuration while the API server
-            was running, restart the API server and try again.""",
+            """The API server only encrypts a secret when it writes it, and this one hasn't been written since you
+            enabled encryption. Rewrite it with `kubectl replace`. If you already did, but edited the configuration
+            while the API server was running, restart the API server and try again.""",
             places("the current value"),
         )
     if password in node.etcdctl(cp1, "get", KEY, f"--rev={lab.secrets['revision']}")[1]:
         raise Mistake(
             "still in the history",
-            f"""The current value is encrypted, but `etcdctl get {KEY} --rev={lab.secrets["revision"]}` shows
-            the old one. Compact the history at the current revision.""",
+            f"""The current value is encrypted, but `etcdctl get {KEY} --rev={lab.secrets["revision"]}` shows the old
+            one. Compact the history at the current revision.""",
             places("the history"),
         )
     etcd = node.manifest_of(cp1, "etcd")
     if password in cp1.read(f"{etcd.host_path(etcd.flag('data-dir'))}/member/snap/db"):
         raise Mistake(
             "still in the file",
-            """Clients can no longer read the password from etcd, but it's still in member/snap/db, because
-            compaction frees pages without erasing them. Compact at the current revision with `--physical`, then run `etcdctl defrag`.""",
+            """Clients can no longer read the password from etcd, but it's still in member/snap/db, because compaction
+            frees pages without erasing them. Compact at the current revision with `--physical`, then run `etcdctl
+            defrag`.""",
             places("free pages in the file"),
         )
 

@@ -5,7 +5,8 @@ import re
 from labs import Mistake, node
 
 HINTS = [
-    "`kubectl` talks to the API server. Does `crictl ps -a` show it as ready? Which address appears in `crictl logs kube-apiserver`?",
+    "`kubectl` talks to the API server. Does `crictl ps -a` show it as ready? Which address appears in `crictl logs "
+    "kube-apiserver`?",
     "Compare --etcd-servers in kube-apiserver.yaml with --listen-client-urls in etcd.yaml.",
 ]
 TOUR = [
@@ -41,8 +42,8 @@ def check(lab):
     if lab.values["old"] in etcd.flag("listen-client-urls"):
         raise Mistake(
             "etcd changed instead of the API server",
-            f"""etcd was configured correctly, and the old address belongs to another machine.
-            Set --listen-client-urls in etcd.yaml back to {lab.secrets["listens"]}.""",
+            f"""etcd was configured correctly, and the old address belongs to another machine. Set --listen-client-urls
+            in etcd.yaml back to {lab.secrets["listens"]}.""",
             [
                 "etcd.yaml: --listen-client-urls <- not this machine",
                 "kube-apiserver.yaml: --etcd-servers <- change this one",
@@ -55,8 +56,7 @@ def check(lab):
     if "deployment.apps/shop" not in node.kubectl(cp1, "get", "deployments", "-o", "name").split():
         raise Mistake(
             "the deployment is gone",
-            """kubectl works, but the `shop` deployment is missing. Is etcd still using its original data
-            directory?""",
+            """kubectl works, but the `shop` deployment is missing. Is etcd still using its original data directory?""",
         )
     is_right = "apiserver" in re.sub(r"\W", "", component)
     verdict = (
@@ -64,8 +64,8 @@ def check(lab):
         if is_right
         else f"You answered `{component}`, but the problem was in kube-apiserver"
     )
-    return f"""The API server now connects to {servers}. {verdict}. etcd was healthy the whole time, which you can check without Kubernetes by
-        running `etcdctl endpoint health`."""
+    return f"""The API server now connects to {servers}. {verdict}. etcd was healthy the whole time, which you can check
+        without Kubernetes by running `etcdctl endpoint health`."""
 
 
 def check_address(lab, servers, etcd):
@@ -76,8 +76,8 @@ def check_address(lab, servers, etcd):
     if lab.values["old"] in servers:
         raise Mistake(
             "still using the old address",
-            f"""The API server is looking for etcd at {servers}, the old machine's address. You can see the
-            connection errors in `crictl logs kube-apiserver`.""",
+            f"""The API server is looking for etcd at {servers}, the old machine's address. You can see the connection
+            errors in `crictl logs kube-apiserver`.""",
             addresses,
         )
     if servers.startswith("http:"):
@@ -89,8 +89,8 @@ def check_address(lab, servers, etcd):
     if servers.rstrip("/").endswith(":2380"):
         raise Mistake(
             "peer port instead of client port",
-            """Port 2380 is for traffic between etcd members (--listen-peer-urls). The API server is
-            a client, so it needs one of the URLs in --listen-client-urls.""",
+            """Port 2380 is for traffic between etcd members (--listen-peer-urls). The API server is a client, so it
+            needs one of the URLs in --listen-client-urls.""",
             ["etcd.yaml: --listen-peer-urls <- for peers", *addresses],
         )
     resolved = re.sub(r"\blocalhost\b", "127.0.0.1", servers).replace("cp1:", "10.0.0.11:")

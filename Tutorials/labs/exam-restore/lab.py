@@ -11,7 +11,8 @@ from labs import Mistake, node
 HINTS = [
     "On the node, etcdctl needs --cacert, --cert and --key. You can use etcd's own files in /etc/kubernetes/pki/etcd.",
     "Restore with `etcdutl snapshot restore /opt/backup/previous.db --data-dir /var/lib/etcd-restored`.",
-    "In /etc/kubernetes/manifests/etcd.yaml, change the etcd-data volume's hostPath to /var/lib/etcd-restored. Leave everything else alone.",
+    "In /etc/kubernetes/manifests/etcd.yaml, change the etcd-data volume's hostPath to /var/lib/etcd-restored. Leave "
+    "everything else alone.",
     "Once etcd is back up, run `crictl stop kube-apiserver`. The kubelet will restart it.",
 ]
 TOUR = [
@@ -59,13 +60,15 @@ def check(lab):
     if status != 0 or sorted(re.findall(r"deployment.apps/(\S+)", shown)) != lab.secrets["previous"]:
         raise Mistake(
             "API server not restarted",
-            """etcd has the restored deployments, but `kubectl get deployments` doesn't show them,
-            because the API server is answering from a cache that it filled before the restore. Restart it with `crictl stop kube-apiserver`. In a
-            full cluster, you'd also restart the scheduler, the controller manager and the kubelets.""",
+            """etcd has the restored deployments, but `kubectl get deployments` doesn't show them, because the API
+            server is answering from a cache that it filled before the restore. Restart it with `crictl stop
+            kube-apiserver`. In a full cluster, you'd also restart the scheduler, the controller manager and the
+            kubelets.""",
             f"etcd has:        {' '.join(lab.secrets['previous'])}\nkubectl shows:   {' '.join(shown.split())[:60]}",
         )
-    return f"""etcd and kubectl both show the deployments from previous.db. You predicted `{prediction}`. The API server caches objects in memory,
-        so kubectl only sees restored data right away if you restore with --bump-revision and --mark-compacted."""
+    return f"""etcd and kubectl both show the deployments from previous.db. You predicted `{prediction}`. The API server
+        caches objects in memory, so kubectl only sees restored data right away if you restore with --bump-revision and
+        --mark-compacted."""
 
 
 def check_etcd(lab, cp1):
@@ -73,8 +76,8 @@ def check_etcd(lab, cp1):
     if not (data := manifest.host_path(manifest.flag("data-dir"))):
         raise Mistake(
             "data dir changed instead of the host path",
-            """--data-dir in etcd.yaml is a path inside the container, and no volume is
-            mounted there. etcd therefore started with an empty directory that will disappear along with the container. Set --data-dir back to
+            """--data-dir in etcd.yaml is a path inside the container, and no volume is mounted there. etcd therefore
+            started with an empty directory that will disappear along with the container. Set --data-dir back to
             /var/lib/etcd and change the etcd-data volume's hostPath instead.""",
             ["etcd.yaml: --data-dir <- no volume is mounted here", "etcd.yaml: mountPath: .*/var/lib <- but here"],
         )
@@ -84,8 +87,8 @@ def check_etcd(lab, cp1):
     if not served:
         raise Mistake(
             "host path without the restored data",
-            f"""etcd has no deployments. etcd.yaml points it at {data}, which didn't exist, so
-            the DirectoryOrCreate volume type created an empty directory. Compare that path with the --data-dir you restored to.""",
+            f"""etcd has no deployments. etcd.yaml points it at {data}, which didn't exist, so the DirectoryOrCreate
+            volume type created an empty directory. Compare that path with the --data-dir you restored to.""",
             steps,
         )
     restores = [
@@ -127,8 +130,8 @@ def check_snapshot(lab, cp1):
         if f"{PREFIX}{lab.secrets['new']}".encode() not in saved.read_bytes():
             raise Mistake(
                 "snapshot after the restore",
-                """etcd-snapshot.db doesn't contain today's deployments. Save it before you restore the
-                older snapshot, so that you don't lose the current data if the restore goes wrong.""",
+                """etcd-snapshot.db doesn't contain today's deployments. Save it before you restore the older snapshot,
+                so that you don't lose the current data if the restore goes wrong.""",
             )
         return
     attempts = [(status, command.strip()) for status, command in lab.trace() if "snapshot save" in command]
@@ -139,8 +142,8 @@ def check_snapshot(lab, cp1):
     if re.search(r"--(cert-file|key-file|trusted-ca-file)", command):
         raise Mistake(
             "certificate flags taken from the manifest",
-            f"""{explanation}--cert-file, --key-file and --trusted-ca-file are server
-            flags. The etcdctl equivalents are --cert, --key and --cacert.""",
+            f"""{explanation}--cert-file, --key-file and --trusted-ca-file are server flags. The etcdctl equivalents are
+            --cert, --key and --cacert.""",
             ["snapshot save <- it failed", "etcd.yaml: --cert-file <- a server flag"],
         )
     if attempts and "--cacert" not in command:

@@ -1,6 +1,7 @@
 """Explain an election: crash the leader, then use the traces to find out who was elected and who voted for it.
 
-The members record every event (Tutorials/reference/trace-format.md), so the check compares the answers with what really happened.
+The members record every event (Tutorials/reference/trace-format.md), so the check compares the answers with what really
+happened.
 """
 
 import glob
@@ -11,9 +12,12 @@ import labs
 from labs import Mistake
 
 HINTS = [
-    "`etcdctl endpoint status -w table` shows the leader and the term, and `member status` maps endpoints to member names.",
-    "Use `member kill NAME` to simulate a crash. `member stop NAME` shuts down gracefully, so the leader transfers leadership first.",
-    '`grep -h vote-counted traces/*/*.ndjson` shows every vote a candidate counted. Lines with "pre":true are pre-votes, which don\'t elect anyone.',
+    "`etcdctl endpoint status -w table` shows the leader and the term, and `member status` maps endpoints to member "
+    "names.",
+    "Use `member kill NAME` to simulate a crash. `member stop NAME` shuts down gracefully, so the leader transfers "
+    "leadership first.",
+    '`grep -h vote-counted traces/*/*.ndjson` shows every vote a candidate counted. Lines with "pre":true are '
+    "pre-votes, which don't elect anyone.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
 
@@ -24,14 +28,16 @@ def start(lab, choose):
     lab.write(
         "answers.txt",
         "# Before you crash the leader: which term will the next leader have?\nprediction:\n"
-        "# The name of the new leader, and its term\nleader:\nterm:\n# The names of all members that voted for it, such as: n7 n8\nvotes:\n",
+        "# The name of the new leader, and its term\nleader:\nterm:\n"
+        "# The names of all members that voted for it, such as: n7 n8\nvotes:\n",
     )
 
 
 def elections(lab):
     """Returns every leader so far as (term, name, voters' names, ending), sorted by term.
 
-    The ending is "transfer", "resignation", or None if the leader crashed or is still leading. Members delete their oldest events, which may include an election, so we also identify leaders by the first heartbeat in each file.
+    The ending is "transfer", "resignation", or None if the leader crashed or is still leading. Members delete their
+    oldest events, which may include an election, so we also identify leaders by the first heartbeat in each file.
     """
     names = {}
     leaders = {}
@@ -71,7 +77,8 @@ def elections(lab):
 def election_to_explain(lab, history):
     """Returns the leaders before and after the election that the student is explaining.
 
-    Stopping and starting members also causes elections, so we prefer the crash that matches the answer's term, and then the latest crash.
+    Stopping and starting members also causes elections, so we prefer the crash that matches the answer's term, and then
+    the latest crash.
     """
     after_crashes = [(old, new) for old, new in zip(history, history[1:]) if old[-1] is None]
     named = [
@@ -88,8 +95,8 @@ def check(lab):
     if len(ended) > 1 and (last in ended or len(history) < 2):
         raise Mistake(
             "too few members for an election",
-            f"""{" and ".join(ended)} aren't running. A candidate needs two votes, so no one can be
-            elected. Start them again and crash only the leader.""",
+            f"""{" and ".join(ended)} aren't running. A candidate needs two votes, so no one can be elected. Start them
+            again and crash only the leader.""",
             [
                 f"{last} becomes leader in term {last_term}",
                 f".*PreVote t{last_term + 1}\\b.*never received <- 1 of 3 votes is not a majority",
@@ -115,8 +122,8 @@ def check(lab):
     if ending == "transfer":
         raise Mistake(
             "leadership transferred without a crash",
-            f"""{old} transferred its leadership, which happens during a graceful shutdown or
-            when you run `etcdctl move-leader`. The others never had to detect a failure. Start all the members, then crash the leader with
+            f"""{old} transferred its leadership, which happens during a graceful shutdown or when you run `etcdctl
+            move-leader`. The others never had to detect a failure. Start all the members, then crash the leader with
             `member kill`.""",
             [
                 f"{old} becomes leader in term {old_term}",
@@ -128,8 +135,8 @@ def check(lab):
     if not voters:
         raise Mistake(
             "old traces deleted",
-            f"""Members only keep about half a day of traces, and the votes for {new} have already been deleted.
-            Start {old} again, crash {new}, and explain that election instead.""",
+            f"""Members only keep about half a day of traces, and the votes for {new} have already been deleted. Start
+            {old} again, crash {new}, and explain that election instead.""",
         )
     leader, answered, votes = lab.answers("leader", "term", "votes")
     if leader == old:
@@ -148,8 +155,8 @@ def check(lab):
     if answered == str(old_term):
         raise Mistake(
             "old term",
-            f"""Term {old_term} was {old}'s term. A candidate increments the term before it asks for votes, so that no term
-            can have two leaders.""",
+            f"""Term {old_term} was {old}'s term. A candidate increments the term before it asks for votes, so that no
+            term can have two leaders.""",
             [both[0], f"{new} becomes candidate in term {term}", both[1], "answers.txt: ^term"],
         )
     if answered != str(term):
@@ -168,15 +175,15 @@ def check(lab):
     if old in given - voters:
         raise Mistake(
             "vote of the crashed member counted",
-            f"""{old} couldn't vote because it wasn't running. Its vote wasn't needed, since two
-            out of three is a majority.""",
+            f"""{old} couldn't vote because it wasn't running. Its vote wasn't needed, since two out of three is a
+            majority.""",
             counted,
         )
     if given == voters - {new}:
         raise Mistake(
             "own vote forgotten",
-            f"""{new} also voted for itself. Without that vote it would have had {len(given)} out of 3, which
-            isn't a majority.""",
+            f"""{new} also voted for itself. Without that vote it would have had {len(given)} out of 3, which isn't a
+            majority.""",
             counted,
         )
     if given != voters:
@@ -186,8 +193,8 @@ def check(lab):
             hint.""",
             counted,
         )
-    return f"""{new} was elected in term {term} by {" and ".join(sorted(voters))}. You predicted term {prediction}. The term usually goes up by
-        one, but it can jump further if a split vote forces another election."""
+    return f"""{new} was elected in term {term} by {" and ".join(sorted(voters))}. You predicted term {prediction}. The
+        term usually goes up by one, but it can jump further if a split vote forces another election."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

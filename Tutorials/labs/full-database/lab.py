@@ -7,8 +7,10 @@ import labs
 from labs import Mistake
 
 HINTS = [
-    "Start by discarding the old values with `etcdctl compaction REVISION`. `etcdctl get /report --keys-only -w fields` prints the revision to use.",
-    "Compaction only frees space inside the files. To shrink one member's file, run `etcdctl --endpoints $N1 defrag`. Do the leader last.",
+    "Start by discarding the old values with `etcdctl compaction REVISION`. `etcdctl get /report --keys-only -w "
+    "fields` prints the revision to use.",
+    "Compaction only frees space inside the files. To shrink one member's file, run `etcdctl --endpoints $N1 defrag`. "
+    "Do the leader last.",
     "Once all three files have shrunk, run `etcdctl alarm disarm`.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
@@ -50,15 +52,15 @@ def check(lab):
         if lab.status_of(name).get("dbSizeQuota") != QUOTA:
             raise Mistake(
                 "the quota was raised",
-                f"""Raising the quota buys time in an emergency, but old values will eventually fill the larger
-                file too. Restart {name} with --quota-backend-bytes={QUOTA} and free up space instead.""",
+                f"""Raising the quota buys time in an emergency, but old values will eventually fill the larger file
+                too. Restart {name} with --quota-backend-bytes={QUOTA} and free up space instead.""",
                 [f"{name}.flags: --quota-backend-bytes <- no space was freed"],
             )
     if lab.keys("/orders/") != lab.secrets["keys"] or not lab.keys("/report"):
         raise Mistake(
             "keys were deleted",
-            """Deleting keys doesn't free any space, because a deletion only adds to the history, and old values
-            are what's filling the database. Run `labs reset` to start over.""",
+            """Deleting keys doesn't free any space, because a deletion only adds to the history, and old values are
+            what's filling the database. Run `labs reset` to start over.""",
             [r"\$ etcdctl .*del <- the history remains"],
         )
     # The student's successful commands, in order, as one word each.
@@ -74,8 +76,9 @@ def check(lab):
             ["raises the NOSPACE alarm", r"\$ etcdctl .*defrag <- the alarm remains"],
         )
     lab.etcdctl("put", "/check", "written")
-    return f"""The shop can write again, and each database file is about {lab.status_of("n1")["dbSize"] // 1000} kB. You predicted `{prediction}`.
-        Compaction alone isn't enough, because the quota applies to the file size, and the alarm stays active until you clear it."""
+    return f"""The shop can write again, and each database file is about {lab.status_of("n1")["dbSize"] // 1000} kB. You
+        predicted `{prediction}`. Compaction alone isn't enough, because the quota applies to the file size, and the
+        alarm stays active until you clear it."""
 
 
 def check_files(lab, done):
@@ -86,38 +89,38 @@ def check_files(lab, done):
     if done.endswith("disarm") and (missing or not is_compacted):
         raise Mistake(
             "alarm cleared too early",
-            """The alarm is only a symptom. As long as any member's file is full, the next large write will
-            raise it again. Compact, defragment all three members, and then clear the alarm.""",
+            """The alarm is only a symptom. As long as any member's file is full, the next large write will raise it
+            again. Compact, defragment all three members, and then clear the alarm.""",
             ["raises the NOSPACE alarm", r"\$ etcdctl .*disarm <- a file is still full"],
         )
     if not is_compacted:
         raise Mistake(
             "history not compacted",
-            f"""Defragmentation only reclaims free pages, and the pages holding old values of /report are still
-            in use. Run `etcdctl compaction {lab.secrets["revision"]}` first.""",
+            f"""Defragmentation only reclaims free pages, and the pages holding old values of /report are still in use.
+            Run `etcdctl compaction {lab.secrets["revision"]}` first.""",
             ["raises the NOSPACE alarm", r"\$ etcdctl .*(defrag|compact) <- old values remain"],
         )
     if missing:
         raise Mistake(
             "a member was not defragmented",
-            f"""Compaction is replicated to every member through the Raft log, but defragmentation only
-            affects the endpoint you send it to. You still need to defragment {" and ".join(missing)}.""",
+            f"""Compaction is replicated to every member through the Raft log, but defragmentation only affects the
+            endpoint you send it to. You still need to defragment {" and ".join(missing)}.""",
             [r"\$ etcdctl .*compact <- all members", r"\$ etcdctl .*defrag <- only this member"],
         )
     large = [name for name in MEMBERS if lab.status_of(name)["dbSize"] > QUOTA / 2]
     if large or "compact" in done and "defrag" not in done.partition("compact")[2]:
         raise Mistake(
             "defragmented before the compaction",
-            """The files couldn't shrink because they had no free pages yet. Wait until `etcdctl
-            endpoint status -w table` shows that the space in use has dropped, then defragment again.""",
+            """The files couldn't shrink because they had no free pages yet. Wait until `etcdctl endpoint status -w
+            table` shows that the space in use has dropped, then defragment again.""",
             [r"\$ etcdctl .*defrag <- nothing is free yet", r"\$ etcdctl .*compact <- frees pages inside the files"],
         )
     for name, (moment, leads) in last.items():
         if leads and moment < max(other for other, _ in last.values()):
             raise Mistake(
                 "leader defragmented before a follower",
-                f"""{name} was the leader, and in Go etcd all writes stall while the leader is
-                defragmenting. Start with the followers, so you learn how long it takes while the other two members keep serving. Use --endpoints
+                f"""{name} was the leader, and in Go etcd all writes stall while the leader is defragmenting. Start with
+                the followers, so you learn how long it takes while the other two members keep serving. Use --endpoints
                 to defragment again in that order.""",
                 [f"{name} becomes leader", rf"\$ etcdctl .*defrag <- {name} was not the last"],
             )

@@ -6,10 +6,12 @@ import labs
 from labs import Mistake, node
 
 HINTS = [
-    "On each node, `crictl ps -a` shows which containers are running, and `journalctl -u kubelet` tells you why one exited.",
-    "A member with corrupt data can't rejoin under its old ID. From a healthy node, remove it with `etcdctl member remove ID`.",
-    """On the broken node, move etcd.yaml out of the manifests directory and delete /var/lib/etcd. Then run `kubeadm join phase etcd-join
-    --control-plane`, which adds a learner, writes a new manifest and promotes the learner.""",
+    "On each node, `crictl ps -a` shows which containers are running, and `journalctl -u kubelet` tells you why one "
+    "exited.",
+    "A member with corrupt data can't rejoin under its old ID. From a healthy node, remove it with `etcdctl member "
+    "remove ID`.",
+    """On the broken node, move etcd.yaml out of the manifests directory and delete /var/lib/etcd. Then run `kubeadm
+    join phase etcd-join --control-plane`, which adds a learner, writes a new manifest and promotes the learner.""",
 ]
 TOUR = [
     "joined-without-the-certificates",
@@ -72,16 +74,16 @@ def check(lab):
     if missing := [name for name in nodes if name not in listed]:
         raise Mistake(
             "only two members" if len(listed) == 2 else "not joined",
-            f"""etcd has no member on {" or ".join(missing)}. A cluster needs
-            at least three members to survive losing one.""",
+            f"""etcd has no member on {" or ".join(missing)}. A cluster needs at least three members to survive losing
+            one.""",
             diagram,
         )
     for name, member in listed.items():
         if member.get("isLearner"):
             raise Mistake(
                 "a learner was not promoted",
-                f"""The member on {name} is still a learner, so it can't vote. Once it has started, run
-                `etcdctl member promote {member["ID"]:x}`.""",
+                f"""The member on {name} is still a learner, so it can't vote. Once it has started, run `etcdctl member
+                promote {member["ID"]:x}`.""",
                 diagram,
             )
     if "broken" not in lab.secrets:
@@ -96,8 +98,8 @@ def check(lab):
                 diagram,
             )
         node.require_ready(other, "kube-apiserver")
-    return f"""etcd has three healthy voters, and each node has a ready API server. The member on {victim.name} has a new ID
-        and a new copy of the data."""
+    return f"""etcd has three healthy voters, and each node has a ready API server. The member on {victim.name} has a
+        new ID and a new copy of the data."""
 
 
 def check_join(other, cp1, diagram):
@@ -105,15 +107,15 @@ def check_join(other, cp1, diagram):
     if other.read(authority) not in ("", cp1.read(authority)):
         raise Mistake(
             "joined without the certificates",
-            f"""Without --certificate-key, kubeadm created new CAs on {other.name}, and cp1
-            doesn't trust them. Run `kubeadm reset -f` on {other.name} and join again with the key.""",
+            f"""Without --certificate-key, kubeadm created new CAs on {other.name}, and cp1 doesn't trust them. Run
+            `kubeadm reset -f` on {other.name} and join again with the key.""",
             diagram,
         )
     if other.read("/etc/kubernetes/kubelet.conf") and not other.read(authority):
         raise Mistake(
             "joined as a worker",
-            f"""Without --control-plane, {other.name} gets neither etcd nor an API server. Run
-            `kubeadm reset -f` there and `kubectl delete node {other.name}` on cp1, and join again.""",
+            f"""Without --control-plane, {other.name} gets neither etcd nor an API server. Run `kubeadm reset -f` there
+            and `kubectl delete node {other.name}` on cp1, and join again.""",
             diagram,
         )
 
@@ -124,22 +126,22 @@ def check_repair(victim, member, broken, diagram):
     if not member:
         raise Mistake(
             "removed but not added again",
-            f"""The cluster is down to two members and needs both for quorum. Add a new member on
-            {victim.name} with an empty data directory.""",
+            f"""The cluster is down to two members and needs both for quorum. Add a new member on {victim.name} with an
+            empty data directory.""",
             diagram,
         )
     if member["ID"] == broken and is_damaged:
         raise Mistake(
             "the member is still broken",
-            f"""kubectl works because two members still make a quorum, but one more failure would take the
-            cluster down. Run `journalctl -u kubelet` on {victim.name} to see why etcd won't start there.""",
+            f"""kubectl works because two members still make a quorum, but one more failure would take the cluster down.
+            Run `journalctl -u kubelet` on {victim.name} to see why etcd won't start there.""",
             diagram,
         )
     if member["ID"] == broken:
         raise Mistake(
             "data deleted but the member not removed",
-            f"""Member {broken:x} has lost its votes and log entries, but the others still
-            assume it has them. Remove it with `etcdctl member remove {broken:x}` and add a new member.""",
+            f"""Member {broken:x} has lost its votes and log entries, but the others still assume it has them. Remove it
+            with `etcdctl member remove {broken:x}` and add a new member.""",
             diagram,
         )
     if is_damaged and node.manifest_of(victim, "etcd").host_path("/var/lib/etcd") == "/var/lib/etcd":

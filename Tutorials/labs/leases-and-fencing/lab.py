@@ -16,11 +16,12 @@ import labs
 from labs import Mistake
 
 HINTS = [
-    "A lock is a key attached to a lease, and ETCD_LOCK_KEY holds its name. When the lease expires, etcd deletes the key, but it has no way "
-    "to stop your script.",
-    "If you check the lock and then write, the lease can expire in between. Use a transaction to do both atomically. `etcdctl txn --help` has "
-    "an example. Each of the transaction's three sections must end with a blank line.",
-    'The comparison `version("KEY") > "0"` is true if the key exists. `etcdctl txn` prints SUCCESS or FAILURE, but exits with 0 either way.',
+    "A lock is a key attached to a lease, and ETCD_LOCK_KEY holds its name. When the lease expires, etcd deletes the "
+    "key, but it has no way to stop your script.",
+    "If you check the lock and then write, the lease can expire in between. Use a transaction to do both atomically. "
+    "`etcdctl txn --help` has an example. Each of the transaction's three sections must end with a blank line.",
+    'The comparison `version("KEY") > "0"` is true if the key exists. `etcdctl txn` prints SUCCESS or FAILURE, but '
+    "exits with 0 either way.",
 ]
 SLOW = """#!/bin/sh
 # Simulates a slow call to another service, which can outlast the lock's lease. With EXPIRE=1, the lease
@@ -43,7 +44,8 @@ case " $* " in *" put "*|*" txn "*)
 esac
 exec {program} "$@"
 """
-# Holds the lock until the student's script is waiting for it. The script then starts some time after its lock key was created, as it would with several workers.
+# Holds the lock until the student's script is waiting for it. The script then starts some time after its lock key was
+# created, as it would with several workers.
 QUEUE = """#!/bin/sh
 etcdctl lock account .lab/observed "$1" &
 until [ "$(etcdctl get account/ --prefix --keys-only | grep -c .)" -ge 2 ]; do sleep 0.05; done
@@ -105,9 +107,9 @@ def check(lab):
     if change != amount or not success:
         raise Mistake(
             "deposit does not work",
-            f"""Your script waited for the lock and held it to the end, but `deposit {amount}` changed the
-            balance by {change} and {"reported success" if success else "reported an error"}. If you're using a transaction, check that its
-            comparison is true while the lock exists. The output was: {output[:500] or "empty"}""",
+            f"""Your script waited for the lock and held it to the end, but `deposit {amount}` changed the balance by
+            {change} and {"reported success" if success else "reported an error"}. If you're using a transaction, check
+            that its comparison is true while the lock exists. The output was: {output[:500] or "empty"}""",
             [
                 "writes account/ <- `deposit` has the lock",
                 "request: (txn|put /balance) <- from your script",
@@ -118,9 +120,9 @@ def check(lab):
     if change == amount and "slow" not in lab.read("deposit"):
         raise Mistake(
             "the pause was removed",
-            """Your script no longer runs ./slow. That makes it faster, but any process can stall long enough
-            for its lease to expire, for example when it's suspended, waits for a slow disk or retries a request. Put ./slow back and make the
-            write after it safe.""",
+            """Your script no longer runs ./slow. That makes it faster, but any process can stall long enough for its
+            lease to expire, for example when it's suspended, waits for a slow disk or retries a request. Put ./slow
+            back and make the write after it safe.""",
             [
                 "writes account/ <- `deposit` has the lock",
                 "writes /balance <- no pause, so the lease did not expire this time",
@@ -130,8 +132,8 @@ def check(lab):
     if change == 100 + amount:
         raise Mistake(
             "balance read again without the lock",
-            f"""The lease expired during ./slow, and another worker deposited 100. Your script
-            read the new balance, so nothing was lost this time, but it deposited {amount} without holding the lock. If another worker writes
+            f"""The lease expired during ./slow, and another worker deposited 100. Your script read the new balance, so
+            nothing was lost this time, but it deposited {amount} without holding the lock. If another worker writes
             between your read and your write, its deposit will be lost.""",
             [
                 *lost,
@@ -144,36 +146,38 @@ def check(lab):
     if change != 100:
         raise Mistake(
             "write without the lock",
-            f"""The lease expired during ./slow, and another worker deposited 100. Your script then wrote a
-            value based on its stale read, so the balance changed by {change} instead of 100. A longer lease would only make this less likely.""",
+            f"""The lease expired during ./slow, and another worker deposited 100. Your script then wrote a value based
+            on its stale read, so the balance changed by {change} instead of 100. A longer lease would only make this
+            less likely.""",
             overwritten,
         )
     if success:
         raise Mistake(
             "refused deposit reported as success",
-            """The balance is correct, but your script exited with 0 without depositing anything.
-            `etcdctl txn` exits with 0 even when it prints FAILURE. Exit with 1 in that case, so the caller knows to retry.""",
+            """The balance is correct, but your script exited with 0 without depositing anything. `etcdctl txn` exits
+            with 0 even when it prints FAILURE. Exit with 1 in that case, so the caller knows to retry.""",
             [*lost, "request: txn <- FAILURE, because the lock does not exist", "reads /balance <- from `labs check`"],
         )
     change = deposit_late(lab, "1")
     if change != 100:
         raise Mistake(
             "lock checked before the write",
-            f"""The lease expired after your script checked the lock but before it wrote, so the
-            balance changed by {change} instead of 100. The check and the write must be in the same transaction.""",
+            f"""The lease expired after your script checked the lock but before it wrote, so the balance changed by
+            {change} instead of 100. The check and the write must be in the same transaction.""",
             [lost[0], "reads account/ <- your script checks the lock", *overwritten[1:]],
         )
     if deposit_late(lab, "alone") != 0:
         raise Mistake(
             "another key compared instead of the lock",
-            """The lease expired before your script wrote, and this time no one else made a
-            deposit. Your script had lost the lock but wrote anyway. Comparing /balance detects other deposits, but not a lost lock, and the next
-            holder may be relying on the lock to protect other keys too. Compare the key in ETCD_LOCK_KEY in the same transaction.""",
+            """The lease expired before your script wrote, and this time no one else made a deposit. Your script had
+            lost the lock but wrote anyway. Comparing /balance detects other deposits, but not a lost lock, and the next
+            holder may be relying on the lock to protect other keys too. Compare the key in ETCD_LOCK_KEY in the same
+            transaction.""",
             [*lost, "writes /balance <- your script writes without the lock", "reads /balance <- from `labs check`"],
         )
-    return f"""No deposit is lost, even if the lease expires at the last moment. You predicted {prediction}. The original script left a balance of
-        {lab.values["balance"] + amount}, because it overwrote the other worker's 100. Now the write itself checks the lock and fails if the
-        worker has lost it, a technique called fencing."""
+    return f"""No deposit is lost, even if the lease expires at the last moment. You predicted {prediction}. The
+        original script left a balance of {lab.values["balance"] + amount}, because it overwrote the other worker's 100.
+        Now the write itself checks the lock and fails if the worker has lost it, a technique called fencing."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

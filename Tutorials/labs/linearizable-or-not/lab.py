@@ -8,7 +8,8 @@ from labs import Mistake
 
 HINTS = [
     "For each operation, look for a point between its start and end where it could have taken effect.",
-    "If two operations overlap, you can put them in either order. If one finished before the other started, their order is fixed.",
+    "If two operations overlap, you can put them in either order. If one finished before the other started, their "
+    "order is fixed.",
     "A write that got no response may take effect at any time after it started, even much later, or not at all.",
 ]
 
@@ -27,24 +28,24 @@ class History(NamedTuple):
 HISTORIES = [
     History(
         "stale read accepted",
-        """The write finished before the read started, so the read must return the new value. In etcd, a serializable read can
-        return a stale value like this, but a linearizable read can't.""",
+        """The write finished before the read started, so the read must return the new value. In etcd, a serializable
+        read can return a stale value like this, but a linearizable read can't.""",
         [("a", "write", 1, 0, 4), ("b", "read", 0, 6, 10)],
         {6: "breaks the order: must read {1}"},
         is_linearizable=False,
     ),
     History(
         "overlapping operations put in order",
-        """The read overlaps the write, so it can take effect first, regardless of which one started or
-        finished earlier.""",
+        """The read overlaps the write, so it can take effect first, regardless of which one started or finished
+        earlier.""",
         [("a", "write", 1, 0, 6), ("b", "read", 0, 3, 9), ("b", "read", 1, 11, 14)],
         {3: "read {0}", 6: "write {1}", 11: "read {1}"},
         is_linearizable=True,
     ),
     History(
         "overlapping operations put in order",
-        """The two writes overlap, so either one can take effect last. It doesn't have to be the one that
-        finished last.""",
+        """The two writes overlap, so either one can take effect last. It doesn't have to be the one that finished
+        last.""",
         [("a", "write", 1, 0, 8), ("b", "write", 2, 1, 6), ("c", "read", 2, 10, 14)],
         {1: "write {1}", 5: "write {2}", 10: "read {2}"},
         is_linearizable=True,
@@ -59,8 +60,8 @@ HISTORIES = [
     ),
     History(
         "values that go back accepted",
-        """The first read returned the new value, so the write had already taken effect. A later read can't go back
-        to the old value.""",
+        """The first read returned the new value, so the write had already taken effect. A later read can't go back to
+        the old value.""",
         [("a", "write", 1, 0, 14), ("b", "read", 1, 1, 5), ("c", "read", 0, 7, 11)],
         {7: "breaks the order: must read {1}"},
         is_linearizable=False,

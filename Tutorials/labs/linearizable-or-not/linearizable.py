@@ -1,8 +1,9 @@
 """linearizable.py: checks whether each single-key history in a file is linearizable, and prints the answers.
 
-A history is a list of operations: {"client": "a", "kind": "write", "value": 7, "start": 0, "end": 4}. `end` is null if the
-client got no response. The history is linearizable if each operation can take effect at one moment between its start and
-its end, so that every read returns the last value written. This tries all orders, which is fast enough for a few operations.
+A history is a list of operations: {"client": "a", "kind": "write", "value": 7, "start": 0, "end": 4}. `end` is null if
+the client got no response. The history is linearizable if each operation can take effect at one moment between its
+start and its end, so that every read returns the last value written. This tries all orders, which is fast enough for a
+few operations.
 """
 
 import json

@@ -8,7 +8,8 @@ from labs import Mistake
 
 HINTS = [
     "Remove the old member first. Find its ID with `etcdctl member list`, then run `etcdctl member remove ID`.",
-    "`etcdctl member add NAME --peer-urls=URL` prints the --initial-cluster and --initial-cluster-state for the new member's .flags file.",
+    "`etcdctl member add NAME --peer-urls=URL` prints the --initial-cluster and --initial-cluster-state for the new "
+    "member's .flags file.",
     "Start the new member with an empty data directory. The leader will send it all the data.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
@@ -49,8 +50,8 @@ def check(lab):
         ):
             raise Mistake(
                 "a new cluster instead of a new member",
-                f"""{name} no longer has its original data. Two members were healthy, so there
-                was no need to restart or restore them. Run `labs reset` to start over.""",
+                f"""{name} no longer has its original data. Two members were healthy, so there was no need to restart or
+                restore them. Run `labs reset` to start over.""",
                 [f"{name} starts"],
             )
     listed = lab.etcdctl("member", "list")
@@ -61,16 +62,16 @@ def check(lab):
     if len(members) > 3 or (known and rejected):
         raise Mistake(
             "added before the old one was removed",
-            f"""The failed member is still part of the cluster. Adding a fourth would raise the
-            quorum to 3 with only 2 members running, which would block all writes. That's why etcd rejects `member add` with `unhealthy cluster`.
-            Remove the old member, {lab.secrets["old"]:x}, first.""",
+            f"""The failed member is still part of the cluster. Adding a fourth would raise the quorum to 3 with only 2
+            members running, which would block all writes. That's why etcd rejects `member add` with `unhealthy
+            cluster`. Remove the old member, {lab.secrets["old"]:x}, first.""",
             [r"\$ etcdctl .*member add", "rejects request .*cluster <- 2 of 4 would not be a quorum"],
         )
     if known:
         raise Mistake(
             "the old member is still in the list",
-            f"""The old {lost} is still a member. It acknowledged writes that aren't on the new
-            disk, so it mustn't rejoin under the same ID. Remove it from the cluster and add a new member.""",
+            f"""The old {lost} is still a member. It acknowledged writes that aren't on the new disk, so it mustn't
+            rejoin under the same ID. Remove it from the cluster and add a new member.""",
             [
                 f"{lost} writes /photos/ <- it acknowledged this, then lost its disk",
                 f"logs/{lost}.log: already been bootstrapped",
@@ -94,8 +95,8 @@ def check(lab):
         raise Mistake(
             "added with the wrong URL",
             f"""You added a member at {added[3]}, but `member add` needs the peer URL from
-            --initial-advertise-peer-urls, {lab.values["lost_peer"]}, not the client endpoint. Fix it with `etcdctl member update {added[0]}
-            --peer-urls={lab.values["lost_peer"]}`.""",
+            --initial-advertise-peer-urls, {lab.values["lost_peer"]}, not the client endpoint. Fix it with `etcdctl
+            member update {added[0]} --peer-urls={lab.values["lost_peer"]}`.""",
             [
                 r"\$ etcdctl .*member add",
                 f"{lost}.flags: --listen-client <- for clients",
@@ -118,8 +119,8 @@ def check(lab):
             problem = ""  # This error dates from before the old member was removed.
         raise Mistake(
             "added but not started",
-            f"""You've added {lost}, but it isn't running as part of the cluster. Set
-            --initial-cluster-state=existing in its .flags file, since `new` would bootstrap a separate cluster. Then run `member start {lost}`.
+            f"""You've added {lost}, but it isn't running as part of the cluster. Set --initial-cluster-state=existing
+            in its .flags file, since `new` would bootstrap a separate cluster. Then run `member start {lost}`.
             {problem}""",
             [
                 "proposes entry .*: add",
@@ -130,8 +131,9 @@ def check(lab):
     labs.check_votes(listed)
     if lab.keys("/photos/", lost) != lab.secrets["keys"]:
         raise Mistake("a member lags behind", f"{lost} doesn't have all the keys yet. Check again in a moment.")
-    return f"""{lost} has joined with a new member ID and received all {len(lab.secrets["keys"])} keys from the leader. You predicted
-        `{prediction}`. The cluster kept accepting writes throughout, because two out of three members make a quorum."""
+    return f"""{lost} has joined with a new member ID and received all {len(lab.secrets["keys"])} keys from the leader.
+        You predicted `{prediction}`. The cluster kept accepting writes throughout, because two out of three members
+        make a quorum."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

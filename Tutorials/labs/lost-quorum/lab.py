@@ -7,12 +7,13 @@ import labs
 from labs import Mistake
 
 HINTS = [
-    "In this lab the survivor has every acknowledged write, but it can't reach quorum alone. `--force-new-cluster` makes it the only member.",
-    "Stop the survivor and back up its data directory, since it's the only copy left. Add a --force-new-cluster line to its .flags file and "
-    "start it. Remove that line as soon as the member is healthy.",
-    "Add the others one at a time. `etcdctl --endpoints $SURVIVOR_URL member add NAME --peer-urls=URL` prints the --initial-cluster and "
-    "--initial-cluster-state to start the new member with. Wait until it's healthy before adding the next. If you get `unhealthy cluster`, "
-    "try again in 5 seconds.",
+    "In this lab the survivor has every acknowledged write, but it can't reach quorum alone. `--force-new-cluster` "
+    "makes it the only member.",
+    "Stop the survivor and back up its data directory, since it's the only copy left. Add a --force-new-cluster line "
+    "to its .flags file and start it. Remove that line as soon as the member is healthy.",
+    "Add the others one at a time. `etcdctl --endpoints $SURVIVOR_URL member add NAME --peer-urls=URL` prints the "
+    "--initial-cluster and --initial-cluster-state to start the new member with. Wait until it's healthy before "
+    "adding the next. If you get `unhealthy cluster`, try again in 5 seconds.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
 
@@ -59,18 +60,18 @@ def check(lab):
                     lab.status_of(name)  # raises a Mistake with the reason
             raise Mistake(
                 "added but not started",
-                f"""A two-member cluster needs both members for quorum, so {survivor} can't accept writes until
-                the one you added is running. Copy the --initial-cluster and --initial-cluster-state that `member add` printed into the new
-                member's .flags file, and start it.""",
+                f"""A two-member cluster needs both members for quorum, so {survivor} can't accept writes until the one
+                you added is running. Copy the --initial-cluster and --initial-cluster-state that `member add` printed
+                into the new member's .flags file, and start it.""",
                 [r"\$ etcdctl .*member add", "configuration: voters <- both are needed for quorum"],
             )
         for name in MEMBERS:
             if not lab.process(name) and "has already been bootstrapped" in lab.problem(name):
                 raise Mistake(
                     "lost member started as if it were new",
-                    f"""{name} has an empty disk, but the survivor remembers that it has run
-                    before. It refuses to start, because it could otherwise help elect a leader that's missing writes it once acknowledged. Turn
-                    the survivor into a single-member cluster, then add {name} as a new member.""",
+                    f"""{name} has an empty disk, but the survivor remembers that it has run before. It refuses to
+                    start, because it could otherwise help elect a leader that's missing writes it once acknowledged.
+                    Turn the survivor into a single-member cluster, then add {name} as a new member.""",
                     no_votes,
                 )
         raise Mistake(
@@ -82,8 +83,8 @@ def check(lab):
     if forced := [name for name in MEMBERS if "force-new-cluster" in lab.settings(name)]:
         raise Mistake(
             "force new cluster left in the flags",
-            """A .flags file still contains --force-new-cluster, so the next time that member
-            restarts, it will drop all the others from the cluster again. Use the flag once, then remove it.""",
+            """A .flags file still contains --force-new-cluster, so the next time that member restarts, it will drop all
+            the others from the cluster again. Use the flag once, then remove it.""",
             [
                 f"{survivor} starts",
                 f"{survivor} becomes leader <- without the votes of the others",
@@ -94,16 +95,16 @@ def check(lab):
     if accounts != lab.secrets["accounts"]:
         raise Mistake(
             "data thrown away",
-            f"""{survivor} has {len(accounts)} of the {len(lab.secrets["accounts"])} accounts, and its data
-            directory was the only copy left. Always back up the surviving data before you repair a cluster.""",
+            f"""{survivor} has {len(accounts)} of the {len(lab.secrets["accounts"])} accounts, and its data directory
+            was the only copy left. Always back up the surviving data before you repair a cluster.""",
             [f"{survivor} writes /accounts/ <- the last account", f"{survivor} restores term <- an empty disk"],
         )
     members = len(output.splitlines())
     if members < 3:
         raise Mistake(
             "fewer than three members",
-            f"""The cluster is working again, but it only has {members} of its 3 members, so it can't
-            survive another failure. Add the rest with `etcdctl member add`, one at a time.""",
+            f"""The cluster is working again, but it only has {members} of its 3 members, so it can't survive another
+            failure. Add the rest with `etcdctl member add`, one at a time.""",
             [f"{survivor} counts its own (pre-)?vote: 1 granted", f"{survivor} becomes leader <- alone"]
             if members == 1
             else ["configuration: voters <- if either fails, quorum is lost"],
@@ -118,8 +119,9 @@ def check(lab):
     for name in MEMBERS:
         if lab.keys("/accounts/", name) != accounts:
             raise Mistake("a member lags behind", f"{name} doesn't have all the accounts yet. Check again in a moment.")
-    return f"""All three members are serving the {len(accounts)} accounts. You predicted `{prediction}`. The survivor did answer serializable
-        reads, which don't need a quorum. Those reads can be stale, though, and it couldn't acknowledge any writes."""
+    return f"""All three members are serving the {len(accounts)} accounts. You predicted `{prediction}`. The survivor
+        did answer serializable reads, which don't need a quorum. Those reads can be stale, though, and it couldn't
+        acknowledge any writes."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

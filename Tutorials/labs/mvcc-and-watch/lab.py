@@ -6,8 +6,10 @@ import labs
 from labs import Mistake
 
 HINTS = [
-    "`etcdctl watch /config/limit --rev=1` replays every change to the key. Add `-w json` to see the revisions, and press Ctrl-C to stop.",
-    "`etcdctl get /config/limit --rev=N` reads the key as it was at revision N. Add `-w fields` to see its version and revisions.",
+    "`etcdctl watch /config/limit --rev=1` replays every change to the key. Add `-w json` to see the revisions, and "
+    "press Ctrl-C to stop.",
+    "`etcdctl get /config/limit --rev=N` reads the key as it was at revision N. Add `-w fields` to see its version "
+    "and revisions.",
     "`etcdctl compaction N` deletes the history before revision N. Revision N itself remains readable.",
 ]
 
@@ -42,47 +44,49 @@ def check(lab):
     if lab.run("etcdctl", "get", "/config/limit", f"--rev={secrets['revision']}")[0] != 0:
         raise Mistake(
             "compacted too much",
-            f"""Revision {secrets["revision"]} is no longer readable, and compaction can't be undone. Run `labs
-            reset` to start over, and remember that `compaction N` keeps revision N.""",
+            f"""Revision {secrets["revision"]} is no longer readable, and compaction can't be undone. Run `labs reset`
+            to start over, and remember that `compaction N` keeps revision N.""",
             [*table, rf"\$ etcdctl .*compact <- you need revision {secrets['revision']}"],
         )
     value, revision = lab.answers("value", "revision")
     if value == secrets["now"]:
         raise Mistake(
             "current value instead of the deleted one",
-            f"""{value} is the key's current value. Use `--rev` to read it at an earlier
-            revision.""",
+            f"""{value} is the key's current value. Use `--rev` to read it at an earlier revision.""",
             [*table, f"answers.txt: ^value <- version {lab.values['after']}, after the ×"],
         )
     if value != secrets["lost"]:
         raise Mistake(
             "wrong value",
-            f"{value} is not the last value before the deletion. `etcdctl watch /config/limit --rev=1` prints all changes.",
+            f"{value} is not the last value before the deletion. `etcdctl watch /config/limit --rev=1` prints all "
+            "changes.",
             table,
         )
     if revision == secrets["lost_version"]:
         raise Mistake(
             "version instead of revision",
-            """That's the version, which counts the writes to one key since it was created. The revision
-            counts changes across the whole cluster, and `-w fields` prints it as ModRevision.""",
+            """That's the version, which counts the writes to one key since it was created. The revision counts changes
+            across the whole cluster, and `-w fields` prints it as ModRevision.""",
             [*table, "answers.txt: ^revision <- the version, after the v"],
         )
     if revision != secrets["revision"]:
         raise Mistake(
             "wrong revision",
-            f"""{value} is the right value, but it wasn't written at revision {revision}. Pick any revision N where
-            the key had this value and run `etcdctl get /config/limit --rev=N -w fields`. ModRevision tells you when it was written.""",
+            f"""{value} is the right value, but it wasn't written at revision {revision}. Pick any revision N where the
+            key had this value and run `etcdctl get /config/limit --rev=N -w fields`. ModRevision tells you when it was
+            written.""",
             [*table, "answers.txt: ^revision"],
         )
     if lab.run("etcdctl", "get", "/config/limit", f"--rev={int(revision) - 1}")[0] == 0:
         raise Mistake(
             "history not compacted",
-            f"""Your answers are correct, but revision {int(revision) - 1} is still readable. Compact the
-            history so that it starts at exactly revision {revision}.""",
+            f"""Your answers are correct, but revision {int(revision) - 1} is still readable. Compact the history so
+            that it starts at exactly revision {revision}.""",
             [*table, "answers.txt: ^revision <- all columns before this one can be read"],
         )
-    return f"""The history now starts at revision {revision}. You predicted version {prediction}. It's {lab.values["after"]}, because deleting a
-        key resets its version: the next put recreated the key at version 1."""
+    return f"""The history now starts at revision {revision}. You predicted version {prediction}. It's
+        {lab.values["after"]}, because deleting a key resets its version: the next put recreated the key at version
+        1."""
 
 
 LAB = labs.LocalLab(HINTS, start, check)

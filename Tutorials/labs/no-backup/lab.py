@@ -11,10 +11,12 @@ import labs
 from labs import Mistake
 
 HINTS = [
-    "The write-ahead log (WAL) holds the commands, and the database holds their results. `etcdutl salvage n1.etcd --dry-run` reports what can "
-    "be recovered by combining the two.",
-    "Run the salvage with `--data-dir salvaged.etcd` to write a new data directory. Point --data-dir in n1.flags at it and run `member start`.",
-    "Look at the salvage report again. Values in the database have no checksum, so ask the customer whose order is listed as `not verified`.",
+    "The write-ahead log (WAL) holds the commands, and the database holds their results. `etcdutl salvage n1.etcd "
+    "--dry-run` reports what can be recovered by combining the two.",
+    "Run the salvage with `--data-dir salvaged.etcd` to write a new data directory. Point --data-dir in n1.flags at "
+    "it and run `member start`.",
+    "Look at the salvage report again. Values in the database have no checksum, so ask the customer whose order is "
+    "listed as `not verified`.",
 ]
 
 
@@ -74,8 +76,9 @@ def check(lab):
     ):
         raise Mistake(
             "deleted the only copy",
-            """The corrupt files were the only copy of the orders. Never delete or edit files like these,
-            because a recovery tool can still read almost all of a file that the server refuses to open. Run `labs reset` to start over.""",
+            """The corrupt files were the only copy of the orders. Never delete or edit files like these, because a
+            recovery tool can still read almost all of a file that the server refuses to open. Run `labs reset` to start
+            over.""",
             ["n1 writes /orders/ <- only the deleted files had this"],
         )
     if not lab.process("n1") and not salvages(lab):
@@ -87,8 +90,8 @@ def check(lab):
     if not lab.process("n1") and lab.settings("n1").get("data-dir") == "n1.etcd":
         raise Mistake(
             "still using the corrupt directory",
-            """`etcdutl salvage` writes a new directory and leaves the old one untouched. Point
-            --data-dir in n1.flags at the new one and run `member start`.""",
+            """`etcdutl salvage` writes a new directory and leaves the old one untouched. Point --data-dir in n1.flags
+            at the new one and run `member start`.""",
             [r"\$ etcdutl salvage", "n1.flags: --data-dir <- not the new directory"],
         )
     lab.status_of("n1")
@@ -96,19 +99,19 @@ def check(lab):
     if lab.secrets["orders"].keys() - orders.keys():
         raise Mistake(
             "salvaged only one file",
-            f"""n1 has {len(orders)} of the {len(lab.secrets["orders"])} orders. The WAL has orders that the
-            database lost, and vice versa, so pass the whole data directory to `etcdutl salvage`.""",
+            f"""n1 has {len(orders)} of the {len(lab.secrets["orders"])} orders. The WAL has orders that the database
+            lost, and vice versa, so pass the whole data directory to `etcdutl salvage`.""",
             [r"\$ etcdutl salvage <- its report shows what was lost"],
         )
     if orders != lab.secrets["orders"]:
         raise Mistake(
             "an unverified order is wrong",
-            """All the keys are back, but not every order matches what the customer wrote. Only the WAL
-            has checksums. When a WAL record is corrupt, the value is taken from the database, where it may be corrupt too.""",
+            """All the keys are back, but not every order matches what the customer wrote. Only the WAL has checksums.
+            When a WAL record is corrupt, the value is taken from the database, where it may be corrupt too.""",
             [r"\$ etcdutl salvage <- its report names the keys to check"],
         )
-    return f"""All {len(orders)} orders are back. You predicted `{prediction}`. Every key survived in at least one file, and only one value was
-        corrupt in both. You were lucky, so your next step should be to take a backup."""
+    return f"""All {len(orders)} orders are back. You predicted `{prediction}`. Every key survived in at least one file,
+        and only one value was corrupt in both. You were lucky, so your next step should be to take a backup."""
 
 
 def salvages(lab):

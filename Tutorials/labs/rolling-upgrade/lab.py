@@ -9,12 +9,17 @@ import labs
 from labs import Mistake
 
 HINTS = [
-    "`member status` tells you why a member isn't running. Fix that member first, because the cluster needs both of the others while it's down.",
-    "For each member: edit its .flags file, run `member restart NAME`, and repeat `etcdctl endpoint health` until all three are healthy.",
+    "`member status` tells you why a member isn't running. Fix that member first, because the cluster needs both of "
+    "the others while it's down.",
+    "For each member: edit its .flags file, run `member restart NAME`, and repeat `etcdctl endpoint health` until all "
+    "three are healthy.",
     "Take the snapshot from a single member: `etcdctl --endpoints $N1 snapshot save before.db`.",
 ]
 MEMBERS = ["n1", "n2", "n3"]
-SHOP = "trap exit TERM; while sleep 0.2; do key=/orders/$(date +%s%N); etcdctl put $key paid >/dev/null 2>&1 && echo $key; done"
+SHOP = (
+    "trap exit TERM; while sleep 0.2; do key=/orders/$(date +%s%N); etcdctl put $key paid >/dev/null 2>&1 && echo "
+    "$key; done"
+)
 DOWN = "-"
 
 
@@ -50,8 +55,8 @@ def check(lab):
         if not lab.process(name) and "invalid downgrade" in lab.problem(name):
             raise Mistake(
                 "rolled back too late",
-                f"""The cluster version is already 3.7, so {name} refuses to run as 3.6. Start it as 3.7 again.
-                Going back now requires a downgrade, which starts with `etcdctl downgrade enable 3.6`.""",
+                f"""The cluster version is already 3.7, so {name} refuses to run as 3.6. Start it as 3.7 again. Going
+                back now requires a downgrade, which starts with `etcdctl downgrade enable 3.6`.""",
                 diagram(lab.directory, f"{name} cannot roll back"),
             )
         lab.status_of(name)  # raises a Mistake if it does not run
@@ -68,16 +73,16 @@ def check(lab):
     if status != 0 or json.loads(output).get("version") != "3.6.0":
         raise Mistake(
             "no snapshot of the old version",
-            f"""{"There is no snapshot named before.db" if status else "before.db is a 3.7 snapshot"},
-            so you have no backup that etcd 3.6 could restore. Save one while the cluster version is still 3.6. If it's too late for that, run
-            `labs reset` to start over.""",
+            f"""{"There is no snapshot named before.db" if status else "before.db is a 3.7 snapshot"}, so you have no
+            backup that etcd 3.6 could restore. Save one while the cluster version is still 3.6. If it's too late for
+            that, run `labs reset` to start over.""",
             diagram(lab.directory, "no 3.6 snapshot"),
         )
     if old:
         raise Mistake(
             "a member was not upgraded",
-            f"""The cluster version is the lowest version that any member runs, so it will stay at 3.6
-            until you restart {" and ".join(old)} with --cluster-version=3.7.""",
+            f"""The cluster version is the lowest version that any member runs, so it will stay at 3.6 until you restart
+            {" and ".join(old)} with --cluster-version=3.7.""",
             diagram(lab.directory, f"waits for {', '.join(old)}"),
         )
     labs.wait_for(
@@ -92,8 +97,8 @@ def check(lab):
             members keep their data directories. Run `labs reset` to start over.""",
             diagram(lab.directory),
         )
-    return f"""The cluster is on 3.7 and has all {len(confirmed)} orders it acknowledged. You predicted `{prediction}`. The cluster version stayed
-        at 3.6 until the last member was upgraded. Run `versions` to see the timeline."""
+    return f"""The cluster is on 3.7 and has all {len(confirmed)} orders it acknowledged. You predicted `{prediction}`.
+        The cluster version stayed at 3.6 until the last member was upgraded. Run `versions` to see the timeline."""
 
 
 def check_order(lab):
@@ -103,8 +108,9 @@ def check_order(lab):
         if len(down) > 1:
             raise Mistake(
                 "two members down at once",
-                f"""{" and ".join(down)} were down at the same time, so the shop couldn't write. Before
-                you restart a member, use `etcdctl endpoint health` to check that the other two are healthy. Run `labs reset` to start over.""",
+                f"""{" and ".join(down)} were down at the same time, so the shop couldn't write. Before you restart a
+                member, use `etcdctl endpoint health` to check that the other two are healthy. Run `labs reset` to start
+                over.""",
                 diagram(lab.directory, "no quorum", until=moment),
             )
         if row["cluster"] == "3.7":

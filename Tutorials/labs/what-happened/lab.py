@@ -12,8 +12,8 @@ import labs
 from labs import Mistake
 
 HINTS = [
-    "heartbeats: see how much etcd_disk_wal_fsync_duration_seconds_sum grew between the two metrics files, and compare that with the total of "
-    "the `exceeded-duration` values in the log.",
+    "heartbeats: see how much etcd_disk_wal_fsync_duration_seconds_sum grew between the two metrics files, and "
+    "compare that with the total of the `exceeded-duration` values in the log.",
     "clocks: all three members saw the same election, so compare the timestamps on their `elected leader` lines.",
     "requests: look at `range_response_count` in the `took too long` lines on all three members.",
 ]
@@ -34,24 +34,25 @@ def check(lab):
         mistakes = {"disk": "the disk was blamed", "network": "the network was blamed"}
         raise Mistake(
             mistakes.get(delay, "no answer"),
-            """The leader measures this delay before it sends the heartbeat, which rules out the network. The warning about the
-                           disk is only a guess, and the metrics show that fsync accounts for almost none of the delay.""",
+            """The leader measures this delay before it sends the heartbeat, which rules out the network. The warning
+            about the disk is only a guess, and the metrics show that fsync accounts for almost none of the delay.""",
             "total heartbeat delay ############################  14.1 s\ntotal fsync time      #  0.4 s",
         )
     if member != "node-3":
         raise Mistake(
             "the accused member was blamed",
-            """A member reports clock drift when a peer's clock is behind its own. If one member
-            complains about both of the others, it's the odd one out.""",
+            """A member reports clock drift when a peer's clock is behind its own. If one member complains about both of
+            the others, it's the odd one out.""",
             "the same election, by each member's clock\n"
             "node-1  08:14:15.953\nnode-2  08:14:15.953\nnode-3  08:14:22.953  <- 7 s ahead",
         )
     if key.rstrip("/") != "/registry/events":
         raise Mistake(
             "a waiting request was blamed",
-            """Most of the slow requests read a single key and were only waiting for the CPU. Look
-            for the one with a large response.""",
-            "keys returned       took\n                1   0.1 s  <- only waited\n            60000   1.4 s  <- the cause",
+            """Most of the slow requests read a single key and were only waiting for the CPU. Look for the one with a
+            large response.""",
+            "keys returned       took\n                1   0.1 s  <- only waited\n"
+            "            60000   1.4 s  <- the cause",
         )
     return "All three are correct. The warnings only described symptoms, and you found the causes."
 

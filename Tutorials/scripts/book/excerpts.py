@@ -4,14 +4,16 @@
     Tutorials/scripts/book/excerpts.py            refreshes all pages
     Tutorials/scripts/book/excerpts.py --check    lists stale pages without changing them
 
-An excerpt is a code block with one of these info strings after its opening backticks. This script adds a source link below it.
+An excerpt is a code block with one of these info strings after its opening backticks. This script adds a source link
+below it.
 
     swift from=X.swift name=Raft.step             a whole declaration with its doc comment, filled in for you
     swift from=X.swift name=execute(_ branch:)    one overload, selected by the start of its parameter list
     python from=x.py                              lines you paste in yourself. They must appear in the file,
                                                   ignoring indentation
 
-Our Swift files are formatted with `swift format`, so we can assume a declaration ends at the first closing brace with the same indentation.
+Our Swift files are formatted with `swift format`, so we can assume a declaration ends at the first closing brace with
+the same indentation.
 """
 
 import pathlib
@@ -38,7 +40,10 @@ def owner(lines, number):
 
 
 def find(lines, label):
-    """Returns the starting line index of each declaration with this name. The type in the label is only used to break ties."""
+    """Returns the starting line index of each declaration with this name.
+
+    The type in the label is only used to break ties.
+    """
     path, _, parameters = label.partition("(")
     kind, _, name = path.rpartition(".")
     # Skip variables indented by more than one level, which we assume are local.

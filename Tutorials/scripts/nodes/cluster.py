@@ -5,7 +5,8 @@
     DIR/.nodes/cp1.json                 what cp1's kubelet is currently running
     DIR/.nodes/bin                      commands that come first on a node's PATH
 
-If the host doesn't allow namespaces, there's only one node, and it shares the host's files and network. `translate` then rewrites the paths and addresses in manifests and tasks to ones that an unprivileged user can use.
+If the host doesn't allow namespaces, there's only one node, and it shares the host's files and network. `translate`
+then rewrites the paths and addresses in manifests and tasks to ones that an unprivileged user can use.
 
 READ NEXT  machine.py
 """
@@ -26,7 +27,8 @@ PROGRAM = [sys.executable, "-B", str(HERE / "nodes")]
 #: Each node has its own of these. It shares the others, such as /usr, /tmp and /home, with the real machine.
 OWN_DIRECTORIES = ["/etc", "/var", "/opt", "/srv"]
 MANIFESTS = "/etc/kubernetes/manifests"
-#: A host name that resolves to every API server. Real clusters use a load balancer, but here a client tries each address in turn.
+#: A host name that resolves to every API server. Real clusters use a load balancer, but here a client tries each
+#: address in turn.
 CONTROL_PLANE_HOST = "control-plane"
 RECIPE_MACHINES = ["n1", "n2", "n3", "admin"]
 TIMEOUT_SECONDS = 300 * int(os.environ.get("ETCD_TEST_SLOWER") or 1)

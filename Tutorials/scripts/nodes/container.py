@@ -5,7 +5,8 @@
     /etc/kubernetes/pki/etcd --- volume etcd-certs -> /etc/kubernetes/pki/etcd
     any other path                                    nowhere: empty at each start, and lost at the end
 
-There are no images. The command's first word selects a binary on the host, so `etcd` is this project's server. The kubelet runs this file as a script, which sets up the mounts and then execs the binary.
+There are no images. The command's first word selects a binary on the host, so `etcd` is this project's server. The
+kubelet runs this file as a script, which sets up the mounts and then execs the binary.
 
 READ NEXT  probes.py
 """
@@ -89,7 +90,8 @@ def main(plan, command):
         os.execve(command[0], command, {"PATH": "/usr/bin:/bin"})
     except OSError as error:
         sys.exit(
-            f"Error: the container cannot be created: {error.strerror}: {str(error.filename).removeprefix(plan['root'])}"
+            f"Error: the container cannot be created: {error.strerror}: "
+            f"{str(error.filename).removeprefix(plan['root'])}"
         )
 
 

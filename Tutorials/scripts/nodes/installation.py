@@ -24,8 +24,10 @@ from cluster import CONTROL_PLANE_HOST, HERE, MANIFESTS, PROGRAM, Cluster, Probl
 
 CONFIGURATION = "/etc/kubernetes/kubeadm.yaml"
 COMPONENTS = ["apiserver", "controller-manager", "scheduler"]
-NEEDS_NAMESPACES = """Several nodes need private namespaces and the program `ip` (package iproute2), and this system lacks one of them.
-On Ubuntu, allow them with `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`. In Docker, start the container with
+NEEDS_NAMESPACES = """Several nodes need private namespaces and the program `ip` (package iproute2), and this system \
+lacks one of them.
+On Ubuntu, allow them with `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`. In Docker, start the \
+container with
 `--security-opt seccomp=unconfined --security-opt apparmor=unconfined`."""
 
 

@@ -8,7 +8,9 @@ The real kubelet needs a container runtime and images. This one follows the same
     a probe fails too often       stop the process (probes.py)
     a manifest cannot be used     run nothing for it, and say why in the log, which `journalctl -u kubelet` shows
 
-Its delays are shorter than the real one's, to save students from waiting. It notices a change immediately instead of within 20 seconds, kills a process 2 seconds after asking it to stop instead of 30, and backs off for at most 16 seconds instead of 5 minutes.
+Its delays are shorter than the real one's, to save students from waiting. It notices a change immediately instead of
+within 20 seconds, kills a process 2 seconds after asking it to stop instead of 30, and backs off for at most 16 seconds
+instead of 5 minutes.
 
 READ NEXT  manifest.py
 """

@@ -6,7 +6,8 @@
                   +--------------------+--------------------+
                                 the switch, 10.0.0.1                     their parent, in a user and a network namespace
 
-The switch isn't connected to the host, so the nodes can't reach its network or take its ports. Each process is killed when its parent exits.
+The switch isn't connected to the host, so the nodes can't reach its network or take its ports. Each process is killed
+when its parent exits.
 
 READ NEXT  kubelet.py
 """

@@ -1,6 +1,7 @@
 """manifest.py: parses a static pod's manifest, and explains what's wrong with an invalid one.
 
-It supports the subset of YAML that kubeadm writes and people add by hand: comments, and mappings and lists in block or flow style. Every value stays a string.
+It supports the subset of YAML that kubeadm writes and people add by hand: comments, and mappings and lists in block or
+flow style. Every value stays a string.
 
 READ NEXT  container.py
 """
@@ -34,7 +35,8 @@ class Manifest:
         containers = field(spec, "containers", list)
         if len(containers) != 1:
             raise Invalid(
-                f"it has {len(containers)} containers, and this kubelet runs pods with one. Check the indentation of each `-`"
+                f"it has {len(containers)} containers, and this kubelet runs pods with one. Check the indentation of "
+                "each `-`"
             )
         self.container = containers[0]
         self.image = field(self.container, "image", str)

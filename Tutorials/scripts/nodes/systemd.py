@@ -1,13 +1,14 @@
 """systemd.py: boots the machines on which the recipes are tested and rehearsed.
 
-Each machine is a Debian 13 system in a systemd-nspawn container, with real users, file permissions, sshd and cron. That takes root, unlike
-the Kubernetes nodes, but the host doesn't have to run systemd itself.
+Each machine is a Debian 13 system in a systemd-nspawn container, with real users, file permissions, sshd and cron. That
+takes root, unlike the Kubernetes nodes, but the host doesn't have to run systemd itself.
 
     .debian/machine     the image, which is bootstrapped once. All machines share its /usr, read-only
     DIR/n1              everything else on n1's disk
     /opt/etcd/bin       on a machine: the etcd binaries, which /usr/local/bin links to
 
-root can log in from every machine to every other one, and finds our unit file in its home directory. The recipes do the rest.
+root can log in from every machine to every other one, and finds our unit file in its home directory. The recipes do the
+rest.
 
 READ NEXT  Tutorials/how-to/README.md
 """
@@ -32,7 +33,8 @@ PREPARE_IMAGE = """
 ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
 cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
 echo "* $(cat /etc/ssh/ssh_host_ed25519_key.pub)" > /etc/ssh/ssh_known_hosts
-SYSTEMD_LOG_LEVEL=err systemctl --quiet mask console-getty.service apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer
+SYSTEMD_LOG_LEVEL=err systemctl --quiet mask console-getty.service apt-daily.timer apt-daily-upgrade.timer \
+dpkg-db-backup.timer
 rm -rf /dev/* /var/lib/dpkg/info
 : > /etc/machine-id
 """

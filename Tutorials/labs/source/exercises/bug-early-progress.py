@@ -1,8 +1,8 @@
 """# Find the bug: a stale cache
 
 > Before our cache serves a request, it sends a progress request on its watch. If the response has the store's latest
-> revision, the cache should be up to date. But just after reconnecting, it sometimes serves stale values. All the events do
-> arrive eventually.
+> revision, the cache should be up to date. But just after reconnecting, it sometimes serves stale values. All the
+> events do arrive eventually.
 
 There's one bug in Sources, and `labs check` reproduces the incident. Find the bug and fix it.
 """
@@ -20,8 +20,10 @@ BUG = (
 )
 SPOILERS = {BUG[0]: ["a single unsynced one rules it out", "So does one whose start revision"]}
 HINTS = [
-    "Which watchers have really received everything up to `notified`? Remember that the server is allowed to ignore a progress request.",
-    "Read `sendProgress(on:)` in WatchProgress.swift, then see WatchRecords.swift for the counters that each stream keeps.",
+    "Which watchers have really received everything up to `notified`? Remember that the server is allowed to ignore a "
+    "progress request.",
+    "Read `sendProgress(on:)` in WatchProgress.swift, then see WatchRecords.swift for the counters that each stream "
+    "keeps.",
 ]
 PROMISES = """
 # A progress notification never overtakes an event.

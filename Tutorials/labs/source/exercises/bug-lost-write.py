@@ -1,8 +1,8 @@
 """# Find the bug: a lost write
 
-> Our test machine lost power. When it came back, the last key was missing, even though the client had logged an OK for it.
-> The server started without any warnings. We've pulled the plug on our production cluster many times and never lost a key
-> there.
+> Our test machine lost power. When it came back, the last key was missing, even though the client had logged an OK for
+> it. The server started without any warnings. We've pulled the plug on our production cluster many times and never lost
+> a key there.
 
 There's one bug in Sources, and `labs check` reproduces the incident. Find the bug and fix it.
 """

@@ -1,8 +1,8 @@
 """# Find the bug: inconsistent members
 
-> One member ran out of memory under heavy load and was killed. It restarted and says it's healthy. Its Raft index matches
-> the other members', but its revision is lower and it's missing some keys. We've never seen this after restarting a member
-> when traffic was light.
+> One member ran out of memory under heavy load and was killed. It restarted and says it's healthy. Its Raft index
+> matches the other members', but its revision is lower and it's missing some keys. We've never seen this after
+> restarting a member when traffic was light.
 
 There's one bug in Sources, and `labs check` reproduces the incident with that member alone. Find the bug and fix it.
 """
@@ -27,7 +27,8 @@ BUG = (
 )
 HINTS = [
     "All the puts are in the WAL. Why does `StateMachine.apply` skip some of them after the restart?",
-    "Count the responses before the crash and compare that with the output of `show`. Which functions call `setApplied`?",
+    "Count the responses before the crash and compare that with the output of `show`. Which functions call "
+    "`setApplied`?",
 ]
 PROMISES = """
 # After a crash while idle, a member has every committed write.

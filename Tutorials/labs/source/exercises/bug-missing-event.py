@@ -1,8 +1,8 @@
 """# Find the bug: a missing event
 
-> We keep our cache in sync with a watch. If the connection drops, we resume from the next revision, or reload everything if
-> the server says that revision has been compacted. Very occasionally, the cache holds on to a key that's been deleted from
-> the store. We don't get any errors.
+> We keep our cache in sync with a watch. If the connection drops, we resume from the next revision, or reload
+> everything if the server says that revision has been compacted. Very occasionally, the cache holds on to a key that's
+> been deleted from the store. We don't get any errors.
 
 There's one bug in Sources, and `labs check` reproduces the incident. Find the bug and fix it.
 """
@@ -20,8 +20,10 @@ BUG = (
 )
 SPOILERS = {BUG[0]: ["A tombstone at exactly `revision` stays"]}
 HINTS = [
-    "Copy the script and try some variations with `labs run`: drop the compaction, use `compact 2`, or replace the deletion with a put.",
-    "The watcher gets everything that's still in the database. Follow `cutIndex` in Compaction.swift to the function that decides what to keep.",
+    "Copy the script and try some variations with `labs run`: drop the compaction, use `compact 2`, or replace the "
+    "deletion with a put.",
+    "The watcher gets everything that's still in the database. Follow `cutIndex` in Compaction.swift to the function "
+    "that decides what to keep.",
 ]
 PROMISES = """
 # A watcher gets every event from its start revision on, or an error.

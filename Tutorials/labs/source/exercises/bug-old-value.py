@@ -1,8 +1,8 @@
 """# Find the bug: a stale read
 
-> We write 1, then 2, and both writes succeed. Then we read the key and get 1, even though we didn't ask for a serializable
-> read. A second later every member returns 2, and we never lose a write. It only seems to happen when we have network
-> trouble.
+> We write 1, then 2, and both writes succeed. Then we read the key and get 1, even though we didn't ask for a
+> serializable read. A second later every member returns 2, and we never lose a write. It only seems to happen when we
+> have network trouble.
 
 There's one bug in Sources, and `labs check` reproduces the incident. Find the bug and fix it.
 """
@@ -21,7 +21,8 @@ SPOILERS = {
 }
 HINTS = [
     "Which messages does n1 send between the request and the response? Compare that with a read on a follower.",
-    "The read never reaches Raft. Follow a range request from Sources/Member/Member/Requests/Requests.swift and look for a shortcut.",
+    "The read never reaches Raft. Follow a range request from Sources/Member/Member/Requests/Requests.swift and look "
+    "for a shortcut.",
 ]
 PROMISES = """
 # A read never returns a value that was replaced before the read began.
@@ -60,7 +61,7 @@ def random_replay(random):
 
 
 def random_takeovers(random):
-    """A leader that's been replaced without knowing it doesn't serve old values, whatever its term and the cluster's size."""
+    """A leader that was replaced without knowing it doesn't serve old values, whatever the term or cluster size."""
     names = [f"n{number + 1}" for number in range(random.randint(3, 5))]
     steps = [f"option checkquorum off; members {' '.join(names)}; elect n1; run 20"]
     leader = "n1"

@@ -1,10 +1,11 @@
 """# Help a slow watcher catch up
 
-A synced watcher receives new events as they happen, while an unsynced one is still catching up from the history. Write the
-two functions that move a watcher between these states, making sure it gets every event exactly once.
+A synced watcher receives new events as they happen, while an unsynced one is still catching up from the history. Write
+the two functions that move a watcher between these states, making sure it gets every event exactly once.
 
-`fallBehind` is called when a synced watcher can't accept the events of revision `next`. `finishReading` is called after a
-watcher has read one slice of the history. At that point the watcher isn't in any list, and its `next` is already correct.
+`fallBehind` is called when a synced watcher can't accept the events of revision `next`. `finishReading` is called after
+a watcher has read one slice of the history. At that point the watcher isn't in any list, and its `next` is already
+correct.
 
 You can use:
 
@@ -25,7 +26,8 @@ FUNCTIONS = {
 }
 HINTS = [
     "If `next` is 7 and `notified` is 7, has the watcher received revision 7?",
-    "`fallBehind` has three steps: remove the watcher from its list, record where it should resume, and add it to the other list.",
+    "`fallBehind` has three steps: remove the watcher from its list, record where it should resume, and add it to the "
+    "other list.",
 ]
 PROMISES = """
 # A watcher that starts in the past gets all old events, however many slices that takes, and then the new ones.
@@ -51,7 +53,8 @@ put k a
 put k b; put k c; compact 4
 drain => canceled
 
-# If a snapshot takes the store past a watcher's start revision, the watcher still gets no events from before that revision.
+# If a snapshot takes the store past a watcher's start revision, the watcher still gets no events from before that \
+revision.
 behind at 7 with notified 3 => revision 7
 """
 OTHER_STYLE = {

@@ -1,8 +1,8 @@
 """# The commit rule
 
 A member has just reported that it has new entries on disk. Return the leader's new commit index, or nil if it can't
-advance. Every write up to that index will be acknowledged to its client, so every future leader must be guaranteed to have
-those entries.
+advance. Every write up to that index will be acknowledged to its client, so every future leader must be guaranteed to
+have those entries.
 
 You can use:
 
@@ -22,7 +22,8 @@ PLAYER = "ServerPlayer.swift"
 DIAGRAM = "timeline"
 FUNCTIONS = {"committableIndex": ("Sources/Consensus/Raft/Safety.swift", "return nil")}
 HINTS = [
-    "Sort the match indexes. If they're 4, 7 and 9, what's the highest index that a majority has on disk? What about 4, 7, 8 and 9?",
+    "Sort the match indexes. If they're 4, 7 and 9, what's the highest index that a majority has on disk? What about "
+    "4, 7, 8 and 9?",
     "The leader can only commit an entry by counting replicas if that entry is from its own term.",
 ]
 PROMISES = """

@@ -1,8 +1,8 @@
 """# Renew and expire leases
 
-The leader groups leases into lists by the time they're due to expire. When that time comes, it removes each lease from its
-list and calls `examine`. `renew` should be cheap, so it leaves the lists alone. It returns whether the client can rely on
-the new deadline, and it must never shorten a lease.
+The leader groups leases into lists by the time they're due to expire. When that time comes, it removes each lease from
+its list and calls `examine`. `renew` should be cheap, so it leaves the lists alone. It returns whether the client can
+rely on the new deadline, and it must never shorten a lease.
 
 You can use:
 
@@ -22,7 +22,8 @@ DIAGRAM = "mvcc"
 FILE = "Sources/Member/Member/Leases/LeaseClock.swift"
 FUNCTIONS = {"renew": (FILE, "return true"), "examine": (FILE, "")}
 HINTS = [
-    "`examine` may find that the lease has been renewed in the meantime. If it just returns, will anything ever check that lease again?",
+    "`examine` may find that the lease has been renewed in the meantime. If it just returns, will anything ever check "
+    "that lease again?",
     "The leader can't take an entry back out of its log, so it's too late to renew a lease that's being revoked.",
 ]
 PROMISES = """
@@ -37,7 +38,8 @@ wait 3000; renew 7 => renewed
 wait 4900; get lock => lock=me
 wait 500; get lock => not found
 
-# A renewal is not acknowledged while the revocation is being written to disk, or the client would rely on a lock it has lost.
+# A renewal is not acknowledged while the revocation is being written to disk, or the client would rely on a lock it \
+has lost.
 grant 7 5; put lock me 7
 wait 4900
 manual
@@ -68,7 +70,8 @@ def random_leases(random):
     deadlines = {}
     yield "clock new"
     for _ in range(random.randint(2, 10)):
-        # The clock works in steps of 100 ms. We look between steps, and keep deadlines inside them, so there's only one right answer.
+        # The clock works in steps of 100 ms. We look between steps, and keep deadlines inside them, so there's only one
+        # right answer.
         lease = random.choice([1, 1, 2])
         deadline = now + random.choice([1, 99, 99, 101, 199, 199, 299, 1001, 70050])
         action = random.choice(["renew"] * 3 + ["advance"] * 3 + (["remove"] if lease in deadlines else ["add"] * 12))

@@ -4,8 +4,8 @@ A follower has received entries from the leader and has checked that the two log
 position in the `entries` array of the first entry it needs to append, or nil if there's nothing to append. Before
 appending, the caller truncates the follower's log from that entry's index onward.
 
-The follower may be missing these entries, or it may have conflicting ones from an old leader. It may also have all of them
-and more, because the network can delay or duplicate a message.
+The follower may be missing these entries, or it may have conflicting ones from an old leader. It may also have all of
+them and more, because the network can delay or duplicate a message.
 
 You can use:
 
@@ -24,7 +24,8 @@ FUNCTIONS = {"firstToAppend": ("Sources/Consensus/Raft/Safety.swift", "return ni
 SPOILERS = {"Sources/Consensus/Raft/Replication.swift": ["Skip the entries the follower already has"]}
 HINTS = [
     "Two entries with the same index and the same term are the same entry.",
-    "Skip the entries that are already in the follower's log. You can treat a missing entry and a conflicting one the same way.",
+    "Skip the entries that are already in the follower's log. You can treat a missing entry and a conflicting one the "
+    "same way.",
 ]
 PROMISES = (
     """

@@ -1,10 +1,11 @@
 """# Find a key at an old revision
 
-You'll write the two functions that look up a key's past value. A read sees every change made before `revision`, plus the
-changes within `revision` whose sub revision is less than `sub`.
+You'll write the two functions that look up a key's past value. A read sees every change made before `revision`, plus
+the changes within `revision` whose sub revision is less than `sub`.
 
-`OlderChanges.find` searches a key's older changes, which form a linked list from newest to oldest. Return the number of the
-newest change that the read can see, or nil if there isn't one. You can ignore the jumps, which only speed up the search.
+`OlderChanges.find` searches a key's older changes, which form a linked list from newest to oldest. Return the number of
+the newest change that the read can see, or nil if there isn't one. You can ignore the jumps, which only speed up the
+search.
 
     list                                  the number of the first change, or Self.none if the list is empty
     changes[number].main, .detail.sub     a change's revision and sub revision
@@ -29,8 +30,10 @@ FUNCTIONS = {
     ),
 }
 HINTS = [
-    "Start with `var number = list` and `while number != Self.none { ... }`. The key may not have changed at exactly this revision.",
-    "The search has to return tombstones too. If it skipped them, a read would find the value from before the deletion.",
+    "Start with `var number = list` and `while number != Self.none { ... }`. The key may not have changed at exactly "
+    "this revision.",
+    "The search has to return tombstones too. If it skipped them, a read would find the value from before the "
+    "deletion.",
 ]
 PROMISES = """
 # A read at an old revision returns the value that the key had then.

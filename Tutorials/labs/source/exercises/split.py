@@ -1,16 +1,16 @@
 """# Split a page
 
 A new element belongs at position `index` in a leaf, but it doesn't fit, so you need to decide where to split the leaf.
-Counting the new one, there are `leaf.count + 1` elements to divide into at most three pieces. Return the positions where
-the second and third pieces start, and the caller will build the nodes.
+Counting the new one, there are `leaf.count + 1` elements to divide into at most three pieces. Return the positions
+where the second and third pieces start, and the caller will build the nodes.
 
     return (3, leaf.count + 1)      two pieces: elements 0 to 2, and the rest
     return (index, index + 1)       the new element gets its own leaf
 
 A bad split wastes space, so follow these rules:
 
-1. If the new key comes after every other key in the tree, give it its own leaf. That's the common case, since etcd's keys
-   are revisions.
+1. If the new key comes after every other key in the tree, give it its own leaf. That's the common case, since etcd's
+   keys are revisions.
 2. Otherwise, split the elements into two pieces whose sizes in bytes are as close as possible.
 3. But if one of those two wouldn't fit in a page, give the new element its own leaf instead.
 
@@ -28,8 +28,10 @@ CHAPTER = "btree.md"
 PLAYER = "TreePlayer.swift"
 FUNCTIONS = {"cuts": ("Sources/Storage/BoltFile/Tree/Insertion.swift", "return (index, index + 1)")}
 HINTS = [
-    "Start by splitting in the middle. With ascending keys, the left piece never gets another key, which is why rule 1 leaves it full.",
-    "Collect the old sizes in an array and insert the new one with `sizes.insert(size, at: index)`. Then try every cut.",
+    "Start by splitting in the middle. With ascending keys, the left piece never gets another key, which is why rule "
+    "1 leaves it full.",
+    "Collect the old sizes in an array and insert the new one with `sizes.insert(size, at: index)`. Then try every "
+    "cut.",
 ]
 PROMISES = """
 # Whatever order the keys arrive in, the leaves are about half full or more.
@@ -88,7 +90,8 @@ def random_leaf(random):
     sizes.insert(index, new)
     (larger, cut), *others = sorted((max(sum(sizes[:cut]), sum(sizes[cut:])), cut) for cut in range(1, len(sizes)))
 
-    # Skip the cases where the tree may not split at all, and those where two cuts are equally good, give or take rounding.
+    # Skip the cases where the tree may not split at all, and those where two cuts are equally good, give or take
+    # rounding.
     if sum(sizes) <= capacity or (is_appended and new > capacity) or (others and others[0][0] <= larger + 1):
         return
     pieces = (

@@ -1,8 +1,8 @@
 """# Recognize a torn write
 
-While starting up, a member has found a record with a bad checksum in its write-ahead log (WAL). Return true if this could
-be a torn write, one that was interrupted by a power failure. The member may then discard the record. If you return false,
-it reports corruption and refuses to start.
+While starting up, a member has found a record with a bad checksum in its write-ahead log (WAL). Return true if this
+could be a torn write, one that was interrupted by a power failure. The member may then discard the record. If you
+return false, it reports corruption and refuses to start.
 
 The file was filled with zeros before the write. A disk writes each 512-byte sector either completely or not at all, and
 sectors start at file offsets that are multiples of 512. A record can start and end anywhere within a sector.
@@ -22,7 +22,8 @@ PLAYER = "LogPlayer.swift"
 FUNCTIONS = {"hasZeroSector": ("Sources/Storage/WriteAheadLog/Frame.swift", "return false")}
 HINTS = [
     "Split the body at sector boundaries. The record is torn if any one piece is all zeros.",
-    "The first piece is at most `sectorBytes - offset % sectorBytes` bytes long, and the last one stops at the end of the body.",
+    "The first piece is at most `sectorBytes - offset % sectorBytes` bytes long, and the last one stops at the end of "
+    "the body.",
 ]
 PROMISES = """
 # A member starts after a power failure that has left one sector unwritten.

@@ -1,8 +1,8 @@
 """# Grant a vote
 
-A candidate has asked this member for its vote. Return whether to grant it, and the caller will record the vote and send the
-response. If the request is for a real vote in a later term, the member has already moved to that term and cleared its vote
-and leader. There are three rules:
+A candidate has asked this member for its vote. Return whether to grant it, and the caller will record the vote and send
+the response. If the request is for a real vote in a later term, the member has already moved to that term and cleared
+its vote and leader. There are three rules:
 
 - A member gets one vote per term, and only casts it if it doesn't know of a leader. If the candidate it voted for asks
   again, it grants the vote again, even if there's a leader by then.
@@ -26,7 +26,8 @@ DIAGRAM = "election"
 FUNCTIONS = {"grantsVote": ("Sources/Consensus/Raft/Safety.swift", "return true")}
 SPOILERS = {"Sources/Consensus/Raft/Log.swift": ["length only breaks ties"]}
 HINTS = [
-    "Check two things separately: is this member free to vote, and is the candidate's log up to date? Both must be true.",
+    "Check two things separately: is this member free to vote, and is the candidate's log up to date? Both must be "
+    "true.",
     "Compare the terms of the last entries first. The indexes matter only if these terms are equal.",
     "After an election, `vote` and `leader` are set, but they mustn't block a pre-vote with `request.term > term`.",
 ]
@@ -64,7 +65,8 @@ option checkquorum off; members n1 n2 n3; elect n1; run 20
 crash n1
 elect n2
 
-# A candidate whose log is ahead of the voter's gets the vote. Only the last entries are compared, and not the current terms.
+# A candidate whose log is ahead of the voter's gets the vote. Only the last entries are compared, and not the current \
+terms.
 voter in term 4 with last entry 5 of term 2
 vote for n2 in term 5 with last entry 6 of term 2 => granted
 vote for n2 in term 6 with last entry 5 of term 3 => granted
@@ -90,7 +92,8 @@ pre-vote for n3 in term 3 with last entry 6 of term 1 => refused
 vote for n2 in term 3 with last entry 5 of term 2 => granted
 pre-vote for n2 in term 4 with last entry 4 of term 2 => refused
 
-# A pre-vote for the voter's own term is granted only if a real vote would be. For a later term, its current vote doesn't matter.
+# A pre-vote for the voter's own term is granted only if a real vote would be. For a later term, its current vote \
+doesn't matter.
 voter in term 3 with last entry 5 of term 2
 pre-vote for n3 in term 3 with last entry 5 of term 2 => granted
 vote for n2 in term 3 with last entry 5 of term 2 => granted
