@@ -174,8 +174,8 @@ MISTAKES = {
     "keeps the votes of its last campaign": (
         1,
         "Simulation-C5",
-        '"candidate", {self.id}',
-        '"candidate", self.votes | {self.id}',
+        "self.votes = {self.id}",
+        "self.votes |= {self.id}",
     ),
     "does not save a higher term": (
         3,
@@ -186,8 +186,8 @@ MISTAKES = {
     "keeps match from its last term": (
         4,
         "Simulation-C4",
-        "self.next, self.match, self.confirmed = {}, {}, {}",
-        "self.next, self.confirmed = {}, {}",
+        "self.match = {}\n        self.confirmed = {}\n        self.propose",
+        "self.confirmed = {}\n        self.propose",
     ),
     "keeps conflicting entries": (
         4,
@@ -223,8 +223,8 @@ MISTAKES = {
     "ignores the data of a snapshot": (
         5,
         "Simulation-K3",
-        'snapshot["index"], list(snapshot["data"])',
-        'snapshot["index"], self.store.puts',
+        'puts = list(snapshot["data"])',
+        "puts = self.store.puts",
     ),
     "counts an earlier round": (
         6,
@@ -367,8 +367,8 @@ MISTAKES = {
     "shares its data with a snapshot that it gets": (
         5,
         "Course-R7",
-        'snapshot["index"], list(snapshot["data"])',
-        'snapshot["index"], snapshot["data"]',
+        'puts = list(snapshot["data"])',
+        'puts = snapshot["data"]',
     ),
     "sends its newest data as an old snapshot": (
         5,
@@ -502,8 +502,8 @@ DESIGNS = {
         '        self.emit("write", index=self.last(), entries=self.entries[-1:])\n',
     ),
     "uses a change when it applies it": (
-        "self.entries if index is None else self.entries[:self.place(index) + 1]",
-        "self.entries[:self.place(self.commit if index is None else index) + 1]",
+        "self.entries if index is None else self.entries[: self.place(index) + 1]",
+        "self.entries[: self.place(self.commit if index is None else index) + 1]",
         'self.emit("save", term=term, vote=vote)',
         'self.emit("save", term=term, vote=vote, commit=self.commit)',
         "                self.apply(command)\n",

@@ -86,7 +86,7 @@ class Pod:
 
     def start(self):
         self.id = secrets.token_hex(7)[:13]
-        self.starts = self.starts + 1
+        self.starts += 1
         self.started = time.time()
         try:
             self.log.parent.mkdir(parents=True, exist_ok=True)
