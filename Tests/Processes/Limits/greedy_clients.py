@@ -1,7 +1,7 @@
-"""greedy_clients.py: a server with a small budget for its clients, and clients that request much and read little.
+"""greedy_clients.py: a server with a small client memory budget, and clients that request a lot but read little.
 
-The budget is 32 MB. With ETCD_TEST_FULL_SIZE=1 it is the default of 1 GiB, and a list has 200 MB.
-Sources/Net/HTTP/Limits/ClientMemory.swift has the rules.
+The budget is 32 MB. With ETCD_TEST_FULL_SIZE=1 it's the default of 1 GiB, and listing all keys returns 200 MB.
+Sources/Net/HTTP/Limits/ClientMemory.swift explains how the server enforces the budget.
 """
 
 import re
@@ -16,7 +16,7 @@ from harness.workloads.expensive import FULL_SIZE, call, framed, put_all
 
 MB = 1 << 20
 BUDGET = 1024 * MB if FULL_SIZE else 32 * MB
-#: The list has this many keys of this size.
+#: The number of keys that LIST returns, and the size of each value.
 KEYS, VALUE = (200_000, 1_000) if FULL_SIZE else (400, 20_000)
 LARGE, SHORT = 1_400_000, 7_000
 LIST = pb.RangeRequest(key=b"k", range_end=b"l")
@@ -43,7 +43,7 @@ def page(server, path):
 
 
 def metric(server, name):
-    """The sum of the samples whose names, after `client_memory_`, begin like this."""
+    """Sums the samples whose names continue with `name` after `client_memory_`."""
     text = page(server, "/proxy/metrics" if isinstance(server, Proxy) else "/metrics")
     return sum(int(value) for value in re.findall(rf"(?m)^etcd_\w+_client_memory_{re.escape(name)}\S* (\d+)$", text))
 
@@ -60,7 +60,7 @@ def data(stream, body, flags=0):
 
 
 class Connection:
-    """HTTP/2 by hand, which counts the bytes of the responses without keeping them."""
+    """A hand-written HTTP/2 client that counts response bytes without keeping them."""
 
     def __init__(self, server, window=MB):
         self.socket = socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
@@ -70,7 +70,7 @@ class Connection:
         self.begun = set()
 
     def request(self, path, message=None, times=1, body=None):
-        """`body` replaces the message, and leaves the request incomplete."""
+        """Opens `times` streams. If `body` is given, it's sent instead of the message and the streams stay open."""
         fields = {
             b":method": b"POST" if message else b"GET",
             b":scheme": b"http",
@@ -93,7 +93,7 @@ class Connection:
         return self
 
     def allow(self):
-        """From now on, only TCP holds the server back."""
+        """Opens the flow-control windows, so that only TCP backpressure holds the server back."""
         self.socket.sendall(frame(4, 0, 0, b"\0\4\x7f\xff\xff\xff") + frame(8, 0, 0, (1 << 30).to_bytes(4, "big")))
 
     def read_heads(self):
@@ -133,14 +133,14 @@ def has_its_keys(server):
 
 
 def is_released(server):
-    # The request for the metrics holds a little itself.
+    # The metrics request holds a little memory itself.
     wait_for(lambda: metric(server, "bytes") < 20_000, "the release of all memory")
 
 
 def checked_server():
-    """The body of a fixture. After the test, the server must have released all memory of its clients, and must still have its keys."""
+    """A fixture body. After the test, the server must have released all client memory and still have its keys."""
     server = start()
-    # A process keeps some of the memory that it has freed.
+    # Restart the server, because a process holds on to some of the memory it has freed.
     server.kill()
     yield server.start()
     is_released(server)

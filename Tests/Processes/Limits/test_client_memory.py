@@ -1,4 +1,4 @@
-"""test_client_memory.py: no client makes a server grow beyond its budget, and those that read get their responses."""
+"""test_client_memory.py: no client can push a server past its memory budget, and those that read get responses."""
 
 import contextlib
 import http.client
@@ -45,7 +45,7 @@ def server():
 
 @contextlib.contextmanager
 def growing_less(server, limit):
-    """The peak of the server's anonymous memory in this block is less than `limit` bytes above its size before."""
+    """Checks that the server's anonymous memory never grows by `limit` bytes or more during this block."""
     before = anonymous_memory(server)
     with repeating(lambda: anonymous_memory(server), pause=0.01) as samples:
         yield
@@ -88,7 +88,7 @@ def test_fifty_clients_list_all_keys_with_little_memory(server):
 
 
 def test_a_transaction_of_many_lists_needs_little_memory(server):
-    """The full version exceeds the 2 GiB of a message, so it ends with an error after it was measured."""
+    """At full size the response exceeds the 2 GiB message limit, so the server measures it and returns an error."""
     count = 128 if FULL_SIZE else 24
     with growing_less(server, LITTLE):
         (size,) = read_all(
@@ -119,7 +119,7 @@ def test_gets_of_large_values_wait_until_their_client_reads(server):
 
 
 def test_too_many_unread_short_responses_are_refused(server):
-    """They are sent without asking for memory, so the connection is refused instead."""
+    """Short responses are sent without reserving memory, so the server refuses the connection's requests instead."""
     clients, count = (10, 15_000) if FULL_SIZE else (1, 12_000)
     with growing_less(server, BUDGET + BUDGET // 2 + 16 * MB):
         connections = [
@@ -134,7 +134,7 @@ def test_too_many_unread_short_responses_are_refused(server):
 
 
 def test_unread_tiny_responses_stay_within_the_budget(server):
-    """Each of them fits into the smallest send buffer."""
+    """Each response fits in the smallest send buffer."""
     call(server, "Put", pb.PutRequest(key=b"tiny", value=bytes(3_900)))
     clients, count = (40, 15_000) if FULL_SIZE else (10, 3_000)
     with growing_less(server, BUDGET + BUDGET // 2 + 16 * MB), contextlib.ExitStack() as stack:
@@ -174,7 +174,8 @@ def test_too_many_watchers_with_huge_keys_are_refused(server):
 
 
 def test_unread_responses_to_writes_stay_within_the_budget(server):
-    """Their responses can neither wait nor be refused, so later requests are refused, or the largest connections closed."""
+    """A write's response can't be delayed or refused, so the server refuses later requests or closes the connections
+    that hold the most memory."""
     clients, count = (20, 10_000) if FULL_SIZE else (6, 2_000)
     request = pb.TxnRequest(
         success=[pb.RequestOp(request_put=pb.PutRequest(key=b"other")), pb.RequestOp(request_range=GET_SHORT)]

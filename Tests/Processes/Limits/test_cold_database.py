@@ -1,7 +1,7 @@
-"""test_cold_database.py: a leader stays the leader while it reads its database from a slow disk.
+"""test_cold_database.py: a leader keeps its leadership while it reads its database from a slow disk.
 
-The leader's file leaves the page cache, and a control group limits how often it may read. That needs root and version 1 of the
-controller blkio, so this runs only at night. SlowDiskTests shows the same with a simulated clock.
+We evict the leader's database file from the page cache and throttle its reads with a cgroup. That needs root and the
+cgroup v1 blkio controller, so this is a nightly test. SlowDiskTests checks the same with a simulated clock.
 """
 
 import ctypes
@@ -26,7 +26,7 @@ pytestmark = [
 
 
 def make_cold(member, reads_per_second):
-    """Takes the member's database out of memory. Pages that are mapped leave only on request of `process_madvise`."""
+    """Evicts the member's database from memory and throttles its reads. Mapped pages need `process_madvise`."""
     file = Path(member.directory, "member/snap/db")
     mapping = next(
         line for line in Path(f"/proc/{member.pid}/maps").read_text().splitlines() if line.endswith("/snap/db")
@@ -51,13 +51,13 @@ def make_cold(member, reads_per_second):
 def test_a_list_from_a_cold_file_causes_no_election(reads_per_second, tmp_path):
     cluster = Cluster(["ours"] * 3)
     for member in cluster.members:
-        # The usual directories of tests are in memory.
+        # Test directories are normally in memory, but we need a real disk.
         member.directory = str(tmp_path / member.name)
     cluster.start()
     numbers = random.Random(1).sample(range(KEYS), KEYS)
     put_all(cluster.leader(), lambda place: (b"pods/%05d" % numbers[place], bytes(6_000)), KEYS, at_once=2)
     leader = cluster.leader()
-    call(leader, "Hash")  # It waits until the file has all pages.
+    call(leader, "Hash")  # This waits until all pages are in the file.
     term, group = leader.status().raftTerm, make_cold(leader, reads_per_second)
     assert len(call(leader, "Range", pb.RangeRequest(**everything(b"pods/", limit=KEYS))).kvs) == KEYS
     reads = int((group / "blkio.throttle.io_serviced").read_text().split(" Read ")[1].split()[0])

@@ -1,15 +1,14 @@
 """test_expensive_requests.py: no request may keep Raft waiting.
 
-Three members share the machine. One client sends an expensive request, for which all of them, or the one that serves
-it, have to work for seconds. Another client continues to put a small key:
+Three members share the machine. One client sends an expensive request that takes seconds of work, either on every
+member or on the one that serves it. Meanwhile, another client keeps putting a small key:
 
     expensive   request ......................................... response
     small       put . put . put . put . put . put . put . put . put .
                     |-----| how long did it wait?
 
-The leader must stay the same, and a third client must get its answers from /livez and /metrics. The small puts wait only
-for an expensive write, never for a read. Our server also writes a log line for each turn of its event loop that takes
-longer than 50 ms.
+The leader must not change, and /livez and /metrics must keep responding. The small puts may wait for an expensive
+write, but never for a read. Our server also logs each event loop turn that takes longer than 50 ms.
 
     ETCD_TEST_FULL_SIZE=1    ten times as many keys, and no turn may use a processor for more than 50 ms
     ETCD_TEST_KIND=real      the same requests to etcd
@@ -46,7 +45,8 @@ from harness.workloads.expensive import (
 pytestmark = pytest.mark.prerelease
 
 SCALE = 1 if FULL_SIZE else 10
-#: How long another client's put may take, in seconds. Entries are applied in order, so it has to wait for an expensive write.
+#: The maximum latency of another client's put, in seconds. Entries are applied in order, so the put has to wait for an
+#: expensive write.
 BESIDE_A_READ, BESIDE_A_WRITE = 1, 5
 
 
@@ -70,7 +70,7 @@ def leader(cluster):
 
 @contextlib.contextmanager
 def others_are_served(cluster, limit=BESIDE_A_READ):
-    """During this block the leader stays, probes are answered, and no small put takes more than `limit` seconds."""
+    """Checks that during this block there's no election, probes succeed and no put takes over `limit` seconds."""
     leader = cluster.leader()
     term = leader.ask("Status", timeout=PATIENCE).raftTerm
 

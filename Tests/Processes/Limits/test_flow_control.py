@@ -1,6 +1,7 @@
-"""test_flow_control.py: HTTP/2 windows are large enough for distant clients, and what they let in is charged to the memory budget.
+"""test_flow_control.py: HTTP/2 windows suit distant clients, and what they admit counts toward the memory budget.
 
-A sender that has used up its window waits a round trip for more. Checking the windows therefore tests latency without a clock.
+A sender that has used up its window waits a round trip for more. Checking the windows therefore tests latency without a
+clock.
 """
 
 import socket

@@ -1,7 +1,7 @@
-"""test_long_jobs.py: what other clients can rely on while members are in jobs.
+"""test_long_jobs.py: what other clients can rely on while members run jobs (expensive work on another thread).
 
-Three members run with auth and with tracing. The user alice has a lease, which she renews through each of them. With the thread
-sanitizer, these tests show that a job shares nothing with the event loop: not the leases, the users or the trace.
+Three members run with auth and tracing enabled. The user alice has a lease, which she renews through each member. Under
+the thread sanitizer, these tests show that a job doesn't share leases, users or the trace with the event loop.
 """
 
 import queue
@@ -95,7 +95,7 @@ def alice(cluster):
 
 
 def comparisons(count):
-    """Each of them visits all keys, and is true."""
+    """Returns `count` comparisons, each of which scans all keys and succeeds."""
     return [
         pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"data/"))
     ] * count
@@ -129,8 +129,8 @@ def metric(member, name):
 
 
 def test_an_endless_job_costs_no_lease_and_leaves_no_client_waiting(cluster, root, alice):
-    """The job takes minutes on each member, so a renewal that waits for it fails on any machine. It outlasts this test, which must be the last.
-    With auth, a renewal does wait for the job (LeasesInJobsTests)."""
+    """The job takes minutes on each member, so a renewal that waits for it fails on any machine. The job outlives this
+    test, which must therefore come last. With auth, a renewal does wait for the job (LeasesInJobsTests)."""
     leader = cluster.leader()
     root.call(leader, "AuthDisable")
     alice.call(leader, "LeaseGrant", ID=ABANDONED, TTL=8)
@@ -146,7 +146,7 @@ def test_an_endless_job_costs_no_lease_and_leaves_no_client_waiting(cluster, roo
     assert b"busy with an expensive write" in unready.value.read()
 
     def is_revoked():
-        """No member applies the revocation, but it is the only entry after that of the job."""
+        """No member can apply the revocation yet, but it's the only entry after the job's."""
         for member in cluster.members:
             alice.renew(member, KEPT)
         time.sleep(0.2)

@@ -1,15 +1,15 @@
 """test_long_requests.py: a request for all keys, or a defragmentation, must not delay other requests.
 
-One client sends a long request. At the same time, another client sends short requests, one after the other. For each of them
-it measures how much CPU time the server's main thread used until the response:
+One client sends a long request while another sends a series of short ones. For each short request, we measure how much
+CPU time the server's main thread used before it responded:
 
     long     request for all keys, by revision .............................................. response, 60 MB
     short    request . request . request . request . request . request . request . request . request .
                      |-------| CPU time of the server while this one waited
 
-The server must process the long request in small steps, so that many short requests are served in between. A step that is
-too long appears as a short request with a high CPU time. So does a client that had to wait for a processor itself, which is
-why these times are judged only with ETCD_BENCH=1.
+The server must process the long request in small steps and serve short requests in between. A step that takes too long
+shows up as a short request with a high CPU time. So does a client that had to wait for a CPU itself, which is why these
+times are only checked with ETCD_BENCH=1.
 """
 
 import contextlib
@@ -41,15 +41,15 @@ pytestmark = pytest.mark.prerelease
 KEYS = 200_000 if IS_LONG or JUDGES_TIMES else 100_000
 ALL = pb.RangeRequest(**everything(b"k")).SerializeToString()
 AS_JSON = {"key": "aw==", "range_end": "bA==", "limit": 40_000}
-#: How many milliseconds of CPU time the server may use for other work before it responds. (The time is read shortly after
-#: the response, so it may include some later work.)
+#: How many milliseconds of CPU time the server may use for other work before it responds. (The time is read shortly
+#: after the response, so it may include some later work.)
 LIMIT, JSON_LIMIT, DEFRAGMENTATION_LIMIT = 60, 150, 10
 #: gRPC options for a client that receives no more than it reads.
 SMALL_WINDOW = [("grpc.http2.bdp_probe", 0), ("grpc.http2.lookahead_bytes", 1 << 16)]
 
 
 def value(number):
-    """256 bytes. The order of the values differs from that of the keys."""
+    """Returns 256 bytes. The values sort in a different order than their keys."""
     return b"%08x" % (number * 7919 % 1_000_003) + bytes(248)
 
 
@@ -65,13 +65,14 @@ def compact(server):
 
 @pytest.fixture(scope="module")
 def filled():
-    """Each hundred of keys has the next revision."""
+    """A server whose keys were written in order, 100 per revision."""
     return fill(Server("ours").start(), at_once=1)
 
 
 @contextlib.contextmanager
 def short_requests(server, limit, summary=max):
-    """Requests /livez, which reads one key, during this block. Yields the list of their costs, whose summary must be below the limit."""
+    """Keeps requesting /livez, which reads one key, during this block. Yields the list of their costs in milliseconds
+    of server CPU time. `summary(costs)` must stay below `limit`."""
     with socket.create_connection(("127.0.0.1", server.client_port), PATIENCE) as client:
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
@@ -143,14 +144,14 @@ def test_100000_renewals_in_one_request_hardly_delay_short_requests(filled):
 
 @pytest.mark.benchmark
 def test_a_megabyte_of_invalid_text_hardly_delays_short_requests(filled):
-    # Both messages begin with field 1, but only that of a put accepts such a name here.
+    # Python won't put invalid UTF-8 in a user name, so we encode it as a put's key, which is also field 1.
     request = pb.PutRequest(key=b"a" * 1_000_000 + b"\xff").SerializeToString()
     with filled.channel() as channel, short_requests(filled, JSON_LIMIT):
         channel.unary_unary(METHODS["Authenticate"].path).future(request, timeout=120).exception()
 
 
 def test_a_client_that_pauses_in_a_response_gets_all_of_it(filled):
-    """It asks for the connection to end with the response, as Python's urllib does. That must wait until it has read everything."""
+    """The client sends `Connection: close`, like urllib. The server must not close before it has read everything."""
     with contextlib.closing(http.client.HTTPConnection(filled.address, timeout=120)) as connection:
         connection.request("POST", "/v3/kv/range", json.dumps(AS_JSON), {"Connection": "close"})
         time.sleep(12)
@@ -195,7 +196,8 @@ def test_a_defragmentation_shrinks_the_file_in_place_while_short_requests_are_se
 
 
 def test_a_compaction_that_leaves_every_page_half_empty_ends_the_alarm_of_the_quota():
-    """Each change puts one key again and creates another. The compaction deletes half of the data, but frees no page."""
+    """Each transaction overwrites one key and creates another, so compaction deletes half the data but frees no
+    page."""
     server = Server(
         "ours", flags=[f"--quota-backend-bytes={24 << 20}", "--experimental-quota-counts-pages-in-use"]
     ).start()

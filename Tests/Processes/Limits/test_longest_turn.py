@@ -1,18 +1,17 @@
-"""test_longest_turn.py: a search for what keeps Raft waiting for the longest time.
+"""test_longest_turn.py: a randomized search for the requests that block Raft the longest.
 
 By default it plays ten rounds with 20,000 keys, the same ones on every machine. To play new rounds for ten minutes:
 
     ETCD_SEARCH_SECONDS=600 ETCD_SEARCH_KEYS=1000000 pytest Tests/Processes/Limits/test_longest_turn.py -s
 
-The server does its work in turns, and sends heartbeats between them. Clients must not be able to make a turn long: what
-cannot be split has to move to another thread (Member/Writes/Job.swift). This search sends expensive things over sockets,
-several at a time, and with random sizes:
+The server works in event loop turns and sends heartbeats between them. Clients must not be able to make a turn long, so
+work that can't be split has to move to another thread (Member/Writes/Job.swift). This search sends expensive requests
+of random sizes over sockets, several at a time:
 
     [all keys as JSON] + [5,000 watchers] + [a deletion] ...   --->   longest turn: 12 ms
 
-ExpensiveRequestTests searches in the same way, but only in the member, where it can count the work. Here, the server
-reports each turn of more than 20 ms in its log, with its processor time, because on a busy machine a turn can wait for
-a processor.
+ExpensiveRequestTests runs a similar search inside the member, where it can count the work. Here, the server logs each
+turn that takes more than 20 ms. We check its CPU time, because on a busy machine a turn can be descheduled.
 """
 
 import base64
@@ -46,11 +45,11 @@ from harness.workloads.expensive import (
 )
 
 SECONDS, KEYS = float(os.environ.get("ETCD_SEARCH_SECONDS", 0)), int(os.environ.get("ETCD_SEARCH_KEYS", 20_000))
-#: The processor time of a turn, in milliseconds.
+#: The maximum CPU time of a turn, in milliseconds.
 LIMIT = 50
 FLAGS = ["--quota-backend-bytes=8000000000", "--max-txn-ops=200", "--experimental-watch-progress-notify-interval=1s"]
 REPORTED = "--experimental-warning-apply-duration=20ms"
-#: Like other times, it is judged only on request. Otherwise long turns are printed, and the server only has to survive.
+#: Like other timings, it's only enforced on request. Otherwise we print long turns, and the server just has to survive.
 IS_JUDGED = JUDGES_TIMES or SECONDS > 0
 ALL = {"key": encoded(b"k"), "range_end": encoded(b"l")}
 
@@ -83,7 +82,7 @@ def json_watch(server, size, choices):
 
 
 def long_text(server, size, choices):
-    """A very long path, empty headers, or bytes that are no HTTP."""
+    """Sends a very long path, many empty headers, or bytes that aren't HTTP."""
     with socket.create_connection(("127.0.0.1", server.client_port)) as client:
         kind = choices.randrange(3)
         text = [b"GET /" + b"a" * size * 10, b"GET /health HTTP/1.1\r\n" + b"a: \r\n" * size, b"\0" * size * 10][kind]
@@ -99,7 +98,7 @@ def connections(server, size, choices):
     for client in clients:
         client.sendall(b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n")
     time.sleep(choices.choice([0, 2]))
-    # All end at once for the server, as if a machine with many clients had stopped.
+    # Pause the server so it sees all connections close at once, as if a machine with many clients had stopped.
     server.process.send_signal(signal.SIGSTOP)
     for client in clients:
         client.close()
@@ -107,7 +106,7 @@ def connections(server, size, choices):
 
 
 def pages(server, size, choices):
-    """Many requests in one write."""
+    """Pipelines many HTTP/1.1 requests in one write."""
     page = choices.choice(["/metrics", "/health", "/version", "/livez?verbose", "/members"])
     port, most = (server.peer_port, 10_000) if page == "/members" else (server.client_port, 500)
     with socket.create_connection(("127.0.0.1", port), timeout=60) as client:
@@ -127,7 +126,7 @@ WINDOWS = frame(SETTINGS, 0, 0, b"\0\4\x7f\0\0\0") + frame(WINDOW_UPDATE, 0, 0, 
 
 
 def streamed_pages(server, size, choices):
-    """The same with HTTP/2. In HPACK, 0x82 and 0x86 mean GET and http, 4 is the path, and 1 the host."""
+    """Like `pages`, but over HTTP/2. In HPACK, 0x82 and 0x86 mean GET and http, 4 is the path and 1 is the host."""
     page = choices.choice([b"/metrics", b"/health", b"/version", b"/nothing"])
     head = bytes([0x82, 0x86, 4, len(page)]) + page + b"\x01\x01x"
     frames = [frame(HEADERS, 5, 2 * number + 1, head) for number in range(choices.randrange(1, 5_000))]
@@ -147,7 +146,7 @@ def field(name, value):
 
 
 def calls_of(path, body, count, *headers, is_last=True, content_type=b"application/grpc"):
-    """Frames for so many calls, with as few bytes as possible. 0x83 means POST."""
+    """Returns the frames for `count` calls, using as few bytes as possible. In HPACK, 0x83 means POST."""
     headers = [(b":path", path.encode()), (b":authority", b"x"), (b"content-type", content_type), *headers]
     first, again = b"".join(field(*header) for header in headers), bytes(range(0xBD + len(headers), 0xBD, -1))
     return [
@@ -162,7 +161,8 @@ def framed(message, is_compressed=False):
 
 @contextlib.contextmanager
 def flood(server, frames, sockets, choices, preface=PREFACE):
-    """Sends the frames on each connection, without reading. The first goes ahead, so that the server has accepted all."""
+    """Sends the frames on each connection without reading, and yields the last connection. A pause after the first
+    frame lets the server accept all connections."""
     with contextlib.ExitStack() as stack:
         clients = [
             stack.enter_context(socket.create_connection(("127.0.0.1", server.client_port), timeout=20))
@@ -196,7 +196,7 @@ def tiny_gets(server, size, choices):
 
 
 def compressed_calls(server, size, choices):
-    """Large requests, or large responses."""
+    """Sends gzip-compressed calls with large requests or large responses."""
     request = choices.choice(
         [pb.RangeRequest(key=bytes(length)) for length in (1, 20_000, 1_500_000)]
         + [pb.RangeRequest(key=b"k", range_end=b"k00000500")]
@@ -506,7 +506,7 @@ def perform(action, server, size, seed):
 
 
 def play_round(server, pool, choices):
-    """Performs up to three actions at once, and replaces the keys if most are deleted. Returns the names of the actions."""
+    """Runs up to three actions at once and returns their names. Rewrites the keys if most have been deleted."""
     chosen = [(choices.choice(ACTIONS), choices.randrange(1 << 30)) for _ in range(choices.randrange(1, 4))]
     ended, _ = wait([pool.submit(perform, action, server, KEYS, seed) for action, seed in chosen], timeout=30)
     names = " + ".join(action.__name__ for action, _ in chosen)
@@ -522,7 +522,7 @@ def play_round(server, pool, choices):
 
 
 def long_turns(log):
-    """The processor time and the work of the turns that were reported since the last call."""
+    """Yields the CPU time and the commands of each turn that the server has logged since the last call."""
     while line := log.readline():
         if not line.endswith("\n"):
             time.sleep(0.5)  # The server is writing this line.

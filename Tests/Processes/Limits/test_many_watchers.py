@@ -1,6 +1,6 @@
 """test_many_watchers.py: 100,000 watchers on a running server, and clients that do not read their events.
 
-With ETCD_TEST_KIND=real, these tests measure etcd, for which the limits of memory are too low.
+With ETCD_TEST_KIND=real, these tests measure etcd, which exceeds their memory limits.
 """
 
 import contextlib
@@ -90,7 +90,7 @@ def put(server):
 
 
 class TenStreams:
-    """Ten watch streams on one connection. It speaks HTTP/2 by hand, because grpcio needs a minute for 100,000 requests."""
+    """Ten watch streams on one hand-written HTTP/2 connection, since grpcio takes a minute for 100,000 requests."""
 
     def __init__(self, server):
         self.socket = socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
@@ -123,7 +123,7 @@ class TenStreams:
 
 
 def test_100000_watchers_need_little_memory_and_each_gets_only_its_own_event(server, put):
-    """Stream s of 100 has the watchers of the keys s, 100 + s, 200 + s, and so on."""
+    """There are 100 streams. Stream s watches the keys s, 100 + s, 200 + s and so on."""
 
     def key(number):
         return b"/registry/pods/%08d" % number

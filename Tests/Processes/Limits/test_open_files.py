@@ -1,4 +1,4 @@
-"""test_open_files.py: connections never take the files that a member needs for its data."""
+"""test_open_files.py: connections can't use up the file descriptors that a member needs for its data."""
 
 import os
 import socket

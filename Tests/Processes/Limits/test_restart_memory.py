@@ -1,4 +1,4 @@
-"""test_restart_memory.py: a limit of memory that fits a running member also lets it start again."""
+"""test_restart_memory.py: a memory limit that's enough for a running member is also enough to restart it."""
 
 import re
 from pathlib import Path

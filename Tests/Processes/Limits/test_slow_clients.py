@@ -77,7 +77,7 @@ def trickling(connections, step=ONE_MORE_BYTE):
 
 @contextlib.contextmanager
 def watching(server, key, token=None):
-    """Returns a function that waits for the value of the next event."""
+    """Yields a function that waits for the next event and returns its value."""
     with server.channel() as channel, contextlib.ExitStack() as stack:
         request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=key)).SerializeToString()
         responses = channel.stream_stream(METHODS["Watch"].path)(

@@ -1,4 +1,7 @@
-"""conftest.py: runs each systemd recipe in every variant, with this server and with etcd. CI only runs the hardest variant with this server."""
+"""conftest.py: runs each systemd recipe in every variant, with this server and with etcd.
+
+CI only runs the hardest variant, with this server.
+"""
 
 import os
 import shutil

@@ -1,11 +1,13 @@
 """machines.py: follows a recipe the way an operator does, by pasting its blocks into a terminal on each machine.
 
-A block that starts with ```sh run on=n1,n2 is pasted on those machines, one after the other. Every command must succeed, and the output must
-match if the page shows one. A test causes the incident, follows the page and then checks the data:
+A block that starts with ```sh run on=n1,n2 is pasted on those machines, one after the other. Every command must
+succeed, and the output must match if the page shows one. A test causes the incident, follows the page and then checks
+the data:
 
     page --> blocks --> the reader's edits --> terminals on n1, n2, n3 and admin (Tutorials/scripts/nodes/systemd.py)
 
-Tests always use the page's names. A `Variant` decides which machine plays each of those roles, and what else differs from the example.
+Tests always use the page's names. A `Variant` decides which machine plays each of those roles, and what else differs
+from the example.
 """
 
 import dataclasses
@@ -37,7 +39,8 @@ WRITER = (
 @dataclasses.dataclass
 class Variant:
     shift: int = 0  # With 1, machine n2 plays the page's n1, and so on.
-    custom: bool = False  # other member names, paths, user and umask, a separate wal-dir, and a data directory that is a mount point
+    # Other member names, paths, user and umask, a separate wal-dir, and a data directory that is a mount point.
+    custom: bool = False
     auth: bool = False
     tls: bool = True
     crash: bool = False  # Members are killed instead of stopped.

@@ -1,4 +1,4 @@
-"""test_kubeadm_recipes.py: the recipes for Kubernetes, with the real kubeadm and API server, and a stand-in for the kubelet."""
+"""test_kubeadm_recipes.py: the Kubernetes recipes, with the real kubeadm and API server and a stand-in kubelet."""
 
 import pytest
 from machines import Machines, Variant

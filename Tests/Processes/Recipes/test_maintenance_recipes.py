@@ -94,9 +94,8 @@ def test_a_member_moves_from_a_dynamic_user_to_our_unit_and_can_load_its_key_as_
         """sed -i s/^User=etcd/DynamicUser=yes/ /etc/systemd/system/etcd.service
         systemctl daemon-reload; systemctl restart etcd; test -L /var/lib/etcd; ! check_setup""",
     )
-    cluster.run(
-        "n1", "systemctl stop etcd; chown -R nobody: /var/lib/private/etcd"
-    )  # the owner of the files that a dynamic user creates
+    # The files that a dynamic user creates belong to `nobody`.
+    cluster.run("n1", "systemctl stop etcd; chown -R nobody: /var/lib/private/etcd")
     cluster.run(
         "n1",
         """chown -R etcd: /var/lib/private/etcd; sed -i s/^DynamicUser=yes/User=etcd/ /etc/systemd/system/etcd.service

@@ -72,7 +72,7 @@ def move(cluster, roles, old, new):
         cluster.run(EVERY_MACHINE, f"sed -i s/{old}{role[1]}/{new}{role[1]}/ ~/etcd-env; source ~/etcd-env")
 
 
-#: There and back, which is also how these two recipes roll back.
+#: Move to the new addresses and back again, which is also how these two recipes roll back.
 MOVES = [("10.0.0.1", "10.0.0.2"), ("10.0.0.2", "10.0.0.1")]
 
 
@@ -96,9 +96,8 @@ def test_all_addresses(cluster):
         edits = {"=10.0.0.1": f"={old}", "//10.0.0.2": f"//{new}"}
         cluster.follow("all-addresses", blocks=slice(2 if cluster.variant.tls else 1), edits=edits)
         cluster.follow("all-addresses", blocks=2)
-        cluster.run(
-            "admin", f"ip neighbor flush all; ! timeout 1 bash -c ': < /dev/tcp/{old}1/22'"
-        )  # Nobody claims an old address.
+        # No machine answers at the old address.
+        cluster.run("admin", f"ip neighbor flush all; ! timeout 1 bash -c ': < /dev/tcp/{old}1/22'")
         cluster.run("n1", "wait_healthy")
         cluster.refuses("all-addresses", 4)
         cluster.follow("all-addresses", blocks=slice(3, None), edits=edits)

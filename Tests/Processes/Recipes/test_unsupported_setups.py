@@ -10,7 +10,8 @@ from harness.servers import REFERENCE
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.slow, pytest.mark.etcd]
 
-#: The blocks that don't depend on how etcd is configured, counted from 0 and ignoring "Check". All others must refuse, even in a new recipe.
+#: The blocks that don't depend on how etcd is configured, counted from 0 and ignoring "Check". All others must refuse,
+#: even in a new recipe.
 WORK_ANYWHERE = {
     "all-addresses": [0],
     "backup": [0, 1, 2, 3],
@@ -104,7 +105,8 @@ def switch_to_configuration_file(cluster, roles):
 
 
 def test_debians_package_is_refused_until_it_reads_a_configuration_file(debian):
-    # With the right DATA, a recipe could rename the data and only then miss the file. Two such members would form an empty cluster.
+    # With the right DATA, a recipe could rename the data and only then miss the file. Two such members would form an
+    # empty cluster.
     debian.run(EVERY_MACHINE, "sed -i s#/var/lib/etcd/data#/var/lib/etcd/default# ~/etcd-env; source ~/etcd-env")
     debian.stop("n3")
     debian.refuses("quorum-loss", 0, on="n3", saying="")

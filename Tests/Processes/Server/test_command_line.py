@@ -8,7 +8,7 @@ import pytest
 from harness.members import PATIENCE
 from harness.servers import SANITIZE, program, work_directory
 
-#: libfaketime does this, too.
+#: A library that sets an environment variable when it's loaded, as libfaketime does.
 SETTER = """
 #include <stdlib.h>
 __attribute__((constructor)) static void set(void) { setenv("A_NEW_VARIABLE", "1", 1); }
@@ -20,7 +20,7 @@ __attribute__((constructor)) static void set(void) { setenv("A_NEW_VARIABLE", "1
 def test_a_library_that_sets_a_variable_hides_no_argument(name):
     library = os.path.join(work_directory(), "setter.so")
     subprocess.run(["clang", "-shared", "-fPIC", "-o", library, "-xc", "-"], input=SETTER, text=True, check=True)
-    # With this level, a server that has lost its flags ends instead of starting a cluster.
+    # With this invalid log level, a server that has lost its flags exits instead of starting a cluster.
     environment = {**os.environ, "LD_PRELOAD": library, "ETCD_LOG_LEVEL": "none"}
     done = subprocess.run(
         [program(name), "--no-such-flag"],

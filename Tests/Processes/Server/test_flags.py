@@ -1,6 +1,7 @@
 """test_flags.py: each flag of etcd 3.4 to 3.7 has its effect, or the server says why not.
 
-The table in Sources/Server/ServerSettings/Flags.swift classifies each flag, and `etcd --help` prints it in these groups:
+The table in Sources/Server/ServerSettings/Flags.swift classifies each flag, and `etcd --help` prints it in these
+groups:
 
     works       a server with the flag does something that a server without it does not do
     warned      the server starts, and its log says why the flag has no effect; at most 15 flags
@@ -8,7 +9,8 @@ The table in Sources/Server/ServerSettings/Flags.swift classifies each flag, and
     rejected    the server exits with etcd's error
     obsolete    ignored without a warning, as in etcd
 
-A flag that works needs a test: a row in EFFECTS or ELSEWHERE, or a test in a file test_flags_of_*.py whose docstring names the flag.
+A flag that works needs a test: a row in EFFECTS or ELSEWHERE, or a test in a file test_flags_of_*.py whose docstring
+names the flag.
 """
 
 import ast
@@ -37,7 +39,7 @@ distributed-tracing-sampling-rate distributed-tracing-service-name downgrade-che
 listen-client-http-urls log-format max-learners memory-mlock peer-skip-client-san-verification snapshot-catchup-entries tls-max-version
 tls-min-version warning-apply-duration warning-unary-request-duration watch-progress-notify-interval""".split()
 
-#: Flags whose effect a test of another subject shows: the file, and words in it.
+#: Flags that are tested elsewhere, each with the test's file and a string that the file must contain.
 ELSEWHERE = {
     **dict.fromkeys(
         [
@@ -142,7 +144,7 @@ ELSEWHERE = {
 
 # ---- One server with many flags ---------------------------------------------------------------------------
 
-#: Counts syncs, because no other program can see that they are missing.
+#: A preloaded library that logs each fsync, since there's no other way to see that they're skipped.
 COUNTER = """#define _GNU_SOURCE
 #include <dlfcn.h>
 #include <unistd.h>
@@ -154,7 +156,7 @@ int fsync(int file) { note(); return ((int (*)(int))dlsym(RTLD_NEXT, "fsync"))(f
 
 @pytest.fixture(scope="module")
 def pair():
-    """A server with most flags that change limits and outputs, and one without them."""
+    """Two servers: one with most of the flags that change limits and output, and one without them."""
     folder = work_directory()
     subprocess.run(
         ["clang", "-shared", "-fPIC", "-o", f"{folder}/counter.so", "-xc", "-"], input=COUNTER, text=True, check=True
@@ -196,7 +198,7 @@ def pair():
 
 
 def frames(port, pings=0, patience=0.0):
-    """Begins a watch over HTTP/2, sends PING frames, and returns the frames that arrive within `patience` seconds."""
+    """Starts a watch over HTTP/2, sends PING frames, and returns the frames that arrive within `patience` seconds."""
     head = b"".join(
         b"\0" + bytes([len(name)]) + name + bytes([len(value)]) + value
         for name, value in (
@@ -228,7 +230,7 @@ def notifies(server):
 
 
 def turns(server):
-    """How many turns an idle server has in a second. It reports each of them as slow if that limit is 0."""
+    """Counts an idle server's turns in one second. With a warning threshold of 0, it reports every turn as slow."""
     before = metric(server, "etcd_server_slow_apply_total")
     time.sleep(1)
     return metric(server, "etcd_server_slow_apply_total") - before
@@ -250,7 +252,7 @@ def stored_hash(server):
 
 
 def is_compacted(server):
-    """Whether the second revision disappears within some seconds."""
+    """Whether revision 2 is compacted within ten seconds."""
     end = time.monotonic() + 10
     while time.monotonic() < end:
         if "compacted" in request(server.port, "/v3/kv/range", {"key": "aw==", "revision": 2})[1]:
@@ -259,7 +261,7 @@ def is_compacted(server):
     return False
 
 
-#: What only the server with the flag does.
+#: For each flag, a predicate that holds only for the server that has the flag.
 EFFECTS = {
     "max-txn-ops": lambda one: (
         request(one.port, "/v3/kv/txn", {"success": [{"request_range": {"key": "YQ=="}}] * 2})[0] != 200
@@ -334,7 +336,7 @@ def table():
 
 def is_treated_as_promised(flag, title, default):
     value = another(default)
-    # An invalid value of another flag ends the server before it opens any file.
+    # An invalid value for another flag makes the server exit before it opens any file.
     done = subprocess.run(
         [PROGRAMS["ours"], f"--{flag}={value}", "--logger=x"],
         capture_output=True,

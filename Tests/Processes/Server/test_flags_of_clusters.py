@@ -1,7 +1,7 @@
-"""test_flags_of_clusters.py: the flags for elections, catching up, TLS between members and discovery have their effects.
+"""test_flags_of_clusters.py: tests the flags for elections, catching up, peer TLS and discovery.
 
-Each docstring names the flags that its test shows. test_flags.py reads them, to find flags without a test. Most of these tests
-wait for a timeout, so their servers run at the same time.
+Each docstring lists the flags that its test covers, and test_flags.py reads them to find untested flags. Most of these
+tests wait for a timeout, so their servers run concurrently.
 """
 
 import base64
@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
 
 
 def at_once(function, *arguments):
-    """Calls the function with each list of arguments, and returns the results."""
+    """Calls the function concurrently with each argument list, and returns the results."""
     with ThreadPoolExecutor(len(arguments)) as pool:
         return list(pool.map(lambda words: function(*words), arguments))
 
@@ -55,7 +55,7 @@ def test_without_pre_vote_each_election_timeout_raises_the_term():
     assert often > 3 >= max(seldom, asking)
 
 
-#: The election timeout of `observe_cluster`, less the time from the last heartbeat of a leader until it is killed.
+#: The election timeout in `observe_cluster`, minus the time between the leader's last heartbeat and its crash.
 WHOLE_TIMEOUT = 7.7
 
 
@@ -78,7 +78,7 @@ def observe_cluster(*flags):
     leader.kill()
     leader = cluster.leader()
     seen.second_election = time.monotonic() - begin
-    # The member that now leads sends more than the system keeps for a member that reads nothing.
+    # Make the new leader send more than the kernel will buffer for a member that isn't reading.
     next(member for member in cluster.running if member is not leader).pause()
     with ThreadPoolExecutor(12) as pool:
         for number in range(12):
@@ -91,7 +91,7 @@ def observe_cluster(*flags):
 
 @pytest.fixture(scope="module")
 def clusters():
-    """What happens in a cluster with other flags, and in a usual one."""
+    """Observations from a cluster with the flags under test, and from one with their defaults."""
     return at_once(
         observe_cluster,
         [
@@ -143,7 +143,8 @@ def identity(folder, name):
 
 
 def listening(folder, *flags):
-    """Starts a member with TLS on both ports, and plays the other member. Returns it, and the name in the certificate with which it calls."""
+    """Starts a member with TLS on both ports and acts as its peer. Returns the member and the common name in the client
+    certificate that it presents."""
     server = Server("ours")
     (other,) = free_ports(1)
     server.flags = [
@@ -226,8 +227,8 @@ def test_other_versions_of_tls_are_refused(folder, flag, accepted):
 
 @pytest.mark.parametrize("trust", ["--discovery-cacert={folder}/ca.pem", "--discovery-insecure-skip-tls-verify"])
 def test_a_member_finds_its_cluster_through_a_service_that_requires_tls_a_certificate_and_a_password(folder, trust):
-    """--discovery-token --discovery-endpoints --discovery-insecure-transport --discovery-user --discovery-password --discovery-cert
-    --discovery-key --discovery-cacert --discovery-insecure-skip-tls-verify"""
+    """--discovery-token --discovery-endpoints --discovery-insecure-transport --discovery-user --discovery-password
+    --discovery-cert --discovery-key --discovery-cacert --discovery-insecure-skip-tls-verify"""
     service = Server("ours", name="service")
     service.flags = [
         f"--listen-client-urls=https://127.0.0.1:{service.client_port}",
@@ -266,7 +267,7 @@ def test_a_member_finds_its_cluster_through_a_service_that_requires_tls_a_certif
 
 
 def observe_discovery(scheme, seconds, *flags):
-    """Plays a discovery service that never replies. Returns the frames of a member, and how long it has kept the connection."""
+    """Acts as a discovery service that never replies. Returns the member's frames and how long it stayed connected."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         listener.settimeout(30)
         server = Server(

@@ -1,6 +1,6 @@
-"""test_flags_of_one_member.py: the flags for files, ports, logs and the database have their effects.
+"""test_flags_of_one_member.py: tests the flags for files, ports, logging and the database.
 
-Each docstring names the flags that its test shows. test_flags.py reads them, to find flags without a test.
+Each docstring lists the flags that its test covers, and test_flags.py reads them to find untested flags.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""test_monitoring.py: Prometheus reads the metrics of a cluster, and evaluates our alerts and our dashboard."""
+"""test_monitoring.py: compares our metrics with etcd's, and has Prometheus evaluate our alerts and dashboard."""
 
 import contextlib
 import json
@@ -29,7 +29,7 @@ def page(port):
 
 
 def complaints(text):
-    """What promtool finds, for example a counter without the ending `_total`."""
+    """Returns promtool's warnings, such as a counter without the `_total` suffix."""
     done = subprocess.run(["promtool", "check", "metrics"], input=text, capture_output=True, text=True)
     return set((done.stdout + done.stderr).splitlines())
 
@@ -49,7 +49,7 @@ def values(text):
     return {name: float(value) for name, _, value in lines}
 
 
-#: These are equal after the same requests.
+#: Metrics that must have the same values as etcd's after the same requests.
 COUNTED = [
     "etcd_disk_backend_snapshot_duration_seconds_count",
     "etcd_mvcc_hash_duration_seconds_count",
@@ -129,7 +129,8 @@ class SlowToJoin(Cluster):
 
 
 def pages_after_snapshot(kind):
-    """The leader's and the receiver's pages after a broken transfer, a successful one and a partition, with member IDs replaced by roles."""
+    """Returns the leader's and the receiver's metrics after a failed snapshot transfer, a successful one and a
+    partition. Member IDs are replaced by roles."""
     network = Network()
     cluster = SlowToJoin([kind], ["--snapshot-count=20", "--experimental-snapshot-catchup-entries=5"], network).start()
     leader = cluster.members[0]

@@ -1,8 +1,8 @@
-"""test_opentelemetry_spans.py: an OpenTelemetry collector sees where the time of a request went, and clients can follow a member's trace.
+"""test_opentelemetry_spans.py: tests the spans that a member exports, and its live trace at /debug/trace.
 
-The collector is a gRPC server in this file. It decodes the spans with the official definition of the format. One
-follower has a slow disk, so we know how long its span must be at least. The same rules must reject spans in which one
-mistake is planted (PLANTS).
+The OpenTelemetry collector is a gRPC server in this file, which decodes spans with the official protobuf definitions.
+One follower has a slow disk, so we know the minimum duration of its span. To test the checks themselves, we also run
+them on spans with one deliberate mistake (MISTAKES).
 """
 
 import dataclasses
@@ -27,7 +27,7 @@ from harness.servers import Server, at_end, free_ports
 pytestmark = pytest.mark.programs
 
 TRACE, CLIENT = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
-#: How much longer each sync of the slow disk takes, in seconds.
+#: The latency that the slow disk adds to each fsync, in seconds.
 SLOW = 1.0
 PUT = "etcdserverpb.KV/Put"
 
@@ -103,7 +103,7 @@ class Collector:
         return b""  # an empty ExportTraceServiceResponse
 
     def take(self, name, count=1):
-        """Waits for this number of spans with this name, and returns all spans. The collector forgets them."""
+        """Waits for `count` spans called `name`, then removes and returns all collected spans."""
         wait_for(lambda: sum(span.name == name for span in self.spans) >= count, f"{count} spans {name}")
         spans, self.spans = self.spans, []
         assert all(len(span.trace) == 32 and len(span.id) == 16 for span in spans), "an ID has the wrong length"
@@ -119,7 +119,7 @@ def flags(collector, *more):
 
 
 def ask(server, name, request, *headers):
-    """Makes a call with these header fields. Returns the times before and after it."""
+    """Makes a call with these `traceparent` headers. Returns the times before and after it."""
     with server.channel() as channel:
         grpc.channel_ready_future(channel).result(timeout=10)
         start = time.time()
@@ -147,7 +147,7 @@ def traced():
 
 
 def judge(spans, leader, followers, slow, start, end):
-    """The rules for the spans of a put that `leader` has received between two times. The disk of `slow` is slow."""
+    """Checks the spans of a put that `leader` served between `start` and `end`. `slow` has the slow disk."""
     names = {span.id: span.name for span in spans} | {CLIENT: "the client"}
     tree = sorted((span.name, span.member, names.get(span.parent)) for span in spans)
     wanted = sorted(
@@ -182,7 +182,7 @@ def judge(spans, leader, followers, slow, start, end):
 
 
 def change(name, **fields):
-    """A planted mistake: spans with this name have other fields."""
+    """Returns a function that plants a mistake by replacing fields in the spans called `name`."""
     return lambda spans: [
         dataclasses.replace(span, **{key: value(span, spans) for key, value in fields.items()})
         if span.name == name
@@ -208,7 +208,7 @@ PLANTS = {
 
 @pytest.fixture(scope="module")
 def traced_put(traced):
-    """The arguments of `judge` for a put at the leader."""
+    """The arguments to `check_put_spans` for a put sent to the leader."""
     cluster, collector = traced
     leader, (fast, slow) = cluster.leader(), cluster.followers()
     begin(slow, "slow-disk", milliseconds=int(1000 * SLOW))
@@ -298,7 +298,7 @@ def collector():
 
 @pytest.mark.etcd
 def test_the_span_of_a_request_is_the_same_as_in_etcd(collector):
-    """etcd has more attributes."""
+    """We only compare the `rpc.` attributes, because etcd has additional ones."""
     found = []
     for kind in ("real", "ours"):
         server = Server(
@@ -341,7 +341,7 @@ def test_the_span_of_a_request_is_the_same_as_in_etcd(collector):
 
 
 def test_the_server_samples_for_clients_that_do_not_decide(collector):
-    """Half of a million means every second request."""
+    """The sampling rate is per million, so 500,000 samples half of the requests."""
     server = Server("ours", flags=flags(collector, "--experimental-distributed-tracing-sampling-rate=500000")).start()
     with server.channel() as channel:
         for _ in range(200):

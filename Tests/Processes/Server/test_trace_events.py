@@ -1,12 +1,12 @@
 """test_trace_events.py: compares the trace of our server with what its clients observe.
 
-1. TIMES. The trace uses the machine's boot-time clock, which Python can read as well. A client records when it sends a
-   request and when it receives the response. All events of the request must be between these times, in the order in which
-   a write is processed. The picture of a write divides this time into phases. Their sum must be the time from the first to
-   the last event, and must not exceed what the client measured. The rest is spent in sockets and in Python. Rejected
-   requests are checked too: the response must be sent immediately, and not with the next one.
-2. REVISIONS. etcdctl writes, deletes and compacts keys, and then reads each key at every revision (`get --rev`). The picture
-   of the keys must show exactly these revisions and versions, and the compaction must remove the same records as in etcd.
+1. TIMES. The trace uses the machine's boot-time clock, which Python can read too. A client records when it sends a
+   request and when it receives the response. All of the request's events must fall between these times, in processing
+   order. The write diagram divides this time into phases, which must add up to the time from the first event to the
+   last, and must not exceed what the client measured. The rest is spent in sockets and in Python. A rejected request
+   must get its response immediately, rather than along with the next one.
+2. REVISIONS. etcdctl writes, deletes and compacts keys, then reads each key at every revision (`get --rev`). The MVCC
+   diagram must show exactly these revisions and versions, and compaction must remove the same records as in etcd.
 3. COMPLETENESS. Event numbers have no gaps, and causes come before effects.
 """
 
@@ -59,7 +59,7 @@ def text_of(trace):
 
 
 def write_keys(server):
-    """Makes writes. Returns for each: its revision, and the client's time before and after."""
+    """Returns the revision of each put, with the times at which the client sent it and received the response."""
     seen = []
     with server.channel() as channel:
         put = channel.unary_unary(METHODS["Put"].path)
@@ -156,7 +156,7 @@ def test_the_events_of_each_write_are_in_order_and_within_the_time_that_its_clie
 
 
 def test_the_phases_in_the_picture_of_the_slowest_write_add_up(recorded):
-    """Within the precision of the printed numbers."""
+    """The tolerances allow for rounding in the printed numbers."""
     revision, sent, replied = max(recorded.writes, key=lambda one: one[2] - one[1])
     path = events_of_write(recorded.events, revision)
     whole = path[-1]["mono"] - path[0]["mono"]

@@ -1,6 +1,6 @@
-"""test_damaged_files.py: a member whose files are damaged loses nothing silently, and a refused start changes nothing.
+"""test_damaged_files.py: a member with corrupt files loses nothing silently, and a refused start changes nothing.
 
-The directories are written by real processes, ours and etcd's, which are killed. Then sectors of their files become zero.
+Real servers, ours and etcd's, write the data directories. We then kill them and zero sectors of their files.
 """
 
 import hashlib
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.debug_build
 
 
 def etcdutl(*words):
-    """Returns the exit code, and everything that it has printed."""
+    """Returns the exit code and the combined output."""
     done = subprocess.run(
         [program("etcdutl"), *words],
         stdout=subprocess.PIPE,
@@ -68,7 +68,7 @@ def zero(path, start, count=512):
 
 
 def records(path):
-    """The offsets at which the records of a log file begin."""
+    """Yields the offset of each record in a WAL segment."""
     data, offset = path.read_bytes(), 0
     while length := int.from_bytes(data[offset : offset + 7], "little"):
         yield offset
@@ -76,7 +76,7 @@ def records(path):
 
 
 def place_of(server, number):
-    """Where the value of this put is in the log."""
+    """The offset of this put's value in the WAL."""
     return log_of(server).read_bytes().index(b"<%03d>" % number)
 
 
@@ -89,7 +89,7 @@ def refuses(server, *reasons):
 
 
 def killed_after_puts(kind, count, flags=()):
-    """A stopped server whose database has only the first put, and whose log has all."""
+    """A stopped server whose WAL has all the puts, but whose database only has the first."""
     server = Server(kind, flags=flags).start()
     ask(server, "Put", put(0))
     server.stop()
@@ -124,7 +124,7 @@ def test_a_hole_among_acknowledged_writes_is_refused(kind):
 def test_a_refused_start_changes_no_file():
     server = killed_after_puts("ours", 30, ["--snapshot-count=10"])
     snapshots = database_of(server).parent
-    # Each of these three would be repaired by a start.
+    # A successful start would repair each of these three problems.
     (snapshots / "tmp0001").write_bytes(b"an incomplete transfer")
     zero(max(snapshots.glob("*.snap")), 20, 8)
     with open(log_of(server), "r+b") as file:
@@ -180,7 +180,7 @@ def test_a_hole_in_the_last_write_is_copied_repaired_and_logged():
     server.kill()
     log, start = log_of(server), place_of(server, 5)
     offsets = list(records(log))
-    # As if the power had failed before the sync: no later write, and no commit of the database.
+    # Simulate a power failure before the fsync: there's no later write and no database commit.
     zero(log, next(offset for offset in offsets + [start + 5100] if offset > start), 4096)
     zero(log, max(offset for offset in offsets if offset < start))
     database_of(server).unlink()
@@ -193,7 +193,7 @@ def test_a_hole_in_the_last_write_is_copied_repaired_and_logged():
 
 
 def test_a_damaged_member_is_replaced_without_a_loss(cluster):
-    """The only running member with six acknowledged puts has a bad sector: it refuses, and is replaced."""
+    """One of the two members with six acknowledged puts has a bad sector. It refuses to start, and we replace it."""
     first = cluster.leader()
     second, third = cluster.followers()
     third.stop()

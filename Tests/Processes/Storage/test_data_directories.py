@@ -1,14 +1,13 @@
 """test_data_directories.py: etcd and our server use each other's data directories.
 
-Two members start with the same identity and receive the same calls. The host is always etcd with its own directory.
-The guest's directory is used by a different program in each round: the current one is stopped or killed, and the other one
-starts with it:
+Two members start with the same identity and receive the same calls. The first, the host, is always etcd. The second,
+the guest, alternates: after each round we stop or kill it and start the other implementation on its data directory:
 
     host   real ---- stop, start ---- real ---- kill, start ---- real ...      all replies must be equal to the byte,
     guest  ours ---- stop, start ---- real ---- kill, start ---- ours ...      including IDs, terms and hashes
 
-This shows that each program can read what the other wrote, and continues exactly as the other would have. In the end, a
-snapshot of the guest is restored with etcdutl, and both programs start with the result.
+This shows that each implementation can read what the other wrote, and continues exactly as the other would have.
+Finally, we restore a snapshot of the guest with etcdutl and start both implementations from it.
 """
 
 import json
@@ -36,8 +35,9 @@ class Turns(Run):
     def switch(self, kind, kill):
         """Stops or kills both members and starts them again. The guest's directory is now used by `kind`.
 
-        The hash over all buckets is not compared between the members (see differences.py). But two programs must compute the
-        same hash for the same directory. (The exception is our server after etcd, because it adds missing client URLs.)
+        The hash over all buckets is not compared between the members (see differences.py). But two programs must
+        compute the same hash for the same directory. (The exception is our server after etcd, because it adds missing
+        client URLs.)
         """
         ours_before = self.servers[1].kind == "ours" or kind != "ours"
         self.restarted = True

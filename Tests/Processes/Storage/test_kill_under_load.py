@@ -1,4 +1,4 @@
-"""test_kill_under_load.py: kills a busy server again and again, and checks that nothing is lost.
+"""test_kill_under_load.py: repeatedly kills a busy server, and checks that nothing is lost.
 
 Writers put, delete and execute transactions, each on its own keys. They record which writes were acknowledged, and at
 which revision. Watchers receive all events. After each kill, they reconnect and continue after the last revision that
@@ -132,7 +132,7 @@ class Trial:
     def __init__(self, kind, plant=None):
         self.random = random.Random(wanted_seeds(1, most=1)[1])
         self.plant = plant
-        # On a real disk, so that the server is killed during real syncs.
+        # Use a real disk, so that kills can interrupt real fsyncs.
         self.directory = tempfile.mkdtemp(prefix="etcd-kills-")
         if not os.environ.get("ETCD_TEST_KEEP"):
             at_end(shutil.rmtree, self.directory)

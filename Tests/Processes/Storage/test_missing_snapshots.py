@@ -1,4 +1,4 @@
-"""test_missing_snapshots.py: without a snapshot's member list, a member uses its database's, but only if that's reliable."""
+"""test_missing_snapshots.py: without a snapshot's member list, a member uses its database's if that's reliable."""
 
 import shutil
 import struct

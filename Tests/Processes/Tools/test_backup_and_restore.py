@@ -1,4 +1,4 @@
-"""test_backup_and_restore.py: a backup restores all data, whichever tool restores it and whichever server starts from it.
+"""test_backup_and_restore.py: a backup restores all data, with any combination of our binaries and etcd's.
 
     ours --+                +-- our etcdutl ----+          +-- ours      The keys, their hash and the revision
            +-- saved file --+                   +-- data --+             must be the same everywhere.
@@ -124,13 +124,13 @@ def test_snapshot_status_prints_what_etcds_tool_prints(backup):
 
 
 def test_a_file_that_has_lost_its_buckets_is_not_restored_as_an_empty_cluster():
-    """A file that was copied during writes can contain pages of different times. If a page of keys is in the place of the
-    root, the tree is correct, but all buckets are missing."""
+    """A file that was copied during writes can mix pages from different transactions. If a leaf of keys ends up where
+    the root should be, the tree is valid but all buckets are missing."""
     server = filled("ours")
     server.stop()
     path = Path(server.directory, "member/snap/db")
     pages = bytearray(path.read_bytes())
-    # The meta page with the higher transaction. Its fields are in bbolt's page.go and db.go.
+    # Find the root in the meta page with the higher transaction ID. See bbolt's page.go and db.go for the fields.
     metas = [struct.unpack_from("<IIIIQQQQQ", pages, start + 16) for start in (0, PAGE)]
     root = max(metas, key=lambda meta: meta[8])[4]
 
@@ -154,7 +154,7 @@ def test_a_file_that_has_lost_its_buckets_is_not_restored_as_an_empty_cluster():
     assert "outside its buckets" in refusal(server)
 
 
-# ---- With the log in another directory
+# ---- With the WAL in another directory
 
 
 @pytest.mark.parametrize("log", ["member/wal", "member/wal/", "/member//wal", "member/log", "wal"])
@@ -167,7 +167,7 @@ def test_the_log_can_be_restored_anywhere_in_the_data_directory(backup, log):
 
 @pytest.mark.programs
 def test_a_restore_that_is_killed_at_any_rename_leaves_no_log_without_a_database(backup):
-    """A server would start from that as an empty cluster."""
+    """A server would start from such a WAL as an empty cluster."""
     for number in range(1, 10):
         place = folder()
         data, log = f"{place}/data", f"{place}/disk/wal"
@@ -196,7 +196,7 @@ def test_a_restore_that_is_killed_at_any_rename_leaves_no_log_without_a_database
 
 @each_tool
 def test_a_restored_member_does_not_start_without_its_database(backup, tool):
-    """Its keys are not in its log."""
+    """The restored keys aren't in the WAL, so the database can't be rebuilt from it."""
     log = f"{folder()}/disk/wal"
     server = Server("ours", restore(tool, backup.path, "--wal-dir", log), [f"--wal-dir={log}"])
     check_start(server, backup.state)

@@ -12,7 +12,7 @@ import pytest
 from harness.clients.shell import Shell
 from harness.servers import CHECKOUT, ETCDCTL, Server, certificates, free_ports, program
 
-#: Commands that write. Their help contains an example, from which the mistakes are made.
+#: Commands that write. We derive mistyped command lines from the example in each one's help.
 WRITING = [
     "put",
     "del",
@@ -36,7 +36,7 @@ WRITING = [
     "role revoke-permission",
     "undelete",
 ]
-#: The files in which each command and each flag must occur.
+#: Every command and flag must appear in at least one of these files.
 TESTS = [
     "Tools/etcdctl_output.txt",
     "Tools/test_etcdctl_advice.py",
@@ -51,13 +51,13 @@ TESTS = [
 
 
 class OurShell(Shell):
-    """It has our tools, and their errors are part of the output."""
+    """A shell that runs our tools and merges their stderr into stdout."""
 
     def __init__(self, **variables):
         super().__init__([program("etcdctl"), program("etcdutl")], "exec 2>&1\n", **variables)
 
     def prints(self, command, pattern, status=0):
-        """Runs a command, whose output must contain the pattern. None accepts any exit status."""
+        """Checks a command's exit status, unless `status` is None, and that its output contains the pattern."""
         result = self.run(command)
         assert status in (result.status, None) and re.search(pattern, result.output, re.DOTALL), f"{command}\n{result}"
 
@@ -85,7 +85,7 @@ def keys():
 
 @pytest.fixture
 def shell(keys):
-    """Its server has the key `a`."""
+    """A shell for a server that has the key `a`."""
     shell = with_tls(keys)
     shell.prints("etcdctl put a 1", "OK")
     return shell
@@ -169,7 +169,7 @@ def test_an_error_says_what_to_type_instead(shell):
         status=1,
     )
     shell.prints("etcdutl snapshot save a.db", "To save a snapshot: etcdctl snapshot save FILE", status=1)
-    # Without the check, this path fails, too. /dev/stdout would be replaced.
+    # We avoid /dev/stdout, which would be replaced if the check were broken. This path would just fail.
     shell.prints("etcdctl snapshot save /dev/fd/1", "/dev/fd/1 is not a regular file", status=128)
     shell.prints(
         "timeout 5 etcdctl --endpoints=127.0.0.1:1 snapshot save none.db; ls none*",
@@ -206,7 +206,7 @@ def test_get_prints_a_table(shell):
 
 @pytest.mark.parametrize("kind", ["ours", pytest.param("old", marks=pytest.mark.releases)])
 def test_history_shows_each_version_of_a_key(kind):
-    """etcd 3.4 replies to a request for progress before it has sent all old events."""
+    """etcd 3.4 is included because it answers a progress request before it has sent all past events."""
     shell = OurShell(ETCDCTL_ENDPOINTS=Server(kind).start().address)
     shell.prints(
         "for v in 'x\ny' 'x\nz'; do etcdctl put h \"$v\"; done; etcdctl del h; etcdctl put h new; etcdctl history h",
@@ -268,7 +268,7 @@ def test_a_lock_runs_one_program_at_a_time_and_passes_on_its_status(shell):
         "etcdctl lock l -- /no/such/program; etcdctl get l --prefix --keys-only",
         "no such file or directory\\)?[^\n]*\n$",
     )
-    # The program does not read the rest of the list.
+    # The locked command must not consume the rest of the loop's input.
     shell.prints(
         "printf '1\n2\n' | while read i; do etcdctl lock l -- sh -c \"cat; echo turn $i\"; done", "^turn 1\nturn 2\n$"
     )

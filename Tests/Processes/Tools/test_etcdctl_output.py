@@ -1,8 +1,8 @@
-"""test_etcdctl_output.py: etcdctl prints the same with our server as with etcd, and our etcdctl prints the same as the original.
+"""test_etcdctl_output.py: compares etcdctl's output between our server and etcd, and our etcdctl and the original.
 
-Each line of etcdctl_output.txt runs with two servers that were empty at the beginning and have the same identity. Standard
-output, standard error and exit status must be equal, except for what changes between two runs with the same server:
-times, durations and ports (see differences.py).
+Each line of etcdctl_output.txt runs against two servers that start empty and have the same identity. Stdout, stderr and
+the exit status must be equal, except for what varies between runs anyway: times, durations and ports (see
+differences.py).
 """
 
 from concurrent.futures import ThreadPoolExecutor
@@ -64,7 +64,7 @@ def test_the_original_etcdctl_prints_the_same_with_our_server_as_with_etcd(versi
 @pytest.mark.parametrize("part", ["keys", "users"])
 @pytest.mark.prerelease
 def test_our_etcdctl_prints_the_same_as_the_original(part):
-    # A line in which ours may differ can change data, so the original executes it on both servers.
+    # Lines on which our etcdctl may differ can still change data, so we run them with the original on both servers.
     lines = [
         line._replace(text=line.text.replace("etcdctl ", f"{ETCDCTL} ")) if differences.own_skips(line.text) else line
         for line in script(SCRIPT, "3.5")

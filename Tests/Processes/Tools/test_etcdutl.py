@@ -1,4 +1,4 @@
-"""test_etcdutl.py: our etcdutl reads and repairs the files of all versions, and a wrong command line never changes data.
+"""test_etcdutl.py: our etcdutl reads and repairs files from all versions, and a bad command line changes no data.
 
 test_backup_and_restore.py tests `snapshot restore` and `snapshot status`.
 """
@@ -47,7 +47,7 @@ def test_recover_prints_the_command_with_which_the_last_member_continues():
     last = cluster.add("ours")
     for number in range(20):
         cluster.ask("Put", pb.PutRequest(key=b"key%d" % number))
-    ask(last, "Range", key=b"key")  # It waits until this member has all writes.
+    ask(last, "Range", key=b"key")  # This waits until the member has applied all writes.
     state = state_of(last)
 
     cluster.members[0].stop()
@@ -139,7 +139,7 @@ def test_wrong_arguments_damaged_files_and_a_full_disk_change_nothing():
 
 @pytest.mark.etcd_tools
 def test_check_finds_a_member_healthy_that_only_denies_a_permission(server):
-    """So does `etcdctl endpoint health`."""
+    """This matches `etcdctl endpoint health`."""
     endpoint = f"--endpoints={server.address}"
     for words in ("user add root:r", "user add eve:e", "auth enable"):
         must(ETCDCTL, endpoint, "--command-timeout=60s", "--dial-timeout=60s", *words.split())
@@ -171,7 +171,7 @@ def test_wal_dump_shows_every_request(kind):
 
 
 def set_version(directory, before, after):
-    """Changes the version of the cluster in the database and in the snapshot files, which begin with a checksum."""
+    """Changes the cluster version in the database and the snapshot files, and updates the snapshots' checksums."""
     for path in Path(directory).glob("member/snap/*"):
         data = path.read_bytes().replace(before, after)
         if path.suffix == ".snap":
@@ -200,7 +200,7 @@ def test_the_tools_read_a_directory_of_3_6_that_a_server_of_3_5_refuses():
     assert "No problems. 254 keys" in must("ours", "db", "check", directory)
     assert "442055811, 539, 461" in must("ours", "hashkv", database)
     assert "The keys are the same." in must("ours", "snapshot", "diff", database, GOLDEN / "Bolt/etcd-3.6.14.db")
-    # Only the version of its cluster is in the way. The hash is that of etcd 3.6.14.
+    # Only the cluster version prevents a start. The expected hash comes from etcd 3.6.14.
     set_version(directory, b"3.6.0", b"3.5.0")
     check_start(Server("ours", directory), State(442055811, 461, 539))
 

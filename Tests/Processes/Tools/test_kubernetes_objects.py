@@ -1,7 +1,7 @@
 """test_kubernetes_objects.py: our tools read what a real API server stores.
 
-kubectl is the judge: each object that `etcdctl get -w yaml` prints must be the same, byte for byte, and each object that
-`etcdutl snapshot object` prints must be accepted by `kubectl apply`.
+kubectl is the reference. `etcdctl get -w yaml` must print each object exactly as kubectl does, and `kubectl apply` must
+accept each object that `etcdutl snapshot object` prints.
 """
 
 import base64
@@ -22,7 +22,7 @@ from harness.members import wait_for
 pytestmark = [pytest.mark.prerelease, pytest.mark.kubernetes]
 OBJECTS = pathlib.Path(__file__).with_name("kubernetes_objects.yaml")
 SECRET = b"k" * 32
-#: The pieces of texts that YAML must quote, escape or break.
+#: Fragments for building strings that YAML must quote, escape or wrap.
 PIECES = [
     "a",
     "word",
@@ -115,7 +115,8 @@ def awkward_objects():
 
 
 def write_keys(name, secret):
-    """Encryption does not depend on the kind. Secrets stay readable here, so that they can be compared with kubectl's."""
+    """Writes an encryption configuration and returns the flag that selects it. Encryption works the same for every
+    kind, so we leave Secrets unencrypted to compare them with kubectl's output."""
 
     def rule(resource, provider):
         keys = [{"name": "key1", "secret": base64.b64encode(secret).decode()}]

@@ -1,7 +1,7 @@
-"""test_kubernetes_values.py: values that only look like those of Kubernetes. It needs none of Kubernetes's programs.
+"""test_kubernetes_values.py: malformed and hostile values that resemble Kubernetes objects.
 
-Any client can store any bytes. Our tools must show them without stopping, without exhausting the machine, and without
-passing commands to the terminal.
+Any client can store any bytes. Our tools must display them without crashing, exhausting CPU or memory, or passing
+escape sequences to the terminal. These tests don't need the Kubernetes binaries.
 """
 
 import base64
@@ -20,7 +20,7 @@ from harness import servers
 
 #: Clears the screen in two ways, rings the bell, and returns to the start of the line.
 ATTACK = "\x1b[2J\u009b2J\a\r".encode()
-#: For one command. The slowest needs a few seconds.
+#: The CPU time limit per command. The slowest one needs a few seconds.
 CPU_SECONDS = 600 if servers.SANITIZE else 30
 OUTPUT_LIMIT = 40 << 20
 
@@ -30,7 +30,7 @@ def varint(number):
 
 
 def message(*fields):
-    """Protobuf, from pairs of a field's number and its value."""
+    """Encodes (field number, integer or bytes) pairs as a protobuf message."""
     return b"".join(
         varint(number << 3) + varint(value)
         if isinstance(value, int)
@@ -50,7 +50,7 @@ def pod(name, *spec):
 
 
 class Store:
-    """A server, and our programs with its address."""
+    """Runs our tools against a server."""
 
     def __init__(self, server):
         self.address, self.directory = server.address, server.directory
@@ -68,13 +68,14 @@ class Store:
         return [servers.program(name), *connection, *arguments]
 
     def shown(self, *arguments, status=0):
-        """What a command prints, which must be text without control characters."""
+        """Returns a command's output, after checking that it has no control characters."""
         done = subprocess.run(self.command(*arguments), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=300)
         assert done.returncode == status, f"{arguments}: {done.stdout[-300:]}"
         return harmless(done.stdout.decode(), arguments)
 
     def bounded(self, *arguments):
-        """What a command prints, which must need little memory. Work in the square of a value's size exceeds the limit of CPU time."""
+        """Returns a command's output, with limits on memory and CPU time that catch work quadratic in a value's
+        size."""
         with subprocess.Popen(
             ["nice", "-n2", *self.command(*arguments)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT
         ) as process:
@@ -219,7 +220,7 @@ def managed(selectors, count=1):
     return {"managedFields": [{"manager": "m", "fieldsV1": {"f:spec": selectors}}] * count}
 
 
-#: Each makes two versions of a value, from "x" and from "y".
+#: Each function builds a hostile value. We call it with "x" and "y" to get two versions.
 SHAPES = {
     "unknown fields below a long name": lambda v: slice_with(
         v.encode() * 250_000, [(number, 1) for number in range(100, 30_000)]

@@ -1,7 +1,7 @@
 """test_on_kubernetes.py: `playground --kubernetes`, and the StatefulSet that runs our server.
 
-No containers run here. The real API server turns the StatefulSet into pods, and their commands are started
-as processes. An address on the loopback interface stands in for the network of each one, and a folder for its volume.
+No containers run here. A real control plane turns the StatefulSet into pods, and we start their commands as processes.
+A loopback address stands in for each pod's network, and a directory for its volume.
 """
 
 import functools
@@ -34,7 +34,8 @@ PATIENCE = 300
 
 @pytest.mark.kubernetes
 def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster():
-    """A Deployment scales while the leader dies. Without a majority only the cache answers, and afterwards all recovers."""
+    """A Deployment scales while the leader dies. Without quorum only the cache answers, and then everything
+    recovers."""
     desk = Desk("kubernetes")
     desk.environment["HOME"] = tempfile.mkdtemp(dir=work_directory())
     terminal = Terminal(desk, "--kubernetes --tls")
@@ -72,7 +73,7 @@ def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster(
         lambda: "scaled" in kubectl("scale", "deployment", "web", "--replicas=21", check=False), "a write", PATIENCE
     )
     wait_for(lambda: "21/21" in kubectl("get", "deployment", "web", check=False), "21 pods", PATIENCE)
-    # This shares the control plane, which takes long to start.
+    # Reuse the control plane, because it's slow to start.
     check_statefulset(kubectl)
     terminal.type("exit\r")
     wait_for(lambda: terminal.read() or terminal.process.poll() is not None, "the end of the prompt")
@@ -84,7 +85,7 @@ def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster(
 
 
 class Container:
-    """The command of a container as a process. `hosts` are the names of all containers in DNS, and `host` is its own."""
+    """Runs a container's command as a process. `hosts` has every container's DNS name, and `host` is this one's."""
 
     def __init__(self, host, hosts, ports, command, variables, volume):
         self.address, self.ports = f"127.0.0.{2 + hosts.index(host)}", ports

@@ -1,4 +1,4 @@
-"""test_playground.py: the commands of `playground` from a shell. etcd's etcdctl checks what they have done to the cluster.
+"""test_playground.py: runs `playground` commands from a shell, and checks their effects with etcd's etcdctl.
 
 READ NEXT  test_playground_prompt.py
 """
@@ -29,7 +29,7 @@ def desk():
 
 
 def seconds(text):
-    """Converts a duration such as `954.2 ms`."""
+    """Converts a duration such as `954.2 ms` to seconds."""
     number, unit = text.split()
     return float(number) / {"s": 1, "ms": 1e3, "µs": 1e6}[unit]
 
@@ -131,7 +131,7 @@ def test_members_are_added_removed_and_started_by_hand(desk):
     assert "ready to serve" in desk.run("logs n1"), "`logs` should show the log"
     command = desk.run("commands")
     desk.run("stop")
-    # By hand, as `commands` explains.
+    # Start the member by hand, as `commands` explains.
     lines = command[command.index("/") :].replace("\\\n", " ")
     process = desk.spawn(lines.split(), stderr=subprocess.DEVNULL)
     wait_for(
@@ -171,7 +171,8 @@ def test_etcdctl_notices_each_fault_and_heal_ends_it(desk):
         others = re.sub(
             r"(?<==)\S+", lambda urls: ",".join(url for url in urls.group().split(",") if str(before) not in url), line
         )
-        # A leader notices a hanging disk only after a write, and commits for another second. A put at the end of it could fail.
+        # A leader only notices a hung disk after a write, and keeps committing for another second. A put at the end of
+        # that second could fail.
         wait_for(lambda: "OK" in desk.etcdctl(others, "put a b", seconds=2), f"the first put after `{command}`")
         wait_for(
             lambda: "true, false" in desk.etcdctl(others, "endpoint status", seconds=2),
@@ -201,13 +202,13 @@ def test_etcdctl_notices_each_fault_and_heal_ends_it(desk):
 
 
 def test_an_idle_cluster_takes_little_space(desk):
-    """--wal-file-bytes keeps its logs small, and --trace-thin-idle its old traces."""
+    """--wal-file-bytes keeps the WAL small, and --trace-thin-idle shrinks old traces."""
     port = re.search(r"127.0.0.1:(\d+)", desk.run("start --tag small"))[1]
     paths = [os.path.join(folder, name) for folder, _, names in os.walk(desk.directory) for name in names]
     size = sum(os.stat(path).st_blocks * 512 for path in paths if not path.endswith(".ndjson"))
     assert size < 10e6, f"without traces, the cluster takes {size} bytes"
     desk.run("put color blue")
-    # Ten minutes of heartbeats would take too long. Requests for the status are routine, too.
+    # Waiting for ten minutes of heartbeats would take too long. Status requests also count as routine events.
     connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=PATIENCE)
 
     def fill():
@@ -303,7 +304,8 @@ def test_a_port_that_another_program_uses_is_named(desk):
     desk.run("clean")
 
 
-#: Like a server whose threads end at different times: the first one at the signal, and the last one, with the port, a second later.
+#: Imitates a server that exits slowly: its main thread exits at the signal, but another thread keeps the port open for
+#: one more second.
 SLOW_END = """
 import ctypes, os, signal, socket, sys, threading
 port = socket.create_server(("127.0.0.1", int(sys.argv[1])))
@@ -316,7 +318,7 @@ ctypes.CDLL(None).pthread_exit(None)
 
 
 def test_a_member_can_start_directly_after_its_end(desk):
-    """Linux closes the ports of a process later than it forgets its command line."""
+    """Linux clears an exiting process's command line before it closes its ports."""
     port = re.search(r"127.0.0.1:(\d+)", desk.run("start --tag slow --members 1")).group(1)
     desk.run("stop")
     member = desk.spawn(

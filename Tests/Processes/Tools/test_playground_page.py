@@ -1,4 +1,4 @@
-"""test_playground_page.py: `playground --page` and `playground replay`, in Chromium and with requests that a browser would never send.
+"""test_playground_page.py: tests `playground --page` and `playground replay`, in Chromium and with forged requests.
 
 Set ETCD_PICTURES to a directory to keep screenshots.
 """
@@ -190,7 +190,7 @@ def test_a_page_needs_a_free_port_and_a_prompt():
 
 
 def on_another_machine(name, printed):
-    """Starts `playground --page-host NAME` in a network namespace that we reach over a virtual Ethernet link, like a container."""
+    """Starts `playground --page-host NAME` in a network namespace behind a virtual Ethernet link, like a container."""
     setup = f"""ip link set lo up; ip link add inner type veth peer name outer netns {os.getpid()}
                 ip address add 192.0.2.2/24 dev inner; ip link set inner up; exec "$@" """
     live = LiveCluster(
@@ -483,7 +483,8 @@ def test_long_output_only_covers_the_stage_while_it_is_wanted(calm, browser):
     ids=["middle", "end", "everything"],
 )
 def test_entries_that_the_page_has_not_loaded_are_marked_as_a_gap(calm, browser, restarts, unsynced, pattern):
-    """The page knows a log's end at the last restart, and its last eight appends. Losing those in a crash exposes the gap in between."""
+    """The page knows a log's end at the last restart, and its last eight appends. Losing those in a crash exposes the
+    gap in between."""
     leader, follower, _ = calm.roles()
     if restarts:
         calm.run(f"restart {follower}")
@@ -507,7 +508,8 @@ def test_entries_that_the_page_has_not_loaded_are_marked_as_a_gap(calm, browser,
     browser.wait_for("document.getAnimations().length === 0")
     browser.keep_picture(f"gap-{pattern}")
 
-    # From left to right, the entries (TERM/INDEX) and the gap (+COUNT) must account for every index on the member's disk.
+    # From left to right, the entries (TERM/INDEX) and the gap (+COUNT) must account for every index on the member's
+    # disk.
     labels = browser.evaluate(f"""[...document.querySelectorAll('[data-name="{follower}"] .index')]
         .sort((one, other) => one.getBoundingClientRect().x - other.getBoundingClientRect().x).map((node) => node.textContent)""")
     assert "".join("g" if label.startswith("+") else "e" for label in labels) == pattern, labels
@@ -587,7 +589,8 @@ def test_heal_works_while_a_write_hangs(calm, browser):
         calm.retry("heal")
         assert write.result().endswith("OK")
 
-    # The page has a queue of its own. A starved browser can't beat the write's timeout, so here we make a write hang forever.
+    # The page has a queue of its own. A starved browser can't beat the write's timeout, so here we make a write hang
+    # forever.
     browser.begin(calm.url)
     browser.evaluate("""{ const send = fetch;
         window.fetch = (url, options) => options.body === "put a 2" ? new Promise(() => {}) : send(url, options); }""")

@@ -1,4 +1,4 @@
-"""test_playground_prompt.py: the prompt of `playground` in a pseudo-terminal: each command, editing, Ctrl-C and signals.
+"""test_playground_prompt.py: tests the `playground` prompt in a pseudo-terminal: commands, editing and signals.
 
 The first tests are short enough for CI. Some of them give their commands from a shell, where each one is a new process.
 """
@@ -136,7 +136,7 @@ def test_two_prompts_run_at_once_with_tab_history_and_a_live_table(desk):
     assert desk.is_clean(), "nothing should be left"
 
 
-#: What to type at the prompt, and a text that the program must then print. etcdctl judges the results below.
+#: Commands to type at the prompt, each with text that it must print. The test checks their effects with etcdctl.
 TYPED = [
     ("status", "leader"),
     ("put color blue", "OK"),
@@ -250,13 +250,13 @@ def test_ctrl_c_ends_only_the_running_command(desk):
 @pytest.mark.prerelease
 @pytest.mark.slow
 def test_without_a_majority_a_command_waits_and_says_why(desk):
-    """Ctrl-C ends it, and a write continues when the members return."""
+    """Ctrl-C cancels the command. Otherwise, a waiting write completes when the members return."""
     terminal = Terminal(desk, "--tag three")
     terminal.expect("playground> ")
     for _ in range(2):
         terminal.type("kill follower\r")
         terminal.expect("was killed")
-    # At first, the leader has not noticed yet that it has no majority. Later, there is no leader.
+    # At first the leader hasn't noticed that it has lost quorum. For the later commands, there's no leader.
     interrupt(terminal, "put color red", 0.3)
     for command in (
         "put color red",

@@ -1,6 +1,7 @@
 """test_salvage.py: `etcdutl salvage` and `--until-revision`, with the files of real servers.
 
-test_salvage_campaign.py damages such files at random, and SalvageTests those of the simulator. test_salvage_auth.py adds users.
+test_salvage_campaign.py corrupts such files at random, and SalvageTests does the same in the simulator.
+test_salvage_auth.py covers users and roles.
 """
 
 import os
@@ -56,9 +57,10 @@ def runs_with(salvaged, truth, kind="ours"):
     return server
 
 
-# ---- The reports of etcd's users, by their kind of damage
+# ---- Corruption that etcd's users have reported
 #
-# Few reports show the damage itself, so each test makes one that leads to the same error. etcd 9214 has the damage, but no error.
+# Few reports show the corruption itself, so each test corrupts the files in a way that causes the same error. etcd
+# issue 9214 shows the corruption, but no error.
 
 
 def lose_writes_to_the_database(directory, old):
@@ -90,7 +92,7 @@ def cut_the_database(directory, _):
 
 
 def root_of_the_keys(directory):
-    """The offset of this branch, and that of its number in the list of buckets."""
+    """Returns the file offsets of the key bucket's root page, and of its page number in the bucket list."""
     data = database_of(directory).read_bytes()
     place = data.index(b"key", boltfile.newest_meta(data)[1] * PAGE) + 3
     return struct.unpack_from("<Q", data, place)[0] * PAGE, place
@@ -107,7 +109,7 @@ def zero_the_start_of_a_row(directory, _):
 
 
 def store_a_list_of_free_pages(directory, page, page_count):
-    """etcd stores such a list if it is older than 3.3, or if a tool has opened the file."""
+    """etcd stores a freelist if it's older than 3.3, or if a tool has opened the file."""
     for start in 0, PAGE:
         meta = bytearray(database_of(directory).read_bytes()[start + 16 : start + 72])
         meta[32:48] = struct.pack("<QQ", page, page_count)
@@ -137,7 +139,7 @@ REPORTS = {
         "failed to find database snapshot file",
     ),
     "etcd 11949, other members; bbolt 335": (refer_to_a_page_twice, "freepages: failed to get all reachable pages"),
-    # One goroutine of etcd reports the page while another one reads on, and either can end the process.
+    # One etcd goroutine reports the page while another keeps reading, and either can crash the process.
     "etcd 18096": (
         zero_a_leaf,
         r"self identifies as 0|failed to get all reachable pages|invalid page type|\(\*DB\)\.freepages",
@@ -185,7 +187,7 @@ def test_what_etcd_refuses_comes_back(written, report):
 
 @pytest.mark.etcd
 def test_a_log_without_its_first_file_needs_no_snapshot():
-    """etcd 19601. Without a snapshot, etcd looks for the first file of the log, which it deletes as the log grows."""
+    """etcd 19601. Without a snapshot, etcd looks for the first WAL segment, which it deletes as the WAL grows."""
     server = filled("real", 3, ["--snapshot-count=15"])
     while len(logs_of(server.directory)) == 1:
         ask(server, "Txn", failure=[{"request_put": {"key": b"never", "value": bytes(1_400_000)}}])
@@ -206,7 +208,8 @@ def keep_only_the_last_leaf(directory):
 
 @pytest.mark.etcd
 def test_a_whole_log_has_the_keys_without_which_etcd_has_run(written):
-    """bbolt 1033. There is no error: etcd serves the few keys that its tree still reaches, and reuses the pages of the others."""
+    """bbolt 1033. etcd reports no error: it serves the few keys that are still reachable and reuses the others'
+    pages."""
     kind, directory, truth, _ = written
     directory = copy_of(directory)
     keep_only_the_last_leaf(directory)
@@ -220,7 +223,7 @@ def test_a_whole_log_has_the_keys_without_which_etcd_has_run(written):
 
 @pytest.mark.etcd
 def test_keys_that_only_free_pages_have_come_back_if_the_operator_asks():
-    """bbolt 1033 without the log. After a compaction, the file looks as if the keys had been deleted."""
+    """bbolt 1033 without the WAL. After a compaction, the file looks as if the keys had been deleted."""
     server = filled("real", 300)
     truth = keys_of(server)
     server.stop()
@@ -251,7 +254,7 @@ def test_a_free_page_after_the_end_of_the_file_loses_nothing():
     runs_with(Salvaged(server.directory), truth, "real")
 
 
-# ---- What comes back, and what the report says
+# ---- What is recovered, and what the report says
 
 
 @pytest.mark.debug_build
@@ -297,7 +300,7 @@ def test_a_zeroed_page_inside_a_large_value_is_corrected_or_named(place):
     for start in pages_with(database_of(server.directory), b"middle"):
         overwrite(database_of(server.directory), start, bytes(PAGE))
     assert "pages are lost" in etcdutl("db", "check", server.directory).stdout
-    # A backup of such a member has the zeros, too, and a checksum that is right.
+    # A backup of this member has the zeros too, under a valid checksum.
     saved = backup(server.start())
     server.stop()
     salvaged = Salvaged(server.directory, saved)
@@ -468,7 +471,7 @@ def test_it_writes_nothing_into_a_source(tmp_path):
         done = etcdutl("salvage", source, f"--data-dir={tmp_path}/new", f"--{flag}-dir={tmp_path}/{path}")
         assert done.returncode == 1 and re.search("inside the source|in the way", done.stderr), done
         assert sorted(tmp_path.rglob("*")) == before
-    # A new directory next to a file is fine, and so is a backup whose name ends like that of a snapshot of Raft.
+    # A new directory next to a source file is fine, and so is a backup that ends in .snap like a Raft snapshot.
     done = etcdutl("salvage", saved, f"--data-dir={tmp_path}/new")
     assert done.returncode == 0 and "revision 4 is back: 3 keys" in done.stdout, done
 
@@ -480,7 +483,7 @@ def test_it_warns_about_a_running_server():
 
 
 def test_the_result_is_a_new_cluster_and_the_steps_add_the_other_members():
-    """A cluster that has grown, as with kubeadm, has the ID that its first member would get again."""
+    """If a cluster grew from one member, as with kubeadm, bootstrapping that member again would give the same ID."""
     cluster = Cluster(["ours"]).start()
     first = cluster.members[0]
     cluster.add("ours")
@@ -527,7 +530,7 @@ def test_invalid_json_of_another_program_is_no_damage():
 
 
 def field(number, data):
-    """A field of protobuf with a length."""
+    """Encodes a length-delimited protobuf field."""
     return bytes([number << 3 | 2]) + pb.KeyValue(key=data).SerializeToString()[1:]
 
 
@@ -665,7 +668,7 @@ def test_a_value_from_a_backup_is_listed_although_another_key_is_in_doubt():
     assert salvaged.doubted == {b"later"} and salvaged.listed("corrected") == {b"key001"}, salvaged
 
 
-# ---- Back in time
+# ---- Point-in-time recovery
 
 
 @pytest.mark.etcd
@@ -701,7 +704,7 @@ def test_a_backup_and_the_log_reach_a_revision_that_is_compacted():
     revision = ask(server, "Put", key=b"after", value=b"2").header.revision
     truth = keys_of(server)
     ask(server, "DeleteRange", key=b"\0", range_end=b"\0")
-    # After the first one, the file would still have the older tree.
+    # After just one compaction, the file would still contain the older tree.
     for _ in range(4):
         ask(server, "Compact", revision=ask(server, "Put", key=b"too late").header.revision, physical=True)
     server.stop()

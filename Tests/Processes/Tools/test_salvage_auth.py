@@ -1,4 +1,4 @@
-"""test_salvage_auth.py: `etcdutl salvage` with auth, where users and roles decide which entries of the log have had an effect."""
+"""test_salvage_auth.py: `etcdutl salvage` with auth, where users and roles decide which WAL entries took effect."""
 
 import re
 import shutil
@@ -34,7 +34,7 @@ def enable_auth(server):
 
 
 def flip_everywhere(directory, text, offset, bit):
-    """Also in the copies on free pages, from which the right value could come back."""
+    """Flips a bit in every copy of `text`, including those on free pages, from which salvage could recover it."""
     places = [found.start() for found in re.finditer(re.escape(text), database_of(directory).read_bytes())]
     assert places, text
     for place in places:
@@ -58,7 +58,7 @@ def test_a_transaction_that_only_older_versions_allow_is_back_or_named():
 
 @pytest.fixture(scope="module")
 def changed_in_log():
-    """A directory whose log has all changes of users, but does not begin with an empty store."""
+    """A data directory whose WAL has every change to the users, but doesn't start from an empty store."""
     server = restored(Server("ours").start(), FLAGS)
     ask(server, "LeaseGrant", ID=0x7777, TTL=4100)
     ask(server, "UserAdd", name="fired", password="secret")
@@ -112,7 +112,7 @@ def test_the_log_corrects_the_ttl_of_a_lease(changed_in_log):
 
 
 def test_a_damaged_permission_does_not_drop_writes_silently():
-    """The users are older than the log, and the database lacks its last entries, as after any power failure."""
+    """The users predate the WAL, and the database lacks the last entries, as it would after a power failure."""
     first = Server("ours", flags=FLAGS).start()
     root, _ = enable_auth(first)
     server = restored(first, FLAGS, root)

@@ -1,7 +1,7 @@
-"""test_salvage_campaign.py: directories that etcd has written are damaged at random, and no key is wrong unless the report says so.
+"""test_salvage_campaign.py: after random corruption of etcd's files, no key is wrong unless the report says so.
 
-The truth is what the server returned after each write. Each history fills more than one log file. SalvageTests does the same with many
-more directories, from the simulator.
+We compare the salvaged keys with what the server returned after each write. Each history fills more than one WAL
+segment. SalvageTests does the same with many more directories, which come from the simulator.
 """
 
 import collections
@@ -101,7 +101,7 @@ def damage_log(directory, choose):
         choose.choice([logs[0], logs[-1], logs[-1]]),
         choose.choice(["bit", "sector", "sector", "cut", "missing"]),
     )
-    # The files are links to those of the history.
+    # The segments are symlinks to the history's files, so make a copy to corrupt.
     subprocess.run(
         ["cp", "--sparse=always", "--remove-destination", os.path.realpath(path), f"{path}.copy"], check=True
     )
@@ -140,7 +140,7 @@ def damage_database(directory, history, choose):
 
 
 def judge(history, salvaged, damages):
-    """The best verdict among the revisions that the report allows."""
+    """Compares the salvaged keys with each revision that the report allows, and returns the best verdict."""
     if salvaged.code == 1:
         return "nothing left" if "contain no WAL entries" in salvaged.errors else "WRONG: refused"
     found, doubted, unverified = salvaged.keys(), salvaged.doubted, salvaged.listed("not verified")
@@ -200,7 +200,7 @@ def test_no_key_is_wrong_or_missing_unless_the_report_says_so(kind):
             directory = Path(tempfile.mkdtemp(dir=work_directory()))
             shutil.copytree(Path(history.directory, "member/snap"), directory / "member/snap")
             (directory / "member/wal").mkdir()
-            # A cluster that has run for a while has deleted its oldest file.
+            # A cluster that has run for a while has deleted its oldest WAL segment.
             for log in logs_of(history.directory)[choose.randrange(2) :]:
                 (directory / "member/wal" / log.name).symlink_to(log)
             damages = [

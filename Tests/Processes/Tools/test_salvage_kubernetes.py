@@ -14,7 +14,8 @@ PATIENCE = 300
 
 
 def test_a_control_plane_runs_again_and_a_deleted_namespace_comes_back():
-    """One control plane for both, because it takes long to start. It keeps running, so its caches must notice each change."""
+    """Both scenarios share a control plane, which is slow to start. It keeps running throughout, so its caches must
+    notice each change."""
     server = Server("ours").start()
     with ControlPlane([f"http://{server.address}"]) as plane:
 

@@ -1,15 +1,15 @@
-"""test_tool_commands.py: each command of our tools prints the same as the original, with each flag and in each output format.
+"""test_tool_commands.py: our tools match the originals for every command, flag and output format.
 
-The help of the original tools lists the commands and the flags, so none can be forgotten. This file adds arguments
-with which they do something. Our tool and the original one each have a server, an etcd. Before each command, both
-servers have the same keys, leases, users and members, and their revisions and log indexes are equal:
+We take the commands and flags from the original tools' help, so none can be forgotten, and add arguments that make them
+do something. Our tool and the original each have their own etcd server. Before each command, both servers have the same
+keys, leases, users and members, and equal revisions and log indexes:
 
     original tool ---> server 1      output, error, exit status,
                                      new files and all keys         must be equal
     our tool --------> server 2
 
-differences.py lists what may differ, and why. By default each command runs once with each of its own flags, and the formats
-take turns. With ETCD_TEST_LONG=1 it runs with every flag in every format: 4760 command lines in half an hour.
+differences.py lists what may differ, and why. By default each command runs once with each of its own flags, and the
+formats take turns. With ETCD_TEST_LONG=1 it runs with every flag in every format: 4760 command lines in half an hour.
 """
 
 import os
@@ -89,7 +89,7 @@ ARGUMENTS = {
     "version": "",
     "watch": "k/1 --rev=REVISION -- false",
 }
-#: These replace the arguments of a command, and its flag, if they do not work together.
+#: Complete arguments for the flags that don't work with their command's usual ARGUMENTS.
 INSTEAD = {
     "backup --wal-dir": "--data-dir=DATA --wal-dir=DATA/member/wal --backup-dir=copy",
     "check datascale --load": "--load=zz",
@@ -185,7 +185,7 @@ class Cell:
         self.words = f"{command} -w {form} {words.strip()}".replace("PORT", str(port)).strip()
         self.input = INPUT.get(name, INPUT.get(command, ""))
         self.is_endless = bool({command, name} & ENDLESS) and flag != "once"
-        #: Flags that give the server time on a busy machine. With some of the global flags, a command waits for its timeout.
+        #: Longer timeouts for a busy machine. They're optional because some global flags make a command time out.
         self.limits = "--command-timeout=60s --dial-timeout=60s" if is_patient else ""
         #: What the command needs besides the usual data.
         self.needs = [
@@ -199,14 +199,14 @@ class Cell:
 
 
 def section(title, pattern, text):
-    """What the pattern finds in the lines below a title of a help text."""
+    """Returns the pattern's matches in the help section with this title."""
     found = re.search(rf"^(?:{title}):\n(.*?)(?:\n\n|\Z)", text, re.MULTILINE | re.DOTALL)
     return re.findall(rf"^\s+{pattern}", found.group(1), re.MULTILINE) if found else []
 
 
 def commands(original, path=""):
-    """All commands of a tool, each with its own flags and those of the tool. A group of commands has a help of its own. `completion`
-    is left out, because each program prints a script of its own."""
+    """Yields each command with its own flags and the global ones, descending into command groups. Skips `completion`,
+    because each tool prints a different script."""
     text = subprocess.run(
         [original, *path.split(), "--help"], capture_output=True, text=True, env=clean_environment()
     ).stdout
@@ -266,7 +266,7 @@ class Half:
         self.id = self.ask("Status").header.member_id
 
     def ask(self, call, /, **fields):
-        """The reply to a call. After an error, an empty one."""
+        """Returns the response to a call, or an empty response if it fails."""
         method = METHODS[call]
         try:
             reply = self.channel.unary_unary(method.path)(
@@ -304,7 +304,7 @@ class Half:
         self.ask("UserAdd", name="level", password="l")
 
     def counters(self):
-        """The numbers that grow with each write, and for each of them, a write that adds one."""
+        """Returns the revision, the auth revision and the Raft index, each with a write that increments it."""
         status = self.ask("Status")
         return [
             (status.header.revision, lambda: self.ask("Put", key=b"level")),
@@ -329,7 +329,7 @@ class Half:
         self.ask("Put", key=b"k/1", value=b"b")
         self.ask("Put", key=b"k/2", value=b"c", lease=7)
         learner = 0
-        while "learner" in needs and learner < self.id:  # The IDs are random, and lists are in their order.
+        while "learner" in needs and learner < self.id:  # Member lists are sorted by ID, and IDs are random.
             self.ask("MemberRemove", ID=learner)
             url = f"http://127.0.0.1:{time.monotonic_ns() % 50_000 + 1}"
             learner = self.ask("MemberAdd", peerURLs=[url], isLearner=True).member.ID
@@ -430,8 +430,8 @@ def prepare(halves, needs):
 
 
 def run_both(cell, halves):
-    """The ID of a new member is a hash of the current second, and decides about the order and the length of the output. The tools
-    can only be compared if both have added it in the same second."""
+    """A new member's ID is a hash of the current second, and affects the order and length of the output. So we retry
+    `member add` until both tools have run it in the same second."""
     deadline = time.monotonic() + PATIENCE
     while True:
         prepare(halves, cell.needs)
@@ -448,7 +448,7 @@ def run_both(cell, halves):
 
 @pytest.fixture(scope="module")
 def halves():
-    """They share certificates, a saved snapshot, and the data directory of a member that is not running."""
+    """Both sides share certificates, a saved snapshot and a stopped member's data directory."""
     server = Server("real").start()
     files = {"keys": certificates(), "saved": os.path.join(work_directory(), "saved.db"), "data": server.directory}
     for words in (["put", "color", "blue"], ["put", "color", "green"], ["snapshot", "save", files["saved"]]):
