@@ -318,7 +318,10 @@ def roles(server, size, choices):
 
 def websockets(server, size, choices):
     """Many sockets with many short messages. Their mask is zero."""
-    head = b"GET /v3/watch HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
+    head = (
+        b"GET /v3/watch HTTP/1.1\r\nHost: x\r\n"
+        b"Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
+    )
     head += b"Sec-WebSocket-Key: %s\r\n\r\n" % base64.b64encode(bytes(16))
     text = b'{"create_request":{}}'
     with flood(

@@ -28,7 +28,8 @@ FAILED = "This command failed:"
 
 #: A client on admin that keeps writing, and records which writes were acknowledged.
 CLIENT = """source ~/etcd-env
-[ $SCHEME = http ] || export ETCDCTL_CACERT=~/etcd-ca/ca.crt ETCDCTL_CERT=~/etcd-ca/my-app/member.crt ETCDCTL_KEY=~/etcd-ca/my-app/member.key
+[ $SCHEME = http ] || export ETCDCTL_CACERT=~/etcd-ca/ca.crt ETCDCTL_CERT=~/etcd-ca/my-app/member.crt \
+ETCDCTL_KEY=~/etcd-ca/my-app/member.key
 ETCDCTL_COMMAND_TIMEOUT=3s ETCDCTL_DIAL_TIMEOUT=3s others "$@"
 """
 WRITER = (
@@ -184,7 +185,8 @@ class SystemdCluster(Machines):
                 self.run(
                     role,
                     f"""mkdir /srv/kv /etc/kv; mount --bind /srv/kv /srv/kv; umask 077
-                    printf '%s\\n' "name: '{role}' # ours" 'data-dir: "/srv/kv/"' 'wal-dir: /mnt/fast/wal' > $CONFIG; source ~/etcd-env""",
+                    printf '%s\\n' "name: '{role}' # ours" 'data-dir: "/srv/kv/"' 'wal-dir: /mnt/fast/wal' > $CONFIG; \
+source ~/etcd-env""",
                 )
         self.follow("README", "Set up your shell", blocks=2)
         if variant.tls:
@@ -210,7 +212,8 @@ class SystemdCluster(Machines):
     def enable_auth(self):
         self.run(
             "n1",
-            "etcdctl user add 'root:se$cr:et'; etcdctl role add root; etcdctl user grant-role root root; etcdctl auth enable",
+            "etcdctl user add 'root:se$cr:et'; etcdctl role add root; etcdctl user grant-role root root; "
+            "etcdctl auth enable",
         )
         self.run(EVERY_MACHINE, "echo 'se$cr:et' > ~/etcd-password; source ~/etcd-env")
 
@@ -234,7 +237,8 @@ class SystemdCluster(Machines):
         acknowledged = self.run(
             "admin",
             """systemctl -q is-active writer || systemd-run -q --collect --unit writer bash ~/writer
-            count=$(wc -l < ~/acknowledged); until [ $(wc -l < ~/acknowledged) -gt $count ]; do sleep 0.2; done; cat ~/acknowledged""",
+            count=$(wc -l < ~/acknowledged); until [ $(wc -l < ~/acknowledged) -gt $count ]; do sleep 0.2; done; \
+cat ~/acknowledged""",
         )
         for role in MEMBERS.split(","):
             self.run(role, "systemctl is-enabled etcd; until etcdctl get / --prefix > /tmp/keys; do sleep 0.5; done")

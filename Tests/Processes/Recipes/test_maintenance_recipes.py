@@ -15,7 +15,8 @@ def test_full_database(machines):
     for _ in range(2):
         cluster.run(
             "n1",
-            "while printf %300000s | etcdctl put big; do :; done; until etcdctl alarm list | grep NOSPACE; do sleep 1; done",
+            "while printf %300000s | etcdctl put big; do :; done; "
+            "until etcdctl alarm list | grep NOSPACE; do sleep 1; done",
         )
         cluster.follow("full-database", blocks=0)
         # As the page says, a member that was still compacting needs another defragmentation.
@@ -29,7 +30,8 @@ def test_full_database(machines):
     # The first snapshot, which has the compacted history, is still there.
     cluster.run(
         "n1",
-        "for file in before-compaction-*; do etcdutl snapshot status $file 2> /dev/null; done | cut -d, -f2 | sort -u > revisions",
+        "for file in before-compaction-*; do etcdutl snapshot status $file 2> /dev/null; "
+        "done | cut -d, -f2 | sort -u > revisions",
     )
     assert len(cluster.run("n1", "cat revisions").split()) >= 2
 
@@ -105,6 +107,7 @@ def test_a_member_moves_from_a_dynamic_user_to_our_unit_and_can_load_its_key_as_
     cluster.run(
         "n2",
         """chown root $PKI/member.key; sed -i "s#$PKI/member.key#/run/credentials/etcd.service/server.key#" $CONFIG
-        echo -e "[Service]\\nLoadCredential=server.key:$PKI/member.key" | systemctl edit --stdin etcd; systemctl restart etcd""",
+        echo -e "[Service]\\nLoadCredential=server.key:$PKI/member.key" | systemctl edit --stdin etcd; \
+systemctl restart etcd""",
     )
     cluster.check_data()

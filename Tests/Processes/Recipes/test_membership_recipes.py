@@ -57,7 +57,8 @@ def test_replace_and_add_member(cluster):
     # A learner that was added by hand must not start with its old data, and can be removed before it has a name.
     cluster.run(
         "n3",
-        "until others member list | grep unstarted; do others member add $NAME --learner --peer-urls $PEER_URL || sleep 1; done",
+        "until others member list | grep unstarted; "
+        "do others member add $NAME --learner --peer-urls $PEER_URL || sleep 1; done",
     )
     cluster.refuses("add-member", 0)
     cluster.follow("add-member", "Roll back")

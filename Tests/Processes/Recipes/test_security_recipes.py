@@ -7,12 +7,14 @@ pytestmark = [pytest.mark.namespaces, pytest.mark.slow]
 
 #: Logs in to the JSON gateway with the certificate that the recipe issues for clients, and reads /shop/price.
 GATEWAY_CLIENT = """(set -e; cd ~/etcd-ca
-post() { curl -sS --fail-with-body --cacert ca.crt --cert my-app/member.crt --key my-app/member.key https://10.0.0.11:2379/v3/"$@"; }
+post() { curl -sS --fail-with-body --cacert ca.crt --cert my-app/member.crt \
+--key my-app/member.key https://10.0.0.11:2379/v3/"$@"; }
 post auth/authenticate -d '{"name": "root", "password": "se$cr:et"}' | tee login
 post kv/range -H "Authorization: $(grep -oP '"token": ?"\\K[^"]+' login)" -d '{"key": "L3Nob3AvcHJpY2U="}')"""
 EXPIRE = """(set -e; cd ~/etcd-ca
 for name in ${!ADDRESS[@]}; do
-    openssl x509 -in $name/member.crt -CA ca.crt -CAkey ca.key -not_before 20200101000000Z -not_after 20210101000000Z -out member.crt
+    openssl x509 -in $name/member.crt -CA ca.crt \
+-CAkey ca.key -not_before 20200101000000Z -not_after 20210101000000Z -out member.crt
     scp member.crt ${ADDRESS[$name]}:$PKI/
 done)"""
 

@@ -31,7 +31,8 @@ ETCD_ADVERTISE_CLIENT_URLS=http://$IP:2379
 ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379
 END"""
 #: Everything that a recipe could change on a member, except for the files that a running server writes.
-STATE = """systemctl show -p MainPID -p UnitFileState etcd; ls -R ~ /usr/local/bin; find /var/lib/etcd -type d -printf '%i %p\\n'
+STATE = """systemctl show -p MainPID -p UnitFileState etcd; ls -R ~ /usr/local/bin; \
+find /var/lib/etcd -type d -printf '%i %p\\n'
     find /etc/etcd /etc/default /etc/systemd/system ~/etcd-env -type f -exec cksum {} +"""
 #: Edits to a running member's configuration file, and what the refusal must mention.
 BAD_EDITS = {

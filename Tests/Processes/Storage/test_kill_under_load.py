@@ -254,8 +254,10 @@ class Trial:
         assert not [writer.error for writer in self.writers if writer.error]
         self.check_hash()
         print(
-            f"{self.kills} kills, {self.killed_while_starting} of them during startup and {self.killed_while_defragmenting} during a "
-            f"defragmentation, {self.stops} clean stops; {sum(len(writer.acknowledged) for writer in self.writers)} acknowledged writes"
+            f"{self.kills} kills, {self.killed_while_starting} of them during startup and "
+            f"{self.killed_while_defragmenting} during a "
+            f"defragmentation, {self.stops} clean stops; "
+            f"{sum(len(writer.acknowledged) for writer in self.writers)} acknowledged writes"
         )
 
     def hash(self):

@@ -181,7 +181,8 @@ def test_an_error_says_what_to_type_instead(shell):
 def test_addresses_are_accepted_and_rejected_as_by_the_original(shell):
     shell.prints(
         "port=${ETCDCTL_ENDPOINTS#*:}; "
-        'for e in :$port http://:$port HTTP://127.0.0.1:$port/ http://127.0.0.1:$port/v3 "127.0.0.1:1, 127.0.0.1:$port"; do '
+        'for e in :$port http://:$port HTTP://127.0.0.1:$port/ http://127.0.0.1:$port/v3 "127.0.0.1:1, '
+        '127.0.0.1:$port"; do '
         'etcdctl --endpoints="$e" get a; done',
         "^(a\n1\n){5}$",
     )
@@ -199,7 +200,8 @@ def test_get_prints_a_table(shell):
     shell.prints(
         "etcdctl put t/1 $'two\nlines'; etcdctl put t/2 '{\"a\": 1}'; etcdctl get t/ --prefix -w table; "
         "etcdctl get t/ --prefix -w table --keys-only; etcdctl del t/ --prefix",
-        r'\| +KEY +\| +VALUE +\| CREATE REVISION .*\| t/1 \| "two\\nlines" \| +\d+ \| +\d+ \| +1 \| +\|\n\| t/2 \| +\{"a": 1\} .*'
+        r'\| +KEY +\| +VALUE +\| CREATE REVISION .*\| t/1 \| "two\\nlines" \| +\d+ \| +\d+ \| +1 \| +\|\n'
+        r'\| t/2 \| +\{"a": 1\} .*'
         r"\| +KEY +\| CREATE.*\n2\n$",
     )
 
@@ -210,7 +212,8 @@ def test_history_shows_each_version_of_a_key(kind):
     shell = OurShell(ETCDCTL_ENDPOINTS=Server(kind).start().address)
     shell.prints(
         "for v in 'x\ny' 'x\nz'; do etcdctl put h \"$v\"; done; etcdctl del h; etcdctl put h new; etcdctl history h",
-        "created\n    x\n    y\nrevision \\d+  changed\n  - y\n  \\+ z\nrevision \\d+  deleted\nrevision \\d+  created\n    new",
+        "created\n    x\n    y\nrevision \\d+  changed\n  - y\n  \\+ z\nrevision \\d+  deleted\n"
+        "revision \\d+  created\n    new",
     )
     shell.prints("etcdctl del h; etcdctl history h", "deleted\n$")
     shell.prints(
@@ -218,14 +221,17 @@ def test_history_shows_each_version_of_a_key(kind):
         "\n    new\nrevision \\d+  deleted\n$",
     )
     shell.prints(
-        "etcdctl put color blue; etcdctl put color green; etcdctl put other x; etcdctl del color; etcdctl put color red; "
+        "etcdctl put color blue; etcdctl put color green; etcdctl put other x; etcdctl del color; "
+        "etcdctl put color red; "
         "etcdctl history color",
-        "created\n    blue\nrevision \\d+  changed\n    green\nrevision \\d+  deleted\nrevision \\d+  created\n    red\n$",
+        "created\n    blue\nrevision \\d+  changed\n    green\nrevision \\d+  deleted\nrevision \\d+  created\n"
+        "    red\n$",
     )
     shell.prints("etcdctl history nothing", "the key has no history", status=1)
     # The member reads a long history in pieces. There is no later version of the key that would end the wait.
     shell.prints(
-        "head -c 100000 /dev/zero | tr '\\0' x >big; for i in $(seq 60); do etcdctl put long <big; done; etcdctl del long; "
+        "head -c 100000 /dev/zero | tr '\\0' x >big; for i in $(seq 60); do etcdctl put long <big; done; "
+        "etcdctl del long; "
         "timeout 9 etcdctl history long | grep -c ^revision",
         "1\n61\n$",
     )
@@ -233,7 +239,8 @@ def test_history_shows_each_version_of_a_key(kind):
 
 def test_undelete_restores_only_the_keys_that_are_missing(shell):
     shell.prints(
-        "for k in c/1 c/2 c/3; do etcdctl put $k $k; done; etcdctl get c -w json | jq .header.revision >before; etcdctl del c/ --prefix; "
+        "for k in c/1 c/2 c/3; do etcdctl put $k $k; done; "
+        "etcdctl get c -w json | jq .header.revision >before; etcdctl del c/ --prefix; "
         "etcdctl put c/2 newer; etcdctl undelete c/ --rev=$(cat before) --dry-run; etcdctl get c/ --prefix",
         "c/1\nc/3\nKeys that would be restored: 2\nc/2\nnewer\n$",
     )
@@ -282,7 +289,8 @@ def test_an_interrupted_command_leaves_no_key(shell):
     # Ctrl-C at any moment before the lock is acquired.
     shell.prints(
         "etcdctl lock l -- sh -c 'touch held; while test -e held; do sleep 0.1; done' & await test -e held; "
-        "for wait in 01 02 03 04 05 06 07 08 10 12 15 20 30; do timeout -s INT -k 1 0.$wait etcdctl lock l 2>/dev/null; done; "
+        "for wait in 01 02 03 04 05 06 07 08 10 12 15 20 30; "
+        "do timeout -s INT -k 1 0.$wait etcdctl lock l 2>/dev/null; done; "
         "etcdctl get l/ --prefix --keys-only | grep -c l/; rm held; wait",
         "^1\n$",
     )
@@ -341,11 +349,13 @@ def test_tls_works_and_its_errors_name_the_flag_to_change(shell):
 def test_a_client_whose_certificate_is_rejected_learns_why(keys):
     shell = with_tls(keys, f"--trusted-ca-file={keys}/ca.pem", "--client-cert-auth")
     shell.prints(
-        "openssl x509 -req -in server.csr -CA ca.pem -CAkey ca.key -out purpose.pem -extfile <(echo extendedKeyUsage=serverAuth)",
+        "openssl x509 -req -in server.csr -CA ca.pem -CAkey ca.key -out purpose.pem "
+        "-extfile <(echo extendedKeyUsage=serverAuth)",
         "",
     )
     shell.prints(
-        "etcdctl --endpoints=$SECURE --cacert=ca.pem --cert=purpose.pem --key=server.key --command-timeout=1s endpoint health",
+        "etcdctl --endpoints=$SECURE --cacert=ca.pem --cert=purpose.pem "
+        "--key=server.key --command-timeout=1s endpoint health",
         "only for servers.*Error: unhealthy cluster\nUse another --cert, or reissue this one with clientAuth.",
         status=1,
     )
@@ -359,13 +369,15 @@ def test_a_client_whose_certificate_is_rejected_learns_why(keys):
 def test_users_log_in_with_passwords_from_flags_and_pipes(shell):
     shell.prints("printf 'one\ntwo\n' | etcdctl user add x", "given passwords are different|empty password", status=128)
     shell.prints(
-        "etcdctl user add root:a && etcdctl auth enable && etcdctl --user=root --password=a role list; etcdctl --user=root:b get a; "
+        "etcdctl user add root:a && etcdctl auth enable && etcdctl --user=root --password=a role list; "
+        "etcdctl --user=root:b get a; "
         "etcdctl --user=root:a auth disable",
         "Authentication Enabled\nroot\nError: etcdserver: authentication failed.*Disabled",
     )
     # The server's error, and the exit status of the original. etcd 3.5.16 does not reject these calls.
     shell.prints(
-        "etcdctl auth enable; for c in 'move-leader 1' 'lease list' 'lease timetolive 1'; do etcdctl $c; echo $?; done; "
+        "etcdctl auth enable; for c in 'move-leader 1' 'lease list' 'lease timetolive 1'; do etcdctl $c; echo $?; "
+        "done; "
         "etcdctl --user=root:a auth disable",
         "Enabled\nError: etcdserver: user name is empty\n1\n(Error: etcdserver: user name is empty\n2\n){2}.*Disabled",
     )
@@ -373,7 +385,8 @@ def test_users_log_in_with_passwords_from_flags_and_pipes(shell):
     shell.prints(
         "printf one | etcdctl user add ann --interactive=false; printf 'two\ntwo' | etcdctl user add bob; "
         "printf 'three\nignored\n' | etcdctl user passwd bob --interactive=false; "
-        "etcdctl auth enable; for user in ann:one ann: bob:two bob:three; do etcdctl --user=$user get a 2>&1 | head -1; done; "
+        "etcdctl auth enable; for user in ann:one ann: bob:two bob:three; "
+        "do etcdctl --user=$user get a 2>&1 | head -1; done; "
         "etcdctl --user=root:a auth disable",
         "permission denied\n.*authentication failed.*authentication failed.*permission denied\n.*Disabled",
     )
@@ -383,7 +396,8 @@ def test_users_log_in_with_passwords_from_flags_and_pipes(shell):
         status=1,
     )
     shell.prints(
-        "etcdctl user add new --new-user-password=p; etcdctl --user=new:p --keepalive-time=20s --keepalive-timeout=5s --debug get h",
+        "etcdctl user add new --new-user-password=p; "
+        "etcdctl --user=new:p --keepalive-time=20s --keepalive-timeout=5s --debug get h",
         "User new created\n.*ETCDCTL_KEEPALIVE_TIME=20s",
     )
 
@@ -412,7 +426,8 @@ def test_get_and_del_have_the_flags_of_newer_versions(shell):
     shell.prints(
         "etcdctl put n/1 a; r=$(etcdctl put n/2 b -w json | jq .header.revision); etcdctl put n/1 c; "
         "etcdctl get n/ --prefix --keys-only --min-create-rev=$r; "
-        "etcdctl get n/ --prefix --keys-only --max-create-rev=$((r - 1)); etcdctl get n/ --prefix --keys-only --min-mod-rev=$((r + 1)); "
+        "etcdctl get n/ --prefix --keys-only --max-create-rev=$((r - 1)); "
+        "etcdctl get n/ --prefix --keys-only --min-mod-rev=$((r + 1)); "
         "etcdctl get n/ --prefix --keys-only --max-mod-rev=$r",
         "^(OK\n)+n/2\n\nn/1\n\nn/1\n\nn/2\n\n$",
     )
@@ -421,8 +436,10 @@ def test_get_and_del_have_the_flags_of_newer_versions(shell):
 
 def test_endpoints_are_taken_from_the_list_of_members(shell):
     shell.prints(
-        "etcdctl endpoint health --cluster; etcdctl endpoint status --cluster; etcdctl endpoint hashkv --cluster; etcdctl defrag --cluster",
-        "^(http://127.0.0.1:[0-9]+).* is healthy.*\n\\1, .*\n\\1, \\d+, 2\nFinished defragmenting etcd member\\[\\1\\]. took \\S+\n$",
+        "etcdctl endpoint health --cluster; etcdctl endpoint status --cluster; etcdctl endpoint hashkv --cluster; "
+        "etcdctl defrag --cluster",
+        "^(http://127.0.0.1:[0-9]+).* is healthy.*\n\\1, .*\n\\1, \\d+, 2\n"
+        "Finished defragmenting etcd member\\[\\1\\]. took \\S+\n$",
     )
 
 
@@ -465,12 +482,14 @@ def test_make_mirror_has_its_own_flags_for_the_destination(shell):
 
 def test_a_pipe_that_another_program_made_non_blocking_loses_nothing(shell):
     shell.prints(
-        "(printf one; sleep 0.5; printf two) | (python3 -c 'import os; os.set_blocking(0, False)'; etcdctl put pipe); etcdctl get pipe; "
+        "(printf one; sleep 0.5; printf two) | (python3 -c 'import os; os.set_blocking(0, False)'; "
+        "etcdctl put pipe); etcdctl get pipe; "
         "etcdctl del pipe",
         "OK\npipe\nonetwo\n1\n$",
     )
     shell.prints(
-        "head -c 1000000 /dev/zero | tr '\\0' x | etcdctl put pipe; (python3 -c 'import os; os.set_blocking(1, False)'; "
+        "head -c 1000000 /dev/zero | tr '\\0' x | etcdctl put pipe; (python3 -c 'import os; "
+        "os.set_blocking(1, False)'; "
         "etcdctl get pipe) | (sleep 0.5; wc -c); etcdctl del pipe",
         "OK\n1000006\n1\n$",
     )

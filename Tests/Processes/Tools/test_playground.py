@@ -228,7 +228,8 @@ def test_an_idle_cluster_takes_little_space(desk):
 def test_a_leader_killed_under_load_loses_no_write_and_its_election_is_drawn(desk):
     output = desk.run(
         "--tls",
-        script="load\nkill leader\nput after 1\nstart\nload stop\ndraw election --details\ndraw write\ndraw read\ndraw mvcc\n"
+        script="load\nkill leader\nput after 1\nstart\nload stop\ndraw election --details\ndraw write\ndraw read\n"
+        "draw mvcc\n"
         "draw timeline\ndraw replication\ndraw election " + desk.directory + ".svg\n",
     )
     assert "acknowledged writes are there" in output, f"the load should find all its writes:\n{output[:3000]}"

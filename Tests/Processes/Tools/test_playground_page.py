@@ -511,7 +511,8 @@ def test_entries_that_the_page_has_not_loaded_are_marked_as_a_gap(calm, browser,
     # From left to right, the entries (TERM/INDEX) and the gap (+COUNT) must account for every index on the member's
     # disk.
     labels = browser.evaluate(f"""[...document.querySelectorAll('[data-name="{follower}"] .index')]
-        .sort((one, other) => one.getBoundingClientRect().x - other.getBoundingClientRect().x).map((node) => node.textContent)""")
+        .sort((one, other) => one.getBoundingClientRect().x - other.getBoundingClientRect().x)\
+.map((node) => node.textContent)""")
     assert "".join("g" if label.startswith("+") else "e" for label in labels) == pattern, labels
     first = int(labels[0].split("/")[1]) if restarts else 1
     assert sum(int(label) if label.startswith("+") else 1 for label in labels) == last_synced - first + 1, labels
@@ -567,7 +568,8 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
     browser.click("#diagram button")
 
     browser.click("#details")
-    browser.wait_for(f"""[...document.querySelector('#replay[open] iframe')?.contentDocument.querySelectorAll('.head') ?? []]
+    browser.wait_for(f"""[...document.querySelector('#replay[open] \
+iframe')?.contentDocument.querySelectorAll('.head') ?? []]
         .some((head) => head.textContent.startsWith('{old}leader'))""")
     browser.click("#replay button")
 
