@@ -196,8 +196,7 @@ def test_a_defragmentation_shrinks_the_file_in_place_while_short_requests_are_se
 
 
 def test_a_compaction_that_leaves_every_page_half_empty_ends_the_alarm_of_the_quota():
-    """Each transaction overwrites one key and creates another, so compaction deletes half the data but frees no
-    page."""
+    """Each transaction overwrites one key and creates another. Compaction halves the data but frees no page."""
     server = Server(
         "ours", flags=[f"--quota-backend-bytes={24 << 20}", "--experimental-quota-counts-pages-in-use"]
     ).start()

@@ -31,16 +31,17 @@ from harness.members import wait_for
 from harness.servers import CHECKOUT, PROGRAMS, Server, work_directory
 
 #: Flags that only etcd 3.6 and 3.7 have. The help of older versions lists the others.
-NEWER = """bootstrap-defrag-threshold-megabytes compact-hash-check-time compaction-batch-limit compaction-sleep-interval
-corrupt-check-time discovery-cacert discovery-cert discovery-dial-timeout discovery-endpoints \
-discovery-insecure-skip-tls-verify
-discovery-insecure-transport discovery-keepalive-time discovery-keepalive-timeout discovery-key discovery-password
-discovery-request-timeout discovery-token discovery-user distributed-tracing-address distributed-tracing-instance-id
-distributed-tracing-sampling-rate distributed-tracing-service-name downgrade-check-time enable-distributed-tracing \
-feature-gates
-listen-client-http-urls log-format max-learners memory-mlock peer-skip-client-san-verification \
-snapshot-catchup-entries tls-max-version
-tls-min-version warning-apply-duration warning-unary-request-duration watch-progress-notify-interval""".split()
+NEWER = """
+    bootstrap-defrag-threshold-megabytes compact-hash-check-time compaction-batch-limit compaction-sleep-interval
+    corrupt-check-time discovery-cacert discovery-cert discovery-dial-timeout discovery-endpoints
+    discovery-insecure-skip-tls-verify discovery-insecure-transport discovery-keepalive-time discovery-keepalive-timeout
+    discovery-key discovery-password discovery-request-timeout discovery-token discovery-user
+    distributed-tracing-address distributed-tracing-instance-id distributed-tracing-sampling-rate
+    distributed-tracing-service-name downgrade-check-time enable-distributed-tracing feature-gates
+    listen-client-http-urls log-format max-learners memory-mlock peer-skip-client-san-verification
+    snapshot-catchup-entries tls-max-version tls-min-version warning-apply-duration warning-unary-request-duration
+    watch-progress-notify-interval
+""".split()
 
 #: Flags that are tested elsewhere, each with the test's file and a string that the file must contain.
 ELSEWHERE = {

@@ -255,8 +255,7 @@ class Trial:
         self.check_hash()
         print(
             f"{self.kills} kills, {self.killed_while_starting} of them during startup and "
-            f"{self.killed_while_defragmenting} during a "
-            f"defragmentation, {self.stops} clean stops; "
+            f"{self.killed_while_defragmenting} during a defragmentation, {self.stops} clean stops; "
             f"{sum(len(writer.acknowledged) for writer in self.writers)} acknowledged writes"
         )
 

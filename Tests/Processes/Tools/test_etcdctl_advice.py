@@ -181,9 +181,8 @@ def test_an_error_says_what_to_type_instead(shell):
 def test_addresses_are_accepted_and_rejected_as_by_the_original(shell):
     shell.prints(
         "port=${ETCDCTL_ENDPOINTS#*:}; "
-        'for e in :$port http://:$port HTTP://127.0.0.1:$port/ http://127.0.0.1:$port/v3 "127.0.0.1:1, '
-        '127.0.0.1:$port"; do '
-        'etcdctl --endpoints="$e" get a; done',
+        "for e in :$port http://:$port HTTP://127.0.0.1:$port/ http://127.0.0.1:$port/v3 "
+        '"127.0.0.1:1, 127.0.0.1:$port"; do etcdctl --endpoints="$e" get a; done',
         "^(a\n1\n){5}$",
     )
     shell.prints(
@@ -201,8 +200,7 @@ def test_get_prints_a_table(shell):
         "etcdctl put t/1 $'two\nlines'; etcdctl put t/2 '{\"a\": 1}'; etcdctl get t/ --prefix -w table; "
         "etcdctl get t/ --prefix -w table --keys-only; etcdctl del t/ --prefix",
         r'\| +KEY +\| +VALUE +\| CREATE REVISION .*\| t/1 \| "two\\nlines" \| +\d+ \| +\d+ \| +1 \| +\|\n'
-        r'\| t/2 \| +\{"a": 1\} .*'
-        r"\| +KEY +\| CREATE.*\n2\n$",
+        r'\| t/2 \| +\{"a": 1\} .*\| +KEY +\| CREATE.*\n2\n$',
     )
 
 
@@ -222,8 +220,7 @@ def test_history_shows_each_version_of_a_key(kind):
     )
     shell.prints(
         "etcdctl put color blue; etcdctl put color green; etcdctl put other x; etcdctl del color; "
-        "etcdctl put color red; "
-        "etcdctl history color",
+        "etcdctl put color red; etcdctl history color",
         "created\n    blue\nrevision \\d+  changed\n    green\nrevision \\d+  deleted\nrevision \\d+  created\n"
         "    red\n$",
     )
@@ -231,8 +228,7 @@ def test_history_shows_each_version_of_a_key(kind):
     # The member reads a long history in pieces. There is no later version of the key that would end the wait.
     shell.prints(
         "head -c 100000 /dev/zero | tr '\\0' x >big; for i in $(seq 60); do etcdctl put long <big; done; "
-        "etcdctl del long; "
-        "timeout 9 etcdctl history long | grep -c ^revision",
+        "etcdctl del long; timeout 9 etcdctl history long | grep -c ^revision",
         "1\n61\n$",
     )
 
@@ -370,15 +366,13 @@ def test_users_log_in_with_passwords_from_flags_and_pipes(shell):
     shell.prints("printf 'one\ntwo\n' | etcdctl user add x", "given passwords are different|empty password", status=128)
     shell.prints(
         "etcdctl user add root:a && etcdctl auth enable && etcdctl --user=root --password=a role list; "
-        "etcdctl --user=root:b get a; "
-        "etcdctl --user=root:a auth disable",
+        "etcdctl --user=root:b get a; etcdctl --user=root:a auth disable",
         "Authentication Enabled\nroot\nError: etcdserver: authentication failed.*Disabled",
     )
     # The server's error, and the exit status of the original. etcd 3.5.16 does not reject these calls.
     shell.prints(
         "etcdctl auth enable; for c in 'move-leader 1' 'lease list' 'lease timetolive 1'; do etcdctl $c; echo $?; "
-        "done; "
-        "etcdctl --user=root:a auth disable",
+        "done; etcdctl --user=root:a auth disable",
         "Enabled\nError: etcdserver: user name is empty\n1\n(Error: etcdserver: user name is empty\n2\n){2}.*Disabled",
     )
     # Passwords with and without a newline at the end.
@@ -483,14 +477,12 @@ def test_make_mirror_has_its_own_flags_for_the_destination(shell):
 def test_a_pipe_that_another_program_made_non_blocking_loses_nothing(shell):
     shell.prints(
         "(printf one; sleep 0.5; printf two) | (python3 -c 'import os; os.set_blocking(0, False)'; "
-        "etcdctl put pipe); etcdctl get pipe; "
-        "etcdctl del pipe",
+        "etcdctl put pipe); etcdctl get pipe; etcdctl del pipe",
         "OK\npipe\nonetwo\n1\n$",
     )
     shell.prints(
-        "head -c 1000000 /dev/zero | tr '\\0' x | etcdctl put pipe; (python3 -c 'import os; "
-        "os.set_blocking(1, False)'; "
-        "etcdctl get pipe) | (sleep 0.5; wc -c); etcdctl del pipe",
+        "head -c 1000000 /dev/zero | tr '\\0' x | etcdctl put pipe; "
+        "(python3 -c 'import os; os.set_blocking(1, False)'; etcdctl get pipe) | (sleep 0.5; wc -c); etcdctl del pipe",
         "OK\n1000006\n1\n$",
     )
 

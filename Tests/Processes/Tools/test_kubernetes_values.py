@@ -74,8 +74,7 @@ class Store:
         return harmless(done.stdout.decode(), arguments)
 
     def bounded(self, *arguments):
-        """Returns a command's output, with limits on memory and CPU time that catch work quadratic in a value's
-        size."""
+        """Returns a command's output. Memory and CPU limits catch work that's quadratic in a value's size."""
         with subprocess.Popen(
             ["nice", "-n2", *self.command(*arguments)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT
         ) as process:

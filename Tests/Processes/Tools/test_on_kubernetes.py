@@ -34,8 +34,7 @@ PATIENCE = 300
 
 @pytest.mark.kubernetes
 def test_kubernetes_survives_killed_members_and_the_statefulset_forms_a_cluster():
-    """A Deployment scales while the leader dies. Without quorum only the cache answers, and then everything
-    recovers."""
+    """A Deployment scales while the leader dies. Without quorum only the cache answers, until quorum returns."""
     desk = Desk("kubernetes")
     desk.environment["HOME"] = tempfile.mkdtemp(dir=work_directory())
     terminal = Terminal(desk, "--kubernetes --tls")

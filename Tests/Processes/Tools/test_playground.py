@@ -229,8 +229,7 @@ def test_a_leader_killed_under_load_loses_no_write_and_its_election_is_drawn(des
     output = desk.run(
         "--tls",
         script="load\nkill leader\nput after 1\nstart\nload stop\ndraw election --details\ndraw write\ndraw read\n"
-        "draw mvcc\n"
-        "draw timeline\ndraw replication\ndraw election " + desk.directory + ".svg\n",
+        "draw mvcc\ndraw timeline\ndraw replication\ndraw election " + desk.directory + ".svg\n",
     )
     assert "acknowledged writes are there" in output, f"the load should find all its writes:\n{output[:3000]}"
     pause = seconds(re.search(r"without an acknowledged write was (.*)\.\n", output).group(1))

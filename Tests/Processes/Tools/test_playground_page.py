@@ -568,8 +568,8 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
     browser.click("#diagram button")
 
     browser.click("#details")
-    browser.wait_for(f"""[...document.querySelector('#replay[open] \
-iframe')?.contentDocument.querySelectorAll('.head') ?? []]
+    browser.wait_for(f"""[...document.querySelector('#replay[open] iframe')\
+?.contentDocument.querySelectorAll('.head') ?? []]
         .some((head) => head.textContent.startsWith('{old}leader'))""")
     browser.click("#replay button")
 

@@ -208,8 +208,7 @@ def keep_only_the_last_leaf(directory):
 
 @pytest.mark.etcd
 def test_a_whole_log_has_the_keys_without_which_etcd_has_run(written):
-    """bbolt 1033. etcd reports no error: it serves the few keys that are still reachable and reuses the others'
-    pages."""
+    """bbolt 1033. etcd silently serves the few keys that are still reachable, and reuses the others' pages."""
     kind, directory, truth, _ = written
     directory = copy_of(directory)
     keep_only_the_last_leaf(directory)
