@@ -17,7 +17,7 @@ from harness.workloads.expensive import FULL_SIZE, call, framed, put_all
 MB = 1 << 20
 BUDGET = 1024 * MB if FULL_SIZE else 32 * MB
 #: The number of keys that LIST returns, and the size of each value.
-KEYS, VALUE = (200_000, 1_000) if FULL_SIZE else (400, 20_000)
+KEYS, VALUE_BYTES = (200_000, 1_000) if FULL_SIZE else (400, 20_000)
 LARGE, SHORT = 1_400_000, 7_000
 LIST = pb.RangeRequest(key=b"k", range_end=b"l")
 GET, GET_SHORT = pb.RangeRequest(key=b"large"), pb.RangeRequest(key=b"short")
@@ -27,9 +27,9 @@ def start(*flags):
     server = Server("ours", flags=[*STEADY, "--enable-v2", f"--max-client-memory-bytes={BUDGET}", *flags]).start()
     put_all(
         server,
-        lambda number: (b"k%07d" % number, (b"%07d." % number) * (VALUE // 8)),
+        lambda number: (b"k%07d" % number, (b"%07d." % number) * (VALUE_BYTES // 8)),
         KEYS,
-        min(128, 1_000_000 // VALUE),
+        min(128, 1_000_000 // VALUE_BYTES),
         at_once=1,
     )
     call(server, "Put", pb.PutRequest(key=b"large", value=bytes(LARGE)))
@@ -48,7 +48,7 @@ def metric(server, name):
     return sum(int(value) for value in re.findall(rf"(?m)^etcd_\w+_client_memory_{re.escape(name)}\S* (\d+)$", text))
 
 
-def measures(server, kind):
+def measure_count(server, kind):
     return metric(server, f'measures_total{{measure="{kind}"')
 
 
@@ -92,7 +92,7 @@ class Connection:
         self.open, self.next = self.open + times, streams.stop
         return self
 
-    def allow(self):
+    def open_windows(self):
         """Opens the flow-control windows, so that only TCP backpressure holds the server back."""
         self.socket.sendall(frame(4, 0, 0, b"\0\4\x7f\xff\xff\xff") + frame(8, 0, 0, (1 << 30).to_bytes(4, "big")))
 
@@ -105,12 +105,12 @@ class Connection:
         if not received:
             raise ConnectionError(f"the connection was closed with {self.open} open streams")
         self.input += received
-        place = taken = 0
-        while len(self.input) - place >= 9 + (length := int.from_bytes(self.input[place : place + 3], "big")):
+        offset = taken = 0
+        while len(self.input) - offset >= 9 + (length := int.from_bytes(self.input[offset : offset + 3], "big")):
             kind, flags, stream = (
-                self.input[place + 3],
-                self.input[place + 4],
-                int.from_bytes(self.input[place + 5 : place + 9], "big"),
+                self.input[offset + 3],
+                self.input[offset + 4],
+                int.from_bytes(self.input[offset + 5 : offset + 9], "big"),
             )
             if kind == 0:
                 self.sizes[stream] += length
@@ -118,21 +118,21 @@ class Connection:
             if kind == 1:
                 self.begun.add(stream)
             self.open -= kind in (0, 1) and flags & 1
-            place += 9 + length
-        del self.input[:place]
+            offset += 9 + length
+        del self.input[:offset]
         if taken:
             self.socket.sendall(frame(8, 0, 0, taken.to_bytes(4, "big")))
 
 
-def has_its_keys(server):
+def check_keys(server):
     count = call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True)).count
     assert count == KEYS, f"the server has {count} of {KEYS} keys"
     for number in (0, KEYS // 2, KEYS - 2):
         (pair,) = call(server, "Range", pb.RangeRequest(key=b"k%07d" % number)).kvs
-        assert pair.value == (b"%07d." % number) * (VALUE // 8), f"the value of {pair.key} has changed"
+        assert pair.value == (b"%07d." % number) * (VALUE_BYTES // 8), f"the value of {pair.key} has changed"
 
 
-def is_released(server):
+def wait_until_released(server):
     # The metrics request holds a little memory itself.
     wait_for(lambda: metric(server, "bytes") < 20_000, "the release of all memory")
 
@@ -143,5 +143,5 @@ def checked_server():
     # Restart the server, because a process holds on to some of the memory it has freed.
     server.kill()
     yield server.start()
-    is_released(server)
-    has_its_keys(server)
+    wait_until_released(server)
+    check_keys(server)

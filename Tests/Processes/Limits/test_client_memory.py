@@ -20,11 +20,11 @@ from greedy_clients import (
     LIST,
     MB,
     SHORT,
-    VALUE,
+    VALUE_BYTES,
     Connection,
     checked_server,
-    is_released,
-    measures,
+    wait_until_released,
+    measure_count,
     metric,
     page,
 )
@@ -35,7 +35,7 @@ from harness.servers import SANITIZE, Proxy, Server
 from harness.workloads.expensive import FULL_SIZE, anonymous_memory, call, post, repeating
 
 #: How much a server may grow if its clients use few connections, or read.
-LITTLE = 300 * MB if FULL_SIZE else 64 * MB
+SMALL_GROWTH = 300 * MB if FULL_SIZE else 64 * MB
 
 
 @pytest.fixture
@@ -44,7 +44,7 @@ def server():
 
 
 @contextlib.contextmanager
-def growing_less(server, limit):
+def growth_limit(server, limit):
     """Checks that the server's anonymous memory never grows by `limit` bytes or more during this block."""
     before = anonymous_memory(server)
     with repeating(lambda: anonymous_memory(server), pause=0.01) as samples:
@@ -58,7 +58,7 @@ def read_all(connections):
     """Returns the size of each response, and closes the connections."""
     with selectors.DefaultSelector() as selector:
         for connection in connections:
-            connection.allow()
+            connection.open_windows()
             selector.register(connection.socket, selectors.EVENT_READ, connection)
         while selector.get_map():
             ready = selector.select(5 * PATIENCE)
@@ -71,7 +71,7 @@ def read_all(connections):
     return [size for connection in connections for size in connection.sizes.values()]
 
 
-def serves_others(server):
+def check_serves_others(server):
     assert len(call(server, "Range", pb.RangeRequest(key=b"k0000001")).kvs) == 1, "a short get has failed"
     call(server, "Put", pb.PutRequest(key=b"other", value=b"1"))
     assert '"health":"true"' in page(server, "/health"), "the health check has failed"
@@ -82,7 +82,7 @@ def test_fifty_clients_list_all_keys_with_little_memory(server):
     assert [(pair.key, pair.value[-8:]) for pair in whole.kvs] == [
         (b"k%07d" % n, b"%07d." % n) for n in range(KEYS)
     ] and whole.count == KEYS, "the list is wrong"
-    with growing_less(server, LITTLE):
+    with growth_limit(server, SMALL_GROWTH):
         sizes = read_all([Connection(server).request(METHODS["Range"].path, LIST) for _ in range(50)])
     assert sizes == [5 + whole.ByteSize()] * 50, f"the responses have the sizes {set(sizes)}"
 
@@ -90,7 +90,7 @@ def test_fifty_clients_list_all_keys_with_little_memory(server):
 def test_a_transaction_of_many_lists_needs_little_memory(server):
     """At full size the response exceeds the 2 GiB message limit, so the server measures it and returns an error."""
     count = 128 if FULL_SIZE else 24
-    with growing_less(server, LITTLE):
+    with growth_limit(server, SMALL_GROWTH):
         (size,) = read_all(
             [
                 Connection(server).request(
@@ -98,15 +98,15 @@ def test_a_transaction_of_many_lists_needs_little_memory(server):
                 )
             ]
         )
-    assert size == 0 if FULL_SIZE else size > count * KEYS * VALUE, f"the response has {size} bytes"
+    assert size == 0 if FULL_SIZE else size > count * KEYS * VALUE_BYTES, f"the response has {size} bytes"
 
 
 def test_gets_of_large_values_wait_until_their_client_reads(server):
     count, term = 600 if FULL_SIZE else 100, call(server, "Range", GET).header.raft_term
-    with growing_less(server, LITTLE):
+    with growth_limit(server, SMALL_GROWTH):
         connection = Connection(server).request(METHODS["Range"].path, GET, times=count)
-        wait_for(lambda: measures(server, "waited") > count // 2, "that most gets wait")
-        serves_others(server)
+        wait_for(lambda: measure_count(server, "waited") > count // 2, "that most gets wait")
+        check_serves_others(server)
         address = "%s:%d" % connection.socket.getsockname()
         assert metric(server, f'largest_bytes{{remote_addr="{address}"') > LARGE, "no metric names the client"
         sizes = read_all([connection])
@@ -121,12 +121,12 @@ def test_gets_of_large_values_wait_until_their_client_reads(server):
 def test_too_many_unread_short_responses_are_refused(server):
     """Short responses are sent without reserving memory, so the server refuses the connection's requests instead."""
     clients, count = (10, 15_000) if FULL_SIZE else (1, 12_000)
-    with growing_less(server, BUDGET + BUDGET // 2 + 16 * MB):
+    with growth_limit(server, BUDGET + BUDGET // 2 + 16 * MB):
         connections = [
             Connection(server).request(METHODS["Range"].path, GET_SHORT, times=count) for _ in range(clients)
         ]
-        wait_for(lambda: measures(server, "refused"), "the first refusal")
-        serves_others(server)
+        wait_for(lambda: measure_count(server, "refused"), "the first refusal")
+        check_serves_others(server)
         sizes = read_all(connections)
     assert 0 < sizes.count(0) < len(sizes) and all(size == 0 or size > SHORT for size in sizes), (
         f"the responses have the sizes {set(sizes)}"
@@ -137,7 +137,7 @@ def test_unread_tiny_responses_stay_within_the_budget(server):
     """Each response fits in the smallest send buffer."""
     call(server, "Put", pb.PutRequest(key=b"tiny", value=bytes(3_900)))
     clients, count = (40, 15_000) if FULL_SIZE else (10, 3_000)
-    with growing_less(server, BUDGET + BUDGET // 2 + 16 * MB), contextlib.ExitStack() as stack:
+    with growth_limit(server, BUDGET + BUDGET // 2 + 16 * MB), contextlib.ExitStack() as stack:
         for _ in range(clients):
             connection = Connection(server, window=0).request(
                 METHODS["Range"].path, pb.RangeRequest(key=b"tiny"), times=count
@@ -145,15 +145,15 @@ def test_unread_tiny_responses_stay_within_the_budget(server):
             stack.enter_context(connection.socket)
             with contextlib.suppress(ConnectionError):
                 connection.read_heads()
-        serves_others(server)
+        check_serves_others(server)
 
 
 def test_a_thousand_unread_backups_need_little_memory(server):
-    with growing_less(server, LITTLE):
+    with growth_limit(server, SMALL_GROWTH):
         connection = Connection(server, window=0).request(METHODS["Snapshot"].path, pb.SnapshotRequest(), times=1_000)
         with connection.socket:
-            wait_for(lambda: measures(server, "waited") > 900, "that most backups wait")
-            serves_others(server)
+            wait_for(lambda: measure_count(server, "waited") > 900, "that most backups wait")
+            check_serves_others(server)
 
 
 def test_too_many_watchers_with_huge_keys_are_refused(server):
@@ -166,7 +166,7 @@ def test_too_many_watchers_with_huge_keys_are_refused(server):
             ).SerializeToString()
         over.wait()
 
-    with growing_less(server, LITTLE), server.channel() as channel, contextlib.ExitStack() as stack:
+    with growth_limit(server, SMALL_GROWTH), server.channel() as channel, contextlib.ExitStack() as stack:
         stack.callback(over.set)
         responses = channel.stream_stream(METHODS["Watch"].path)(requests(), timeout=10 * PATIENCE)
         reasons = [pb.WatchResponse.FromString(next(responses)).cancel_reason for _ in range(count)]
@@ -180,20 +180,20 @@ def test_unread_responses_to_writes_stay_within_the_budget(server):
     request = pb.TxnRequest(
         success=[pb.RequestOp(request_put=pb.PutRequest(key=b"other")), pb.RequestOp(request_range=GET_SHORT)]
     )
-    with growing_less(server, BUDGET + BUDGET // 2 + 32 * MB), contextlib.ExitStack() as stack:
+    with growth_limit(server, BUDGET + BUDGET // 2 + 32 * MB), contextlib.ExitStack() as stack:
         for _ in range(clients):
             connection = Connection(server, window=0)
             stack.enter_context(connection.socket)
             with contextlib.suppress(ConnectionError):
                 connection.request(METHODS["Txn"].path, request, times=count)
-        wait_for(lambda: measures(server, "closed") + measures(server, "refused"), "memory pressure")
+        wait_for(lambda: measure_count(server, "closed") + measure_count(server, "refused"), "memory pressure")
         # The member itself rejects a put while thousands of others wait.
-        wait_for(lambda: serves_others(server) is None, "that others are served")
+        wait_for(lambda: check_serves_others(server) is None, "that others are served")
 
 
 def test_v2_watchers_that_do_not_read_a_large_event_need_little_memory(server):
     count = 400 if FULL_SIZE else 100
-    with growing_less(server, LITTLE), contextlib.ExitStack() as stack:
+    with growth_limit(server, SMALL_GROWTH), contextlib.ExitStack() as stack:
         clients = [
             stack.enter_context(contextlib.closing(http.client.HTTPConnection(server.address, timeout=PATIENCE)))
             for _ in range(count)
@@ -216,13 +216,13 @@ def test_v2_watchers_that_do_not_read_a_large_event_need_little_memory(server):
 def test_unread_gets_need_little_memory_in_the_proxy_and_in_its_member(server):
     count = 2_000 if FULL_SIZE else 100
     proxy = Proxy([server], [f"--max-client-memory-bytes={BUDGET}"]).start()
-    with growing_less(server, LITTLE), growing_less(proxy, LITTLE):
+    with growth_limit(server, SMALL_GROWTH), growth_limit(proxy, SMALL_GROWTH):
         connection = Connection(proxy).request(METHODS["Range"].path, GET, times=count)
-        wait_for(lambda: measures(proxy, "waited") > count // 2, "that most gets wait")
-        serves_others(proxy)
+        wait_for(lambda: measure_count(proxy, "waited") > count // 2, "that most gets wait")
+        check_serves_others(proxy)
         sizes = read_all([connection])
     assert min(sizes) > LARGE, f"a response has {min(sizes)} bytes"
-    is_released(proxy)
+    wait_until_released(proxy)
     proxy.kill()
 
 
@@ -232,10 +232,10 @@ def test_a_large_event_for_many_watchers_stays_within_the_budget_of_the_proxy():
     clients, count = (20, 100) if FULL_SIZE else (5, 20)
     proxy = Proxy([server], [f"--max-client-memory-bytes={BUDGET}"]).start()
     request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"large"))
-    with growing_less(proxy, BUDGET + BUDGET // 2 + 32 * MB), selectors.DefaultSelector() as selector:
+    with growth_limit(proxy, BUDGET + BUDGET // 2 + 32 * MB), selectors.DefaultSelector() as selector:
         connections = [Connection(proxy).request(METHODS["Watch"].path, request, times=count) for _ in range(clients)]
         for connection in connections:
-            connection.allow()
+            connection.open_windows()
             selector.register(connection.socket, selectors.EVENT_READ, connection)
 
         def read_until(size):
@@ -252,16 +252,16 @@ def test_a_large_event_for_many_watchers_stays_within_the_budget_of_the_proxy():
     for connection in connections:
         assert max(connection.sizes.values()) < 2 * LARGE, "an event has arrived twice"
         connection.socket.close()
-    is_released(proxy)
+    wait_until_released(proxy)
 
 
 def test_unread_pages_of_metrics_need_little_memory(server):
     count = 8_000 if FULL_SIZE else 3_000
-    with growing_less(server, LITTLE), contextlib.ExitStack() as stack:
+    with growth_limit(server, SMALL_GROWTH), contextlib.ExitStack() as stack:
         for _ in range(4):
             stack.enter_context(Connection(server).request("/metrics", times=count).socket)
-        wait_for(lambda: measures(server, "waited") > 3 * count, "that most pages wait", 5 * PATIENCE)
-        serves_others(server)
+        wait_for(lambda: measure_count(server, "waited") > 3 * count, "that most pages wait", 5 * PATIENCE)
+        check_serves_others(server)
 
 
 def test_twenty_lists_as_json_stay_within_the_budget(server):
@@ -270,7 +270,7 @@ def test_twenty_lists_as_json_stay_within_the_budget(server):
     def count_values(_):
         return post(server, "/v3/kv/range", {**whole, "limit": limit}, timeout=10 * PATIENCE).count(b'"value"')
 
-    with growing_less(server, BUDGET + BUDGET // 2 + 16 * MB), ThreadPoolExecutor(20) as pool:
+    with growth_limit(server, BUDGET + BUDGET // 2 + 16 * MB), ThreadPoolExecutor(20) as pool:
         assert list(pool.map(count_values, range(20))) == [limit] * 20
 
 

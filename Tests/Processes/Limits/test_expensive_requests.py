@@ -47,7 +47,7 @@ pytestmark = pytest.mark.prerelease
 SCALE = 1 if FULL_SIZE else 10
 #: The maximum latency of another client's put, in seconds. Entries are applied in order, so the put has to wait for an
 #: expensive write.
-BESIDE_A_READ, BESIDE_A_WRITE = 1, 5
+MAX_LATENCY_DURING_READ, MAX_LATENCY_DURING_WRITE = 1, 5
 
 
 @pytest.fixture(scope="module")
@@ -69,7 +69,7 @@ def leader(cluster):
 
 
 @contextlib.contextmanager
-def others_are_served(cluster, limit=BESIDE_A_READ):
+def others_are_served(cluster, limit=MAX_LATENCY_DURING_READ):
     """Checks that during this block there's no election, probes succeed and no put takes over `limit` seconds."""
     leader = cluster.leader()
     term = leader.ask("Status", timeout=PATIENCE).raftTerm
@@ -166,7 +166,7 @@ def test_deeply_nested_json_stops_no_other_client(cluster, leader, clients, size
 
 def test_a_large_deletion_only_delays_other_writes(cluster, leader):
     fill(leader, b"delete/", 1_500_000 // SCALE)
-    with others_are_served(cluster, BESIDE_A_WRITE):
+    with others_are_served(cluster, MAX_LATENCY_DURING_WRITE):
         assert (
             call(leader, "DeleteRange", pb.DeleteRangeRequest(**everything(b"delete/"))).deleted == 1_500_000 // SCALE
         )
@@ -176,7 +176,7 @@ def test_a_large_deletion_only_delays_other_writes(cluster, leader):
 def test_the_revocation_of_a_large_lease_only_delays_other_writes(cluster, leader):
     call(leader, "LeaseGrant", pb.LeaseGrantRequest(ID=7, TTL=100_000))
     fill(leader, b"lease/", 500_000 // SCALE, lease=7)
-    with others_are_served(cluster, BESIDE_A_WRITE):
+    with others_are_served(cluster, MAX_LATENCY_DURING_WRITE):
         call(leader, "LeaseRevoke", pb.LeaseRevokeRequest(ID=7))
     check_keys(cluster.followers()[0], b"lease/", 0)
 

@@ -19,7 +19,7 @@ from harness.workloads.expensive import everything, fill, repeating
 
 pytestmark = pytest.mark.prerelease
 
-KEPT, ABANDONED, LARGE = 1, 2, 3
+KEPT_LEASE, ABANDONED_LEASE, LARGE_LEASE = 1, 2, 3
 KEYS = 20_000
 GET = [pb.RequestOp(request_range=pb.RangeRequest(key=b"data/secret", serializable=True))]
 
@@ -75,8 +75,8 @@ def cluster():
     fill(leader, b"data/", KEYS)
     for name, prefix in ("root", b"data/"), ("bob", b"data/"), ("alice", b"alice/"):
         add_user(ask, name, prefix)
-    ask("LeaseGrant", ID=KEPT, TTL=100_000)
-    ask("Put", key=b"alice/kept", lease=KEPT)
+    ask("LeaseGrant", ID=KEPT_LEASE, TTL=100_000)
+    ask("Put", key=b"alice/kept", lease=KEPT_LEASE)
     ask("AuthEnable")
     login = User(cluster, "root").metadata
     for member in cluster.members:
@@ -104,12 +104,14 @@ def comparisons(count):
 def test_a_lease_is_renewed_through_each_member_while_large_leases_are_revoked(cluster, root, alice):
     """Each revocation is a job on every member."""
     leader = cluster.leader()
-    puts = [pb.RequestOp(request_put=pb.PutRequest(key=b"large/%d" % number, lease=LARGE)) for number in range(2000)]
-    with repeating(lambda: [alice.renew(member, KEPT) for member in cluster.members]):
+    puts = [
+        pb.RequestOp(request_put=pb.PutRequest(key=b"large/%d" % number, lease=LARGE_LEASE)) for number in range(2000)
+    ]
+    with repeating(lambda: [alice.renew(member, KEPT_LEASE) for member in cluster.members]):
         for _ in range(10):
-            root.call(leader, "LeaseGrant", ID=LARGE, TTL=100_000)
+            root.call(leader, "LeaseGrant", ID=LARGE_LEASE, TTL=100_000)
             root.call(leader, "Txn", success=puts)
-            root.call(leader, "LeaseRevoke", ID=LARGE)
+            root.call(leader, "LeaseRevoke", ID=LARGE_LEASE)
 
 
 def test_waiting_transactions_of_a_deleted_user_read_nothing_new(cluster, root):
@@ -133,7 +135,7 @@ def test_an_endless_job_costs_no_lease_and_leaves_no_client_waiting(cluster, roo
     test, which must therefore come last. With auth, a renewal does wait for the job (LeasesInJobsTests)."""
     leader = cluster.leader()
     root.call(leader, "AuthDisable")
-    alice.call(leader, "LeaseGrant", ID=ABANDONED, TTL=8)
+    alice.call(leader, "LeaseGrant", ID=ABANDONED_LEASE, TTL=8)
     write = root.begin(
         leader, "Txn", compare=comparisons(20_000), success=[pb.RequestOp(request_put=pb.PutRequest(key=b"data/end"))]
     )
@@ -148,7 +150,7 @@ def test_an_endless_job_costs_no_lease_and_leaves_no_client_waiting(cluster, roo
     def is_revoked():
         """No member can apply the revocation yet, but it's the only entry after the job's."""
         for member in cluster.members:
-            alice.renew(member, KEPT)
+            alice.renew(member, KEPT_LEASE)
         time.sleep(0.2)
         return (
             metric(leader, "etcd_server_proposals_committed_total")

@@ -48,43 +48,43 @@ SECONDS, KEYS = float(os.environ.get("ETCD_SEARCH_SECONDS", 0)), int(os.environ.
 #: The maximum CPU time of a turn, in milliseconds.
 LIMIT = 50
 FLAGS = ["--quota-backend-bytes=8000000000", "--max-txn-ops=200", "--experimental-watch-progress-notify-interval=1s"]
-REPORTED = "--experimental-warning-apply-duration=20ms"
+LOG_SLOW_TURNS = "--experimental-warning-apply-duration=20ms"
 #: Like other timings, it's only enforced on request. Otherwise we print long turns, and the server just has to survive.
-IS_JUDGED = JUDGES_TIMES or SECONDS > 0
+ENFORCES_LIMIT = JUDGES_TIMES or SECONDS > 0
 ALL = {"key": encoded(b"k"), "range_end": encoded(b"l")}
 
 
-def json_range(server, size, choices):
+def json_range(server, size, rng):
     post(
         server,
         "/v3/kv/range",
-        {**ALL, "limit": choices.randrange(1, size), "sort_target": choices.choice(["KEY", "VALUE", "MOD"])},
+        {**ALL, "limit": rng.randrange(1, size), "sort_target": rng.choice(["KEY", "VALUE", "MOD"])},
         timeout=20,
     )
 
 
-def json_nesting(server, size, choices):
-    post(server, "/v3/kv/txn", nested(choices.randrange(1_500_000)), timeout=20)
+def json_nesting(server, size, rng):
+    post(server, "/v3/kv/txn", nested(rng.randrange(1_500_000)), timeout=20)
 
 
-def json_keepalives(server, size, choices):
-    post(server, "/v3/lease/keepalive", '{"ID":"1"}' * choices.randrange(size), timeout=20)
+def json_keepalives(server, size, rng):
+    post(server, "/v3/lease/keepalive", '{"ID":"1"}' * rng.randrange(size), timeout=20)
 
 
-def json_watch(server, size, choices):
+def json_watch(server, size, rng):
     """A watch from the beginning, whose client reads a part of the response."""
     connection = http.client.HTTPConnection("127.0.0.1", server.client_port, timeout=1)
     connection.request(
         "POST", "/v3/watch", json.dumps({"create_request": {**ALL, "start_revision": "2", "prev_kv": True}})
     )
-    connection.getresponse().read(choices.randrange(1 << 24))
+    connection.getresponse().read(rng.randrange(1 << 24))
     connection.close()
 
 
-def long_text(server, size, choices):
+def long_text(server, size, rng):
     """Sends a very long path, many empty headers, or bytes that aren't HTTP."""
     with socket.create_connection(("127.0.0.1", server.client_port)) as client:
-        kind = choices.randrange(3)
+        kind = rng.randrange(3)
         text = [b"GET /" + b"a" * size * 10, b"GET /health HTTP/1.1\r\n" + b"a: \r\n" * size, b"\0" * size * 10][kind]
         try:
             client.sendall(text)
@@ -92,12 +92,12 @@ def long_text(server, size, choices):
             pass  # The server has closed the connection.
 
 
-def connections(server, size, choices):
+def connections(server, size, rng):
     most = min(size // 60, resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2)
-    clients = [socket.create_connection(("127.0.0.1", server.client_port)) for _ in range(choices.randrange(1, most))]
+    clients = [socket.create_connection(("127.0.0.1", server.client_port)) for _ in range(rng.randrange(1, most))]
     for client in clients:
         client.sendall(b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n")
-    time.sleep(choices.choice([0, 2]))
+    time.sleep(rng.choice([0, 2]))
     # Pause the server so it sees all connections close at once, as if a machine with many clients had stopped.
     server.process.send_signal(signal.SIGSTOP)
     for client in clients:
@@ -105,12 +105,12 @@ def connections(server, size, choices):
     server.process.send_signal(signal.SIGCONT)
 
 
-def pages(server, size, choices):
+def pages(server, size, rng):
     """Pipelines many HTTP/1.1 requests in one write."""
-    page = choices.choice(["/metrics", "/health", "/version", "/livez?verbose", "/members"])
+    page = rng.choice(["/metrics", "/health", "/version", "/livez?verbose", "/members"])
     port, most = (server.peer_port, 10_000) if page == "/members" else (server.client_port, 500)
     with socket.create_connection(("127.0.0.1", port), timeout=60) as client:
-        client.sendall(f"GET {page} HTTP/1.1\r\nHost: x\r\n\r\n".encode() * choices.randrange(1, most))
+        client.sendall(f"GET {page} HTTP/1.1\r\nHost: x\r\n\r\n".encode() * rng.randrange(1, most))
         client.settimeout(0.5)
         try:
             while client.recv(1 << 20):
@@ -125,14 +125,14 @@ PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
 WINDOWS = frame(SETTINGS, 0, 0, b"\0\4\x7f\0\0\0") + frame(WINDOW_UPDATE, 0, 0, b"\x7f\0\0\0")
 
 
-def streamed_pages(server, size, choices):
+def streamed_pages(server, size, rng):
     """Like `pages`, but over HTTP/2. In HPACK, 0x82 and 0x86 mean GET and http, 4 is the path and 1 is the host."""
-    page = choices.choice([b"/metrics", b"/health", b"/version", b"/nothing"])
+    page = rng.choice([b"/metrics", b"/health", b"/version", b"/nothing"])
     head = bytes([0x82, 0x86, 4, len(page)]) + page + b"\x01\x01x"
-    frames = [frame(HEADERS, 5, 2 * number + 1, head) for number in range(choices.randrange(1, 5_000))]
+    frames = [frame(HEADERS, 5, 2 * number + 1, head) for number in range(rng.randrange(1, 5_000))]
     with socket.create_connection(("127.0.0.1", server.client_port)) as client:
         client.sendall(PREFACE + b"".join(frames))
-        time.sleep(choices.random())
+        time.sleep(rng.random())
 
 
 def field(name, value):
@@ -160,7 +160,7 @@ def framed(message, is_compressed=False):
 
 
 @contextlib.contextmanager
-def flood(server, frames, sockets, choices, preface=PREFACE):
+def flood(server, frames, sockets, rng, preface=PREFACE):
     """Sends the frames on each connection without reading, and yields the last connection. A pause after the first
     frame lets the server accept all connections."""
     with contextlib.ExitStack() as stack:
@@ -168,60 +168,60 @@ def flood(server, frames, sockets, choices, preface=PREFACE):
             stack.enter_context(socket.create_connection(("127.0.0.1", server.client_port), timeout=20))
             for _ in range(sockets)
         ]
-        for text, pause in ((preface + frames[0], 0.05), (b"".join(frames[1:]), choices.random())):
+        for text, pause in ((preface + frames[0], 0.05), (b"".join(frames[1:]), rng.random())):
             for client in clients:
                 client.sendall(text)
             time.sleep(pause)
         yield clients[-1]
 
 
-def tiny_calls(server, size, choices, name=None, request=None, *headers):
+def tiny_calls(server, size, rng, name=None, request=None, *headers):
     """Calls of any method, whose first field is missing, `k` or 2."""
-    name, sockets = name or choices.choice(sorted(METHODS)), choices.choice([1, 8, 64])
-    body = request or framed(choices.choice([b"", b"\x0a\x01k", b"\x08\x02"]))
+    name, sockets = name or rng.choice(sorted(METHODS)), rng.choice([1, 8, 64])
+    body = request or framed(rng.choice([b"", b"\x0a\x01k", b"\x08\x02"]))
     count = min(15_000, size // 16 // sockets, 4 * size // len(body) // sockets)
-    with flood(server, calls_of(METHODS[name].path, body, count, *headers), sockets, choices):
+    with flood(server, calls_of(METHODS[name].path, body, count, *headers), sockets, rng):
         pass
 
 
-def tiny_gets(server, size, choices):
+def tiny_gets(server, size, rng):
     get = pb.RangeRequest(
         key=b"k",
-        range_end=choices.choice([b"", b"k00000100"]),
+        range_end=rng.choice([b"", b"k00000100"]),
         limit=1,
-        serializable=choices.random() < 0.5,
-        sort_target=choices.randrange(5),
+        serializable=rng.random() < 0.5,
+        sort_target=rng.randrange(5),
     )
-    tiny_calls(server, size, choices, "Range", framed(get.SerializeToString()))
+    tiny_calls(server, size, rng, "Range", framed(get.SerializeToString()))
 
 
-def compressed_calls(server, size, choices):
+def compressed_calls(server, size, rng):
     """Sends gzip-compressed calls with large requests or large responses."""
-    request = choices.choice(
+    request = rng.choice(
         [pb.RangeRequest(key=bytes(length)) for length in (1, 20_000, 1_500_000)]
         + [pb.RangeRequest(key=b"k", range_end=b"k00000500")]
     ).SerializeToString()
     tiny_calls(
-        server, size, choices, "Range", framed(gzip.compress(request), is_compressed=True), (b"grpc-encoding", b"gzip")
+        server, size, rng, "Range", framed(gzip.compress(request), is_compressed=True), (b"grpc-encoding", b"gzip")
     )
 
 
-def repeated_headers(server, size, choices):
+def repeated_headers(server, size, rng):
     """Each byte repeats a header of up to 3 KB."""
-    first = calls_of(METHODS["Range"].path, framed(b""), 1, (b"x", b"x" * choices.choice([0, 3_000])))
-    head = b"\x83\x86\xc1\xc0\xbf" + b"\xbe" * choices.choice([1, 4, 100, 10_000])
+    first = calls_of(METHODS["Range"].path, framed(b""), 1, (b"x", b"x" * rng.choice([0, 3_000])))
+    head = b"\x83\x86\xc1\xc0\xbf" + b"\xbe" * rng.choice([1, 4, 100, 10_000])
     with flood(
         server,
         first + [frame(HEADERS, 5, stream, head) for stream in range(3, min(30_000, 2 * size // len(head)), 2)],
         8,
-        choices,
+        rng,
     ):
         pass
 
 
-def tiny_messages(server, size, choices):
+def tiny_messages(server, size, rng):
     """Streams with thousands of messages: renewals, new watchers, cancellations or requests for progress."""
-    name, requests = choices.choice(
+    name, requests = rng.choice(
         [
             ("LeaseKeepAlive", [b""]),
             ("LeaseKeepAlive", [b"\x08\x01"]),
@@ -233,45 +233,45 @@ def tiny_messages(server, size, choices):
     body = b"".join(map(framed, requests)) * (min(16_000, size // 50) // 14)
     with flood(
         server,
-        calls_of(METHODS[name].path, body, choices.choice([2, 8]), is_last=False),
-        choices.choice([1, 8]),
-        choices,
+        calls_of(METHODS[name].path, body, rng.choice([2, 8]), is_last=False),
+        rng.choice([1, 8]),
+        rng,
     ):
         pass
 
 
-def many_watchers(server, size, choices):
+def many_watchers(server, size, rng):
     """One stream with up to half as many watchers as there are keys, requests for its progress, and an event."""
 
     def create(**fields):
         return framed(pb.WatchRequest(create_request=pb.WatchCreateRequest(**fields)).SerializeToString())
 
-    options = choices.choice(
+    options = rng.choice(
         [{}, {"progress_notify": True}, {"range_end": b"idlf"}, {"filters": ["NOPUT"]}, {"start_revision": 1 << 40}]
     )
     first, body = (
-        create(key=b"idle", start_revision=choices.choice([0, 1 << 40])),
+        create(key=b"idle", start_revision=rng.choice([0, 1 << 40])),
         create(key=b"idle0000000", **options),
     )
-    spacing = choices.choice([0, 1])
-    with flood(server, [WINDOWS + calls_of(METHODS["Watch"].path, first, 1, is_last=False)[0]], 1, choices) as client:
-        for start in range(0, choices.randrange(size // 2), 500):
+    spacing = rng.choice([0, 1])
+    with flood(server, [WINDOWS + calls_of(METHODS["Watch"].path, first, 1, is_last=False)[0]], 1, rng) as client:
+        for start in range(0, rng.randrange(size // 2), 500):
             bodies = (body.replace(b"0000000", b"%07d" % (number * spacing)) for number in range(start, start + 500))
             client.sendall(frame(DATA, 0, 1, b"".join(bodies)))
             client.recv(1 << 20)
         client.sendall(frame(DATA, 0, 1, framed(b"\x1a\0") * 1_000))
-        call(server, "Put", pb.PutRequest(key=b"idle%07d" % choices.choice([0, size])))
-        time.sleep(choices.choice([0, 2]))
+        call(server, "Put", pb.PutRequest(key=b"idle%07d" % rng.choice([0, size])))
+        time.sleep(rng.choice([0, 2]))
 
 
-def lease_lists(server, size, choices):
+def lease_lists(server, size, rng):
     """Many requests for all leases, or for the keys of a lease that has almost too many to list them at once."""
     lease = call(server, "LeaseGrant", pb.LeaseGrantRequest(TTL=10)).ID
     fill(server, b"leased", min(4_000, size // 50), lease=lease)
-    name, request = choices.choice(
+    name, request = rng.choice(
         [("LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease, keys=True)), ("LeaseLeases", pb.LeaseLeasesRequest())]
     )
-    tiny_calls(server, size, choices, name, framed(request.SerializeToString()))
+    tiny_calls(server, size, rng, name, framed(request.SerializeToString()))
 
 
 def numbered_calls(server, name, first, count, /, **fields):
@@ -282,7 +282,7 @@ def numbered_calls(server, name, first, count, /, **fields):
         client.sendall(
             PREFACE
             + WINDOWS
-            + b"".join(one.replace(b"NUMBER_", b"%07d" % (first + place)) for place, one in enumerate(calls))
+            + b"".join(one.replace(b"NUMBER_", b"%07d" % (first + index)) for index, one in enumerate(calls))
         )
         client.settimeout(0.2)
         with contextlib.suppress(TimeoutError):
@@ -290,33 +290,33 @@ def numbered_calls(server, name, first, count, /, **fields):
                 pass
 
 
-def users(server, size, choices):
+def users(server, size, rng):
     """Many users of one role, a change or the deletion of that role, and lists. Each round adds to the users."""
-    first, count = choices.randrange(size), size // 250
+    first, count = rng.randrange(size), size // 250
     numbered_calls(server, "RoleAdd", 0, 1, name="all")
     for start in range(first, first + 2 * count, count):
         numbered_calls(server, "UserAdd", start, count, name="NUMBER_", options={"no_password": True})
         numbered_calls(server, "UserGrantRole", start, count, user="NUMBER_", role="all")
     numbered_calls(server, "RoleGrantPermission", first, 3, name="all", perm={"key": b"NUMBER_"})
-    numbered_calls(server, "UserList", 0, choices.choice([1, 20]))
-    if choices.random() < 0.1:
+    numbered_calls(server, "UserList", 0, rng.choice([1, 20]))
+    if rng.random() < 0.1:
         numbered_calls(server, "RoleDelete", 0, 1, role="all")
 
 
-def roles(server, size, choices):
+def roles(server, size, rng):
     """Many roles, a user of hundreds of them, and a role with long permissions. Each round adds to them."""
-    first = choices.randrange(size)
+    first = rng.randrange(size)
     numbered_calls(server, "RoleAdd", first, size // 250, name="NUMBER_")
     numbered_calls(server, "RoleAdd", 0, 1, name="large")
     numbered_calls(server, "UserAdd", 0, 1, name="one", options={"no_password": True})
     numbered_calls(server, "UserGrantRole", 0, 1, user="one", role="large")
     numbered_calls(server, "UserGrantRole", first, size // 10_000, user="one", role="NUMBER_")
-    key = b"NUMBER_" + bytes(choices.choice([0, 0, 10_000]))
+    key = b"NUMBER_" + bytes(rng.choice([0, 0, 10_000]))
     numbered_calls(server, "RoleGrantPermission", first, size // 10_000, name="large", perm={"key": key})
-    numbered_calls(server, "RoleList", 0, choices.choice([1, 20]))
+    numbered_calls(server, "RoleList", 0, rng.choice([1, 20]))
 
 
-def websockets(server, size, choices):
+def websockets(server, size, rng):
     """Many sockets with many short messages. Their mask is zero."""
     head = (
         b"GET /v3/watch HTTP/1.1\r\nHost: x\r\n"
@@ -325,13 +325,13 @@ def websockets(server, size, choices):
     head += b"Sec-WebSocket-Key: %s\r\n\r\n" % base64.b64encode(bytes(16))
     text = b'{"create_request":{}}'
     with flood(
-        server, [head, (bytes([0x81, 0x80 | len(text), 0, 0, 0, 0]) + text) * 200], size // 2_000, choices, preface=b""
+        server, [head, (bytes([0x81, 0x80 | len(text), 0, 0, 0, 0]) + text) * 200], size // 2_000, rng, preface=b""
     ):
         pass
 
 
-def tiny_posts(server, size, choices):
-    path, body = choices.choice(
+def tiny_posts(server, size, rng):
+    path, body = rng.choice(
         [
             ("kv/range", b'{"key":"aw=="}'),
             ("kv/put", b'{"key":"aw=="}'),
@@ -340,13 +340,13 @@ def tiny_posts(server, size, choices):
         ]
     )
     frames = calls_of("/v3/" + path, body, min(15_000, size // 50), content_type=b"application/json")
-    with flood(server, frames, choices.choice([1, 4]), choices):
+    with flood(server, frames, rng.choice([1, 4]), rng):
         pass
 
 
-def open_streams(server, size, choices):
+def open_streams(server, size, rng):
     """Calls that stay open, on few connections or on many. All end at once, because the client disconnects."""
-    path, request = choices.choice(
+    path, request = rng.choice(
         [
             (METHODS["Watch"].path, pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"idle"))),
             (METHODS["LeaseKeepAlive"].path, pb.LeaseKeepAliveRequest(ID=1)),
@@ -354,21 +354,21 @@ def open_streams(server, size, choices):
             ("/grpc.health.v1.Health/Watch", pb.LeaseLeasesRequest()),
         ]
     )
-    sockets, deadline = choices.choice([1, 10, 1_000]), choices.choice([[], [], [(b"grpc-timeout", b"1S")]])
+    sockets, deadline = rng.choice([1, 10, 1_000]), rng.choice([[], [], [(b"grpc-timeout", b"1S")]])
     calls = calls_of(
         path,
         framed(request.SerializeToString()),
-        min(20_000, choices.randrange(size // 10) // sockets),
+        min(20_000, rng.randrange(size // 10) // sockets),
         *deadline,
         is_last="Observe" in path or "Health" in path,
     )
-    with flood(server, calls, sockets, choices) as client:
+    with flood(server, calls, sockets, rng) as client:
         # Each watcher or observer gets a message.
         call(server, "Put", pb.PutRequest(key=b"idle"))
         call(server, "Put", pb.PutRequest(key=b"office/1"))
         # A new size of the flow-control window (setting 4) applies to every open stream.
-        client.sendall(frame(SETTINGS, 0, 0, b"\0\4" + (1 << 20).to_bytes(4, "big")) * choices.choice([0, 30]))
-        time.sleep(choices.random())
+        client.sendall(frame(SETTINGS, 0, 0, b"\0\4" + (1 << 20).to_bytes(4, "big")) * rng.choice([0, 30]))
+        time.sleep(rng.random())
 
 
 def at_once(server, name, requests):
@@ -380,88 +380,87 @@ def at_once(server, name, requests):
             one.exception()
 
 
-def gets(server, size, choices):
-    count, limit = choices.choice([(2_000, 1), (200, 1_000), (10, 0)])
+def gets(server, size, rng):
+    count, limit = rng.choice([(2_000, 1), (200, 1_000), (10, 0)])
     at_once(
         server,
         "Range",
-        [pb.RangeRequest(key=b"k", range_end=b"l", limit=limit, sort_target=choices.randrange(5), sort_order=2)]
-        * count,
+        [pb.RangeRequest(key=b"k", range_end=b"l", limit=limit, sort_target=rng.randrange(5), sort_order=2)] * count,
     )
 
 
-def puts(server, size, choices):
-    value = bytes(choices.choice([0, 1_000, 100_000]))
+def puts(server, size, rng):
+    value = bytes(rng.choice([0, 1_000, 100_000]))
     at_once(
         server,
         "Put",
         [
-            pb.PutRequest(key=b"k%08d" % choices.randrange(size), value=value, lease=1, prev_kv=True)
+            pb.PutRequest(key=b"k%08d" % rng.randrange(size), value=value, lease=1, prev_kv=True)
             for _ in range(2_000 if len(value) < 100_000 else 100)
         ],
     )
 
 
-def leases(server, size, choices):
-    at_once(server, "LeaseGrant", [pb.LeaseGrantRequest(TTL=choices.randrange(1, 5)) for _ in range(3_000)])
+def leases(server, size, rng):
+    at_once(server, "LeaseGrant", [pb.LeaseGrantRequest(TTL=rng.randrange(1, 5)) for _ in range(3_000)])
     call(server, "LeaseLeases", pb.LeaseLeasesRequest())
 
 
-def lease_keys(server, size, choices):
+def lease_keys(server, size, rng):
     call(server, "LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=1, keys=True))
 
 
-def locks(server, size, choices):
+def locks(server, size, rng):
     """Clients that wait for one lock, until they give up."""
     with grpc.insecure_channel(server.address) as channel:
         lock = channel.unary_unary(METHODS["Lock"].path)
         running = [
             lock.future(pb.LockRequest(name=b"lock").SerializeToString(), timeout=20)
-            for _ in range(choices.randrange(1, 3_000))
+            for _ in range(rng.randrange(1, 3_000))
         ]
-        time.sleep(choices.random())
+        time.sleep(rng.random())
         for one in running:
             one.cancel()
 
 
-def watchers(server, size, choices):
+def watchers(server, size, rng):
     """Many watchers on one stream, and a change that concerns all of them."""
     with grpc.insecure_channel(server.address) as channel:
         create = pb.WatchRequest(
             create_request=pb.WatchCreateRequest(
-                key=b"k", range_end=b"l", start_revision=choices.choice([0, 0, 2]), prev_kv=True
+                key=b"k", range_end=b"l", start_revision=rng.choice([0, 0, 2]), prev_kv=True
             )
         )
         count = 5_000 if create.create_request.start_revision == 0 else 3
         stream = channel.stream_stream(METHODS["Watch"].path)(iter([create.SerializeToString()] * count), timeout=10)
         try:
             next(stream)
-            call(server, "Put", pb.PutRequest(key=b"k%08d" % choices.randrange(size)))
-            for _ in range(choices.randrange(20)):
+            call(server, "Put", pb.PutRequest(key=b"k%08d" % rng.randrange(size)))
+            for _ in range(rng.randrange(20)):
                 next(stream)
         except (grpc.RpcError, StopIteration):
             pass
         stream.cancel()
 
 
-def deletion(server, size, choices):
+def deletion(server, size, rng):
     call(
         server,
         "DeleteRange",
-        pb.DeleteRangeRequest(key=b"k%08d" % choices.randrange(size), range_end=b"l", prev_kv=choices.random() < 0.5),
+        pb.DeleteRangeRequest(key=b"k%08d" % rng.randrange(size), range_end=b"l", prev_kv=rng.random() < 0.5),
     )
 
 
-def compaction(server, size, choices):
+def compaction(server, size, rng):
     revision = call(server, "Range", pb.RangeRequest(key=b"k")).header.revision
-    call(server, "Compact", pb.CompactionRequest(revision=revision - choices.randrange(100), physical=True))
+    call(server, "Compact", pb.CompactionRequest(revision=revision - rng.randrange(100), physical=True))
 
 
-def defragmentation(server, size, choices):
+def defragmentation(server, size, rng):
     call(server, "Defragment", pb.DefragmentRequest())
 
 
-def snapshot(server, size, choices):
+def snapshot(server, size, rng):
     with grpc.insecure_channel(server.address) as channel:
         for _ in channel.unary_stream(METHODS["Snapshot"].path)(b"", timeout=60):
             pass
@@ -508,9 +507,9 @@ def perform(action, server, size, seed):
         pass  # A request can be expensive although it is rejected or takes too long.
 
 
-def play_round(server, pool, choices):
+def play_round(server, pool, rng):
     """Runs up to three actions at once and returns their names. Rewrites the keys if most have been deleted."""
-    chosen = [(choices.choice(ACTIONS), choices.randrange(1 << 30)) for _ in range(choices.randrange(1, 4))]
+    chosen = [(rng.choice(ACTIONS), rng.randrange(1 << 30)) for _ in range(rng.randrange(1, 4))]
     ended, _ = wait([pool.submit(perform, action, server, KEYS, seed) for action, seed in chosen], timeout=30)
     names = " + ".join(action.__name__ for action, _ in chosen)
     assert server.process.poll() is None, f"the server has ended during {names}:\n{server.tail(60)}"
@@ -520,7 +519,7 @@ def play_round(server, pool, choices):
         call(server, "Range", pb.RangeRequest(key=b"k", range_end=b"l", count_only=True, serializable=True)).count
         < KEYS / 2
     ):
-        perform(lambda server, size, choices: fill(server, b"k", size, lease=1), server, KEYS, 0)
+        perform(lambda server, size, rng: fill(server, b"k", size, lease=1), server, KEYS, 0)
     return names
 
 
@@ -547,22 +546,22 @@ def test_a_client_that_closes_its_sending_side_receives_all_responses(server):
 def test_random_expensive_requests_cause_no_crash_and_no_long_turn():
     seed = int(os.environ.get("ETCD_TEST_FIRST_SEED") or (time.time() if SECONDS else 1))
     print(f"ETCD_TEST_FIRST_SEED={seed}")
-    choices, found, pool = random.Random(seed), [], ThreadPoolExecutor(100)
+    rng, found, pool = random.Random(seed), [], ThreadPoolExecutor(100)
     # This runs after the server is killed, which ends the actions that still wait for it.
     at_end(pool.shutdown)
-    server = Server("ours", flags=[*FLAGS, REPORTED]).start()
+    server = Server("ours", flags=[*FLAGS, LOG_SLOW_TURNS]).start()
     call(server, "LeaseGrant", pb.LeaseGrantRequest(ID=1, TTL=1_000_000))
     fill(server, b"k", KEYS, lease=1)
     add_bystanders(server)
     with open(server.log, errors="replace") as log:
         rounds, end = 0, time.monotonic() + SECONDS
         while rounds < 10 or time.monotonic() < end:
-            names = play_round(server, pool, choices)
+            names = play_round(server, pool, rng)
             rounds += 1
             found += [(time_used, names, commands) for time_used, commands in long_turns(log)]
     check_bystanders(server)
     server.stop()
     for time_used, names, commands in sorted(found, reverse=True)[:10]:
         print(f"{time_used:.0f} ms: {names}: {', '.join(commands)}")
-    if IS_JUDGED:
+    if ENFORCES_LIMIT:
         assert not [turn for turn in found if turn[0] > LIMIT]

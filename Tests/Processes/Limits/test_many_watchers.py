@@ -18,9 +18,9 @@ from harness.members import PATIENCE
 from harness.servers import IS_LONG, SANITIZE, Server, at_end
 from harness.workloads.expensive import KIND, anonymous_memory, call, framed
 
-CROWD, LATECOMERS = 100_000, 200 if IS_LONG else 80
+IDLE_WATCHERS, LATE_WATCHERS = 100_000, 200 if IS_LONG else 80
 #: A quarter of the bytes that etcd 3.5.1 needs for a watcher.
-LIMIT = 780 / 4
+MAX_BYTES_PER_WATCHER = 780 / 4
 
 
 class Stream:
@@ -131,21 +131,21 @@ def test_100000_watchers_need_little_memory_and_each_gets_only_its_own_event(ser
     streams = [(connection, stream) for connection in [TenStreams(server) for _ in range(10)] for stream in range(10)]
     time.sleep(2)
     before = anonymous_memory(server)
-    for first in range(0, CROWD, 10_000):
-        for place, (connection, stream) in enumerate(streams):
+    for first in range(0, IDLE_WATCHERS, 10_000):
+        for index, (connection, stream) in enumerate(streams):
             requests = [
                 pb.WatchRequest(create_request={"key": key(number)})
-                for number in range(first + place, first + 10_000, 100)
+                for number in range(first + index, first + 10_000, 100)
             ]
             assert all(response.created and not response.canceled for response in connection.ask(stream, requests))
     time.sleep(3)
     # The connections and streams already existed, so this is the cost of the watchers only.
-    each = (anonymous_memory(server) - before) / CROWD
+    each = (anonymous_memory(server) - before) / IDLE_WATCHERS
     print(f"{each:.0f} bytes per idle watcher")
     # A sanitizer adds memory to each block, and keeps freed memory.
-    assert SANITIZE or each < LIMIT
+    assert SANITIZE or each < MAX_BYTES_PER_WATCHER
 
-    for number in range(0, CROWD, 251):
+    for number in range(0, IDLE_WATCHERS, 251):
         revision, (connection, stream) = put(key(number)), streams[number % 100]
         response = connection.receive(stream)
         assert response.watch_id == number // 100
@@ -214,12 +214,12 @@ def test_a_watcher_whose_missed_events_were_compacted_is_cancelled_after_the_ear
 def test_watchers_that_start_in_the_past_get_all_old_and_new_events_once(server, put):
     revisions = [put(b"/late/%d" % (number % 7), b"%d" % number) for number in range(3000)]
     channel = connect(server)
-    streams = [Stream(channel).read() for _ in range(LATECOMERS)]
+    streams = [Stream(channel).read() for _ in range(LATE_WATCHERS)]
     for stream, revision in zip(streams, revisions):
         stream.watch(b"/late/", b"/late0", start_revision=revision)
     for stream in streams:
         stream.wait_for_revision(revisions[-1])
     revisions.append(put(b"/late/new"))
-    for place, stream in enumerate(streams):
+    for index, stream in enumerate(streams):
         stream.wait_for_revision(revisions[-1])
-        assert stream.revisions == revisions[place:]
+        assert stream.revisions == revisions[index:]

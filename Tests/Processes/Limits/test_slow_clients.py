@@ -16,8 +16,8 @@ from greedy_clients import (
     MB,
     Connection,
     checked_server,
-    is_released,
-    measures,
+    wait_until_released,
+    measure_count,
     metric,
     start,
 )
@@ -110,7 +110,9 @@ def test_a_large_get_is_served_while_hundreds_of_clients_read_a_byte_at_a_time(s
     count = 10 * BUDGET // LARGE
     connections = [Connection(server, window=0).request(METHODS["Range"].path, GET) for _ in range(min(count, 900))]
     with trickling(connections):
-        wait_for(lambda: measures(server, "waited") >= len(connections) - BUDGET // LARGE, "that the budget is full")
+        wait_for(
+            lambda: measure_count(server, "waited") >= len(connections) - BUDGET // LARGE, "that the budget is full"
+        )
         gets_large_value(server)
 
 
@@ -123,7 +125,9 @@ def test_many_clients_that_each_hold_little_do_not_keep_a_large_response_waiting
         request, step = dict(path=METHODS["Put"].path, message=GET, body=half), frame(0, 0, 1, b"\0")
     connections = []
     with trickling(connections, step):
-        while metric(server, "bytes") < BUDGET * 3 // 4 and not measures(server, "closed") and len(connections) < 900:
+        while (
+            metric(server, "bytes") < BUDGET * 3 // 4 and not measure_count(server, "closed") and len(connections) < 900
+        ):
             connections += [Connection(server, window=0).request(**request) for _ in range(20)]
         gets_large_value(server)
 
@@ -140,7 +144,7 @@ def test_a_watcher_gets_its_events_while_others_read_a_byte_at_a_time(server, cl
         for number in range(2):
             call(server, "Put", pb.PutRequest(key=b"large", value=bytes([number]) * LARGE))
             assert next_value() == bytes([number]) * LARGE, "an event is wrong"
-        assert clients > 1 or not measures(server, "closed"), "one connection was enough to make others wait"
+        assert clients > 1 or not measure_count(server, "closed"), "one connection was enough to make others wait"
 
 
 def test_unread_rejections_of_strangers_do_not_stop_the_watcher_of_root():
@@ -170,7 +174,7 @@ def test_a_login_does_not_wait_for_1500_wrong_passwords_even_behind_the_proxy():
                 connection.read()
             log_in(target)
             assert metric(target, 'bytes{use="requests"') > 500 << 10, "the login has waited for most of the others"
-        is_released(target)
+        wait_until_released(target)
 
 
 def test_slow_backups_through_the_proxy_do_not_delay_its_large_responses(server):
@@ -184,5 +188,5 @@ def test_slow_backups_through_the_proxy_do_not_delay_its_large_responses(server)
             wait_for(lambda: metric(proxy, "bytes") >= 20 * MB, "the backups")
             connections[0].read_heads()
             gets_large_value(proxy)
-        is_released(proxy)
+        wait_until_released(proxy)
         proxy.kill()

@@ -267,33 +267,39 @@ def is_compacted(server):
 
 #: For each flag, a predicate that holds only for the server that has the flag.
 EFFECTS = {
-    "max-txn-ops": lambda one: (
-        request(one.port, "/v3/kv/txn", {"success": [{"request_range": {"key": "YQ=="}}] * 2})[0] != 200
+    "max-txn-ops": lambda server: (
+        request(server.port, "/v3/kv/txn", {"success": [{"request_range": {"key": "YQ=="}}] * 2})[0] != 200
     ),
-    "max-request-bytes": lambda one: "too large" in put(one, "x" * 30_000)[1],
-    "max-concurrent-streams": lambda one: any(
-        kind == 4 and b"\0\3\0\0\0\7" in body for kind, _, body in frames(one.port, patience=1)
+    "max-request-bytes": lambda server: "too large" in put(server, "x" * 30_000)[1],
+    "max-concurrent-streams": lambda server: any(
+        kind == 4 and b"\0\3\0\0\0\7" in body for kind, _, body in frames(server.port, patience=1)
     ),
-    "grpc-keepalive-min-time": lambda one: (
-        not any(each and each[0] == 7 for each in frames(one.port, pings=6, patience=0.9))
+    "grpc-keepalive-min-time": lambda server: (
+        not any(each and each[0] == 7 for each in frames(server.port, pings=6, patience=0.9))
     ),
-    "grpc-keepalive-interval": lambda one: any(each and each[:2] == (6, 0) for each in frames(one.port, patience=2.5)),
-    "grpc-keepalive-timeout": lambda one: None in frames(one.port, patience=8),
+    "grpc-keepalive-interval": lambda server: any(
+        each and each[:2] == (6, 0) for each in frames(server.port, patience=2.5)
+    ),
+    "grpc-keepalive-timeout": lambda server: None in frames(server.port, patience=8),
     "watch-progress-notify-interval": notifies,
-    "warning-unary-request-duration": lambda one: "request stats" in one.tail(10_000),
-    "warning-apply-duration": lambda one: "apply request took too long" in one.tail(10_000),
-    "metrics": lambda one: "grpc_server_handling_seconds_bucket" in request(one.port, "/metrics")[1],
-    "log-format": lambda one: re.search(r"^\S+Z\tinfo\t\S+\tready to serve client requests$", one.tail(10_000), re.M),
-    "cors": lambda one: (
-        request(one.port, "/health", Origin="http://b.example:80")[2]["access-control-allow-origin"] is None
+    "warning-unary-request-duration": lambda server: "request stats" in server.tail(10_000),
+    "warning-apply-duration": lambda server: "apply request took too long" in server.tail(10_000),
+    "metrics": lambda server: "grpc_server_handling_seconds_bucket" in request(server.port, "/metrics")[1],
+    "log-format": lambda server: re.search(
+        r"^\S+Z\tinfo\t\S+\tready to serve client requests$", server.tail(10_000), re.M
     ),
-    "host-whitelist": lambda one: request(one.port, "/health", Host="b.example")[0] == 421,
-    "heartbeat-interval": lambda one: turns(one) > 15,
-    "snapshot-count": lambda one: any(name.endswith(".snap") for name in os.listdir(f"{one.directory}/member/snap")),
-    "memory-mlock": lambda one: locked_kilobytes(one) > 0,
-    "unsafe-no-fsync": lambda one: "a sync" not in one.tail(10_000),
-    "quota-backend-bytes": lambda one: metric(one, "etcd_server_quota_backend_bytes") == 500_000_000,
-    "bcrypt-cost": lambda one: stored_hash(one).startswith(b"$2a$04$"),
+    "cors": lambda server: (
+        request(server.port, "/health", Origin="http://b.example:80")[2]["access-control-allow-origin"] is None
+    ),
+    "host-whitelist": lambda server: request(server.port, "/health", Host="b.example")[0] == 421,
+    "heartbeat-interval": lambda server: turns(server) > 15,
+    "snapshot-count": lambda server: any(
+        name.endswith(".snap") for name in os.listdir(f"{server.directory}/member/snap")
+    ),
+    "memory-mlock": lambda server: locked_kilobytes(server) > 0,
+    "unsafe-no-fsync": lambda server: "a sync" not in server.tail(10_000),
+    "quota-backend-bytes": lambda server: metric(server, "etcd_server_quota_backend_bytes") == 500_000_000,
+    "bcrypt-cost": lambda server: stored_hash(server).startswith(b"$2a$04$"),
     "auto-compaction-retention": is_compacted,
 }
 
@@ -321,7 +327,7 @@ def groups(program):
     return found
 
 
-def another(default):
+def non_default_value(default):
     """A valid value that is not the default."""
     return {"false": "true", "true": "false"}.get(default) or ("7s" if re.match(r"[\dm]+s$", default) else "7")
 
@@ -339,7 +345,7 @@ def table():
 
 
 def is_treated_as_promised(flag, title, default):
-    value = another(default)
+    value = non_default_value(default)
     # An invalid value for another flag makes the server exit before it opens any file.
     done = subprocess.run(
         [PROGRAMS["ours"], f"--{flag}={value}", "--logger=x"],

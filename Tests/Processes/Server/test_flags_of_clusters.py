@@ -46,13 +46,13 @@ def term_without_majority(*flags):
 
 def test_without_pre_vote_each_election_timeout_raises_the_term():
     """--election-timeout --pre-vote"""
-    often, seldom, asking = at_once(
+    short_timeout, long_timeout, with_pre_vote = at_once(
         term_without_majority,
         ["--pre-vote=false", "--election-timeout=500"],
         ["--pre-vote=false", "--election-timeout=20000"],
         ["--election-timeout=500"],
     )
-    assert often > 3 >= max(seldom, asking)
+    assert short_timeout > 3 >= max(long_timeout, with_pre_vote)
 
 
 #: The election timeout in `observe_cluster`, minus the time between the leader's last heartbeat and its crash.

@@ -20,7 +20,7 @@ from harness.members import Cluster, wait_for
 from harness.servers import CHECKOUT, KILLED_WITH_SCRIPT, Server, at_end, free_ports, scope, work_directory
 from harness.workloads.expensive import put_all
 
-FOLDER = os.path.join(CHECKOUT, "Tutorials", "deploy")
+DEPLOY = os.path.join(CHECKOUT, "Tutorials", "deploy")
 
 
 def page(port):
@@ -28,7 +28,7 @@ def page(port):
         return reply.read().decode()
 
 
-def complaints(text):
+def promtool_warnings(text):
     """Returns promtool's warnings, such as a counter without the `_total` suffix."""
     done = subprocess.run(["promtool", "check", "metrics"], input=text, capture_output=True, text=True)
     return set((done.stdout + done.stderr).splitlines())
@@ -37,8 +37,8 @@ def complaints(text):
 @pytest.mark.etcd
 @pytest.mark.programs
 def test_promtool_finds_nothing_that_it_does_not_find_in_the_metrics_of_etcd(cluster):
-    theirs = complaints(page(Server("real").start().port))
-    ours = complaints(page(cluster.members[0].port))
+    theirs = promtool_warnings(page(Server("real").start().port))
+    ours = promtool_warnings(page(cluster.members[0].port))
     assert theirs, "promtool finds nothing in the metrics of etcd either, so this test may not work"
     assert ours <= theirs
 
@@ -197,7 +197,7 @@ def test_the_transfer_of_the_database_to_a_learner_and_its_promotion_are_counted
 @pytest.mark.programs
 def test_the_alerts_fire_in_the_situations_of_alerts_test_yml():
     for command in (["check", "rules", "alerts.yml"], ["test", "rules", "alerts-test.yml"]):
-        done = subprocess.run(["promtool", *command], cwd=FOLDER, capture_output=True, text=True)
+        done = subprocess.run(["promtool", *command], cwd=DEPLOY, capture_output=True, text=True)
         assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -210,7 +210,7 @@ def test_each_query_of_the_dashboard_has_data_and_no_alert_fires_for_a_healthy_c
         json.dump(
             {
                 "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
-                "rule_files": [f"{FOLDER}/alerts.yml"],
+                "rule_files": [f"{DEPLOY}/alerts.yml"],
                 "scrape_configs": [{"job_name": "etcd", "static_configs": [{"targets": targets}]}],
             },
             file,
@@ -243,7 +243,7 @@ def test_each_query_of_the_dashboard_has_data_and_no_alert_fires_for_a_healthy_c
         return (ask("query", query=expression) or {}).get("result", [])
 
     wait_for(lambda: len(query("up == 1")) == 3, "three members in Prometheus")
-    with open(f"{FOLDER}/dashboard.json") as file:
+    with open(f"{DEPLOY}/dashboard.json") as file:
         panels = json.load(file)["panels"]
     wanted = {target["expr"] for panel in panels for target in panel["targets"]}
     assert wanted

@@ -26,9 +26,9 @@ from harness.servers import Server, at_end, free_ports
 
 pytestmark = pytest.mark.programs
 
-TRACE, CLIENT = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
+TRACE_ID, CLIENT_SPAN_ID = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 #: The latency that the slow disk adds to each fsync, in seconds.
-SLOW = 1.0
+FSYNC_DELAY = 1.0
 PUT = "etcdserverpb.KV/Put"
 
 
@@ -132,8 +132,8 @@ def ask(server, name, request, *headers):
         return start, time.time()
 
 
-def sampled(trace=TRACE):
-    return f"00-{trace}-{CLIENT}-01"
+def sampled(trace=TRACE_ID):
+    return f"00-{trace}-{CLIENT_SPAN_ID}-01"
 
 
 # ---- Three members ----------------------------------------------------------------------------------------
@@ -146,9 +146,9 @@ def traced():
     return Cluster(["ours"] * 3, flags=["--enable-fault-injection", *STEADY, *flags(collector)]).start(), collector
 
 
-def judge(spans, leader, followers, slow, start, end):
+def check_put_spans(spans, leader, followers, slow, start, end):
     """Checks the spans of a put that `leader` served between `start` and `end`. `slow` has the slow disk."""
-    names = {span.id: span.name for span in spans} | {CLIENT: "the client"}
+    names = {span.id: span.name for span in spans} | {CLIENT_SPAN_ID: "the client"}
     tree = sorted((span.name, span.member, names.get(span.parent)) for span in spans)
     wanted = sorted(
         [
@@ -160,13 +160,13 @@ def judge(spans, leader, followers, slow, start, end):
         + [("raft.replicate", follower, "raft.commit") for follower in followers]
     )
     assert tree == wanted, f"the spans are {tree} instead of {wanted}"
-    assert {span.trace for span in spans} == {TRACE}, "not all spans have the ID of the client's trace"
+    assert {span.trace for span in spans} == {TRACE_ID}, "not all spans have the ID of the client's trace"
     assert len({span.id for span in spans}) == len(spans), "two spans have the same ID"
-    one = {span.name: span for span in spans if span.member != slow}
+    by_name = {span.name: span for span in spans if span.member != slow}
     put, commit, apply, late = (
-        one[PUT],
-        one["raft.commit"],
-        one["apply"],
+        by_name[PUT],
+        by_name["raft.commit"],
+        by_name["apply"],
         next(span for span in spans if span.member == slow),
     )
     for span in spans:
@@ -175,8 +175,8 @@ def judge(spans, leader, followers, slow, start, end):
         f"the server reports {put.start} to {put.end}, the client {start} to {end}"
     )
     assert commit.end == apply.start and apply.end <= put.end, "a put is committed, then applied, then answered"
-    assert one["raft.replicate"].end <= commit.end, "an entry is committed when the second member has it"
-    assert late.duration >= SLOW > put.duration, (
+    assert by_name["raft.replicate"].end <= commit.end, "an entry is committed when the second member has it"
+    assert late.duration >= FSYNC_DELAY > put.duration, (
         f"the slow disk took {late.duration:.3f} s, and the put {put.duration:.3f} s"
     )
 
@@ -191,7 +191,7 @@ def change(name, **fields):
     ]
 
 
-PLANTS = {
+MISTAKES = {
     "a wrong parent": change(
         "wal.sync", parent=lambda span, spans: next(other.id for other in spans if other.name == PUT)
     ),
@@ -211,7 +211,7 @@ def traced_put(traced):
     """The arguments to `check_put_spans` for a put sent to the leader."""
     cluster, collector = traced
     leader, (fast, slow) = cluster.leader(), cluster.followers()
-    begin(slow, "slow-disk", milliseconds=int(1000 * SLOW))
+    begin(slow, "slow-disk", milliseconds=int(1000 * FSYNC_DELAY))
     times = ask(leader, "Put", pb.PutRequest(key=b"color", value=b"blue"), sampled())
     spans = collector.take(PUT)
     heal(slow)
@@ -219,15 +219,15 @@ def traced_put(traced):
 
 
 def test_the_spans_of_a_put_show_each_member_and_the_slow_disk(traced_put):
-    judge(*traced_put)
+    check_put_spans(*traced_put)
 
 
-@pytest.mark.parametrize("mistake", PLANTS)
+@pytest.mark.parametrize("mistake", MISTAKES)
 def test_the_rules_reject_a_planted_mistake(traced_put, mistake):
     spans, *facts = traced_put
-    planted = PLANTS[mistake](spans)
+    planted = MISTAKES[mistake](spans)
     with pytest.raises(AssertionError):
-        judge(planted, *facts)
+        check_put_spans(planted, *facts)
 
 
 def test_no_file_contains_the_id_of_the_trace(traced, traced_put):
@@ -236,7 +236,7 @@ def test_no_file_contains_the_id_of_the_trace(traced, traced_put):
         with open(path, "rb") as file:
             text = file.read(1 << 20)
         assert b"color" in text or not path.name.endswith("0.wal"), f"{path} does not contain the put"
-        assert bytes.fromhex(TRACE) not in text and TRACE.encode() not in text, path
+        assert bytes.fromhex(TRACE_ID) not in text and TRACE_ID.encode() not in text, path
 
 
 def test_a_follower_reports_the_time_until_its_request_returns_as_an_entry(traced):
@@ -244,12 +244,13 @@ def test_a_follower_reports_the_time_until_its_request_returns_as_an_entry(trace
     follower = cluster.followers()[0]
     ask(follower, "Put", pb.PutRequest(key=b"color", value=b"red"), sampled())
     spans = collector.take(PUT)
-    one = {span.name: span for span in spans}
-    assert set(one) == {PUT, "raft.commit", "raft.forward", "wal.sync", "apply"}, f"the spans are {set(one)}"
+    by_name = {span.name: span for span in spans}
+    assert set(by_name) == {PUT, "raft.commit", "raft.forward", "wal.sync", "apply"}, f"the spans are {set(by_name)}"
     assert {span.member for span in spans} == {follower.name}, "another member reports"
-    assert one["raft.forward"].parent == one["raft.commit"].id and one["raft.forward"].end <= one["wal.sync"].end, (
-        "wrong order"
-    )
+    assert (
+        by_name["raft.forward"].parent == by_name["raft.commit"].id
+        and by_name["raft.forward"].end <= by_name["wal.sync"].end
+    ), "wrong order"
 
 
 def test_a_read_has_a_span_for_its_read_index(traced):
@@ -272,19 +273,19 @@ def test_only_a_valid_field_of_a_sampled_trace_has_an_effect(traced):
     for field in [
         "",
         "00",
-        f"00-{TRACE}-{CLIENT}-00",
-        f"00-{'0' * 32}-{CLIENT}-01",
-        f"00-{TRACE}-{'0' * 16}-01",
-        f"ff-{TRACE}-{CLIENT}-01",
-        f"00-{TRACE.upper()}-{CLIENT}-01",
-        f"00-{TRACE}-{CLIENT}-01-1",
-        f"00-{TRACE}-{CLIENT}-0",
-        f"01-{TRACE}-{CLIENT}-011",
+        f"00-{TRACE_ID}-{CLIENT_SPAN_ID}-00",
+        f"00-{'0' * 32}-{CLIENT_SPAN_ID}-01",
+        f"00-{TRACE_ID}-{'0' * 16}-01",
+        f"ff-{TRACE_ID}-{CLIENT_SPAN_ID}-01",
+        f"00-{TRACE_ID.upper()}-{CLIENT_SPAN_ID}-01",
+        f"00-{TRACE_ID}-{CLIENT_SPAN_ID}-01-1",
+        f"00-{TRACE_ID}-{CLIENT_SPAN_ID}-0",
+        f"01-{TRACE_ID}-{CLIENT_SPAN_ID}-011",
         "0" * 9000,
     ]:
         ask(leader, "Put", pb.PutRequest(key=b"a"), field)
     ask(leader, "Put", pb.PutRequest(key=b"a"))
-    ask(leader, "Put", pb.PutRequest(key=b"a"), f"01-{last}-{CLIENT}-03-later")
+    ask(leader, "Put", pb.PutRequest(key=b"a"), f"01-{last}-{CLIENT_SPAN_ID}-03-later")
     assert {span.trace for span in collector.take(PUT)} == {last}, "a request was traced without a valid field"
 
 

@@ -45,7 +45,7 @@ def ask(server, key, revision):
     return (found[0]["mod_revision"], found[0]["version"]) if found else None
 
 
-def picture(name, trace, *words):
+def draw(name, trace, *words):
     return visualizer(name, "--details", "--from", str(trace), "--format", "txt", "--width", "200", *words).stdout
 
 
@@ -71,7 +71,7 @@ def write_keys(server):
     return seen
 
 
-def use(server):
+def run_commands(server):
     """Runs typical commands with etcdctl. Returns what it reads for each key at each revision."""
     first = json.loads(etcdctl(server, "get", "x", "-w", "json").stdout)["header"]["revision"]
     for words in (["put", "x", "1"], ["put", "y", "1"], ["put", "x", "2"]):
@@ -91,7 +91,7 @@ def recorded():
     trace = Path(work_directory(), "trace")
     trace.mkdir()
     server = Server("ours", flags=[f"--trace-dir={trace}"]).start()
-    first, last, reads = use(server)
+    first, last, reads = run_commands(server)
     wait_for(lambda: "compaction-done" in text_of(trace), "the end of the compaction")
     writes = write_keys(server)
     assert server.stop() in (0, -15)
@@ -160,7 +160,7 @@ def test_the_phases_in_the_picture_of_the_slowest_write_add_up(recorded):
     revision, sent, replied = max(recorded.writes, key=lambda one: one[2] - one[1])
     path = events_of_write(recorded.events, revision)
     whole = path[-1]["mono"] - path[0]["mono"]
-    lines = picture("write", recorded.trace, "--request", str(path[0]["seq"])).split("to scale")[-1].splitlines()
+    lines = draw("write", recorded.trace, "--request", str(path[0]["seq"])).split("to scale")[-1].splitlines()
     phases = {}
     for line in lines:
         found = re.match(r"(.{16,34}?)\s{2,}([0-9.]+ (?:ns|µs|ms|s))\s", line + " ")
@@ -184,7 +184,7 @@ def test_a_rejection_is_sent_before_the_next_request_is_received(recorded):
 
 
 def test_the_picture_of_the_keys_shows_what_etcdctl_reads_at_each_revision(recorded):
-    text = picture("mvcc", recorded.trace, "--keys", "x,y,z")
+    text = draw("mvcc", recorded.trace, "--keys", "x,y,z")
     shown, revisions = {}, []
     for block in re.findall(r"(?ms)^revision .*?^in the file", text):
         head, *lines = block.splitlines()
@@ -218,4 +218,4 @@ def test_the_compaction_reports_the_records_that_it_removes(recorded):
 
 
 def test_the_picture_of_a_read_names_it(recorded):
-    assert "get x" in picture("read", recorded.trace, "--keys", "x")
+    assert "get x" in draw("read", recorded.trace, "--keys", "x")

@@ -45,7 +45,7 @@ def key_count(server):
     return ask(server, "Range", pb.RangeRequest(key=b"key", range_end=b"kez", count_only=True)).count
 
 
-def log_of(server):
+def wal_of(server):
     return max(Path(server.directory).glob("member/wal/*.wal"))
 
 
@@ -75,9 +75,9 @@ def records(path):
         offset += 8 + (length + 7) // 8 * 8
 
 
-def place_of(server, number):
+def offset_of(server, number):
     """The offset of this put's value in the WAL."""
-    return log_of(server).read_bytes().index(b"<%03d>" % number)
+    return wal_of(server).read_bytes().index(b"<%03d>" % number)
 
 
 def refuses(server, *reasons):
@@ -106,8 +106,8 @@ def killed_after_puts(kind, count, flags=()):
 @pytest.mark.parametrize("kind", ["ours", pytest.param("real", marks=pytest.mark.etcd)])
 def test_a_hole_among_acknowledged_writes_is_refused(kind):
     server = killed_after_puts(kind, 100)
-    middle = place_of(server, 50)
-    zero(log_of(server), next(offset for offset in records(log_of(server)) if offset > middle))
+    middle = offset_of(server, 50)
+    zero(wal_of(server), next(offset for offset in records(wal_of(server)) if offset > middle))
     refuses(server, "(hole-in-synced-part)", "etcdctl member remove")
     server.flags = ["--force-new-cluster"]
     refuses(server, "(hole-in-synced-part)")
@@ -127,7 +127,7 @@ def test_a_refused_start_changes_no_file():
     # A successful start would repair each of these three problems.
     (snapshots / "tmp0001").write_bytes(b"an incomplete transfer")
     zero(max(snapshots.glob("*.snap")), 20, 8)
-    with open(log_of(server), "r+b") as file:
+    with open(wal_of(server), "r+b") as file:
         file.seek(1 << 20)
         file.write(b"a torn write")
     refuses(server, "the log begins after the snapshot")
@@ -146,16 +146,16 @@ def test_a_start_that_a_flag_refuses_removes_no_member():
 @pytest.mark.etcd
 def test_a_hole_is_refused_where_etcd_took_over_our_log():
     server = killed_after_puts("ours", 10)
-    ours, old = len(list(records(log_of(server)))), database_of(server).read_bytes()
+    ours, old = len(list(records(wal_of(server)))), database_of(server).read_bytes()
     etcd = Server("real", server.directory).start()
     for number in range(10, 30):
         ask(etcd, "Put", put(number))
     etcd.kill()
     database_of(server).write_bytes(old)
-    intact, offsets = log_of(server).read_bytes(), list(records(log_of(server)))
+    intact, offsets = wal_of(server).read_bytes(), list(records(wal_of(server)))
     for offset in offsets[ours - 1 : ours + 2]:
-        log_of(server).write_bytes(intact)
-        zero(log_of(server), offset)
+        wal_of(server).write_bytes(intact)
+        zero(wal_of(server), offset)
         refuses(server, "(hole-in-synced-part)")
 
 
@@ -169,7 +169,7 @@ def test_a_hole_is_refused_in_the_part_of_our_log_that_etcd_wrote():
         ask(server, "Put", put(number))
     server.kill()
     database_of(server).write_bytes(old)
-    zero(log_of(server), place_of(server, 30) // 512 * 512)
+    zero(wal_of(server), offset_of(server, 30) // 512 * 512)
     server.kind, server.program = "ours", PROGRAMS["ours"]
     refuses(server, "(hole-in-synced-part)")
 
@@ -178,7 +178,7 @@ def test_a_hole_in_the_last_write_is_copied_repaired_and_logged():
     server = killed_after_puts("ours", 5).start()
     ask(server, "Put", put(5, 5000))
     server.kill()
-    log, start = log_of(server), place_of(server, 5)
+    log, start = wal_of(server), offset_of(server, 5)
     offsets = list(records(log))
     # Simulate a power failure before the fsync: there's no later write and no database commit.
     zero(log, next(offset for offset in offsets + [start + 5100] if offset > start), 4096)
@@ -203,7 +203,7 @@ def test_a_damaged_member_is_replaced_without_a_loss(cluster):
     for member in (first, second):
         member.kill()
     database_of(second).write_bytes(old)
-    zero(log_of(second), place_of(second, 1) // 512 * 512)
+    zero(wal_of(second), offset_of(second, 1) // 512 * 512)
     refuses(second, "(hole-in-synced-part)")
     _, text = etcdutl("recover", second.directory, third.directory)
     assert "1 of 3 voting members are intact" in text and "A majority" not in text, f"recover: {text}"

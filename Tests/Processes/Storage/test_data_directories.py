@@ -29,7 +29,7 @@ FLAGS = ["--snapshot-count=150"]
 ROUNDS, CALLS_PER_ROUND = 5, 300 if IS_LONG else 200
 
 
-class Turns(Run):
+class AlternatingRun(Run):
     """A differential run with restarts, in which the second server alternates between two programs."""
 
     def switch(self, kind, kill):
@@ -60,7 +60,7 @@ class Turns(Run):
         hash_after = self.sides[1].ask("Hash", pb.HashRequest()).hash
         assert hash_before == hash_after or not ours_before, f"{kind} computes another hash over all buckets"
 
-    def state(self):
+    def compare_state(self):
         """Compares all data of the two members."""
         self.check()
         self.compare_files()
@@ -78,7 +78,7 @@ def test_each_program_continues_with_the_directory_and_the_snapshots_of_the_othe
 
 
 def take_turns(guests, seed):
-    run = Turns(["real", guests[0]], seed, Coverage(), flags=FLAGS)
+    run = AlternatingRun(["real", guests[0]], seed, Coverage(), flags=FLAGS)
     at_end(run.close)
     run.differs_in_file = True
     wanted = ("put", "delete", "range", "txn", "compact", "hash_kv")
@@ -86,9 +86,9 @@ def take_turns(guests, seed):
     for turn in range(ROUNDS):
         for run.step in range(turn * CALLS_PER_ROUND, (turn + 1) * CALLS_PER_ROUND):
             run.take(run.work.next())
-        run.state()
+        run.compare_state()
         run.switch(guests[(turn + 1) % 2], kill=turn % 3 == 1)
-        run.state()
+        run.compare_state()
     for kind in guests:
         run.switch(kind, kill=False)
         check_snapshot(run)

@@ -92,10 +92,10 @@ NUMBERS = [0, -1, 1.5, 1e-7, 0.0001, 1234567.5, 1e20, 1e21, 2**63 - 1, None, Tru
 
 
 def awkward_objects():
-    chance = random.Random(57)
-    texts = TEXTS + ["".join(chance.choices(PIECES, k=chance.choice([1, 2, 3, 5, 9]))) for _ in range(1500)]
+    rng = random.Random(57)
+    texts = TEXTS + ["".join(rng.choices(PIECES, k=rng.choice([1, 2, 3, 5, 9]))) for _ in range(1500)]
     for _ in range(500):
-        texts.append("".join(chance.choices(PIECES[:5] + chance.sample(PIECES, 2), k=40)))
+        texts.append("".join(rng.choices(PIECES[:5] + rng.sample(PIECES, 2), k=40)))
     keys = {f"k{number} {text}": [text, {"a": text}] for number, text in enumerate(texts[::7])}
     keys |= {name: 1 for name in ["a2", "a10", "a01", "A", "a_b", "a.b", "ab", "10", "9", "y", "z" * 129]}
     widget = {

@@ -71,7 +71,7 @@ class Store:
         """Returns a command's output, after checking that it has no control characters."""
         done = subprocess.run(self.command(*arguments), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=300)
         assert done.returncode == status, f"{arguments}: {done.stdout[-300:]}"
-        return harmless(done.stdout.decode(), arguments)
+        return check_printable(done.stdout.decode(), arguments)
 
     def bounded(self, *arguments):
         """Returns a command's output. Memory and CPU limits catch work that's quadratic in a value's size."""
@@ -100,7 +100,7 @@ def store(server):
     return Store(server)
 
 
-def harmless(text, arguments):
+def check_printable(text, arguments):
     found = re.search("[\0-\t\x0b-\x1f\x7f-\x9f]", text)
     assert not found, f"{arguments} writes a control character"
     return text
@@ -127,13 +127,13 @@ def test_unknown_kinds_and_fields_are_shown_by_number_and_left_out_of_manifests(
 
 
 def test_damaged_values_are_shown_as_bytes(store):
-    chance, whole, nested = random.Random(57), pod(b"web"), b""
+    rng, whole, nested = random.Random(57), pod(b"web"), b""
     for _ in range(2000):
         nested = message((2, nested))
     values = [whole[:length] for length in range(len(whole))] + [stored(b"v1", b"Deep", (2, nested)), b'{"a":' * 5000]
     for _ in range(300):
-        place = chance.randrange(len(whole))
-        values.append(whole[:place] + bytes([chance.randrange(256)]) + whole[place + 1 :])
+        place = rng.randrange(len(whole))
+        values.append(whole[:place] + bytes([rng.randrange(256)]) + whole[place + 1 :])
     for value in values:
         store.put(b"/damaged", value)
     count = len(re.findall(r"^revision ", store.shown("etcdctl", "history", "/damaged"), re.M))
@@ -189,7 +189,7 @@ def test_every_command_that_formats_a_value_escapes_control_bytes(store):
                 store.put(keys[0], b"")
                 time.sleep(0.1)
             assert top.returncode == 0, "top has failed"
-            text = harmless(top.stdout.read().decode(), "top")
+            text = check_printable(top.stdout.read().decode(), "top")
 
 
 def custom(kind="Thing", version="a/v1", metadata=(), **fields):

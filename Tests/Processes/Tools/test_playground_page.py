@@ -27,7 +27,7 @@ from harness.ui.playground import Desk
 #: Every path, with a body if it takes a POST.
 PATHS = {"/": None, "/data": None, "/output": None, "/command": "kill n1", "/diagram": "draw", "/complete": "ki"}
 #: Captions for single events, which go by too quickly to read.
-CHATTER = r"commits up to|replies to request|heartbeat|->|undefined|NaN"
+TRANSIENT_CAPTIONS = r"commits up to|replies to request|heartbeat|->|undefined|NaN"
 
 
 @pytest.fixture
@@ -36,7 +36,7 @@ def live():
 
 
 @pytest.fixture
-def calm():
+def slow_motion():
     """With an election timeout of five seconds, even a busy machine keeps its leader."""
     return LiveCluster("--slow-motion")
 
@@ -55,7 +55,7 @@ def browser(chromium):
 
 def test_every_path_checks_the_token_the_host_and_the_origin(live):
     hosts = ["example.com", "127.0.0.1.example.com", "localhost.example.com", "localhost:1@example.com"]
-    strangers = [{"Host": host + port} for host in hosts for port in ("", f":{live.port}")] + [
+    foreign_headers = [{"Host": host + port} for host in hosts for port in ("", f":{live.port}")] + [
         {"Origin": "http://example.com"},
         {"Origin": "null"},
         {"Origin": "http://127.0.0.1:1", "Sec-Fetch-Site": "same-site"},
@@ -73,7 +73,7 @@ def test_every_path_checks_the_token_the_host_and_the_origin(live):
         ):
             status, text = live.request(path + query, body)
             assert status == 403 and live.token not in text, f"{path}{query} returned {status}"
-        for headers in strangers:
+        for headers in foreign_headers:
             assert live.request(path + "?token=TOKEN", body, **headers)[0] == 403, f"{path} accepted {headers}"
     assert live.attempt("kill n1" + " " * 300)[0] == 413, "a long body should be rejected"
     assert live.request("/command?token=TOKEN&kill%20n1")[0] == 404, "a GET shouldn't run a command"
@@ -342,7 +342,7 @@ def assert_steady(browser):
         }
         return samples;
     })()""")
-    unsteady = [sample for sample in samples if sample[:2] != [3, 1] or re.search(CHATTER, sample[2])]
+    unsteady = [sample for sample in samples if sample[:2] != [3, 1] or re.search(TRANSIENT_CAPTIONS, sample[2])]
     assert not unsteady, f"{len(unsteady)} of 30 samples lack a member, the leader or a milestone"
     return {caption for *_, caption in samples}
 
@@ -355,15 +355,15 @@ def wait_for_entry(browser, label):
 
 
 @pytest.mark.browser
-def test_an_idle_page_is_steady_and_labels_earlier_entries(calm, browser):
-    calm.run("put old 1")
+def test_an_idle_page_is_steady_and_labels_earlier_entries(slow_motion, browser):
+    slow_motion.run("put old 1")
     # Reads add no entries, but they push the write out of the recent events that the page receives in full.
-    size = calm.trace_bytes()
-    while calm.trace_bytes() < size + 300_000:
-        calm.run("get old")
-    calm.run("put __proto__ 3")
-    calm.run("put new 2")
-    browser.begin(calm.url)
+    size = slow_motion.trace_bytes()
+    while slow_motion.trace_bytes() < size + 300_000:
+        slow_motion.run("get old")
+    slow_motion.run("put __proto__ 3")
+    slow_motion.run("put new 2")
+    browser.begin(slow_motion.url)
     for label in ("old=1", "__proto__=3", "new=2"):
         wait_for_entry(browser, label)
     assert not browser.texts('.cell[data-label="…"]')
@@ -373,14 +373,14 @@ def test_an_idle_page_is_steady_and_labels_earlier_entries(calm, browser):
 
 
 @pytest.mark.browser
-def test_the_page_shows_typed_and_external_requests_and_completes_their_keys(calm, browser):
-    browser.begin(calm.url)
+def test_the_page_shows_typed_and_external_requests_and_completes_their_keys(slow_motion, browser):
+    browser.begin(slow_motion.url)
     browser.enter("put color red")
     browser.expect("#output div", "› put color red\nOK")
     wait_for_entry(browser, "color=red")
 
-    endpoint = re.search(r"--listen-client-urls[ =](\S+)", calm.desk.run("commands"))[1]
-    assert calm.desk.etcdctl(f"--endpoints={endpoint}", "put outside <img>") == "OK\n"
+    endpoint = re.search(r"--listen-client-urls[ =](\S+)", slow_motion.desk.run("commands"))[1]
+    assert slow_motion.desk.etcdctl(f"--endpoints={endpoint}", "put outside <img>") == "OK\n"
     wait_for_entry(browser, "outside=<img>")
     browser.expect("#told", "put outside")
     browser.wait_for("""Boolean(document.querySelector('[data-episode][title*="put outside"]'))""")
@@ -424,11 +424,11 @@ CLIPPED_EDGES = """(() => {
 
 @pytest.mark.browser
 @pytest.mark.parametrize(("width", "height"), [(1280, 720), (1920, 1080), (1024, 768), (390, 844)])
-def test_output_is_readable_and_never_resizes_the_stage(calm, browser, width, height):
+def test_output_is_readable_and_never_resizes_the_stage(slow_motion, browser, width, height):
     browser.resize(width, height)
     at_end(lambda: browser.resize(1280, 720))
-    calm.run("data kubernetes")
-    browser.begin(calm.url)
+    slow_motion.run("data kubernetes")
+    browser.begin(slow_motion.url)
     stage = bounds(browser, "#ring")
 
     # Only output that is larger than the stage may scroll, and we must see its beginning.
@@ -451,8 +451,8 @@ def test_output_is_readable_and_never_resizes_the_stage(calm, browser, width, he
 
 
 @pytest.mark.browser
-def test_long_output_only_covers_the_stage_while_it_is_wanted(calm, browser):
-    browser.begin(calm.url)
+def test_long_output_only_covers_the_stage_while_it_is_wanted(slow_motion, browser):
+    browser.begin(slow_motion.url)
     collapsed = bounds(browser, "#terminal")
     for dismiss in (
         lambda: browser.press("Escape"),
@@ -466,12 +466,12 @@ def test_long_output_only_covers_the_stage_while_it_is_wanted(calm, browser):
         assert bounds(browser, "#terminal") == collapsed
 
     # Output that this tab didn't ask for neither expands the terminal nor interrupts someone who is reading.
-    calm.run("endpoint status -w table")
+    slow_motion.run("endpoint status -w table")
     browser.expect("#output", "IS LEADER")
     assert bounds(browser, "#terminal") == collapsed
     browser.click("#expand")
     browser.evaluate("document.getElementById('output').scrollTop = 100")
-    calm.run("put b 2")
+    slow_motion.run("put b 2")
     browser.expect("#output", "put b 2")
     assert browser.evaluate("document.getElementById('output').scrollTop") == 100
 
@@ -482,28 +482,28 @@ def test_long_output_only_covers_the_stage_while_it_is_wanted(calm, browser):
     [(True, 6, "eegee"), (True, 10, "eeeeg"), (False, 10, "g")],
     ids=["middle", "end", "everything"],
 )
-def test_entries_that_the_page_has_not_loaded_are_marked_as_a_gap(calm, browser, restarts, unsynced, pattern):
+def test_entries_that_the_page_has_not_loaded_are_marked_as_a_gap(slow_motion, browser, restarts, unsynced, pattern):
     """The page knows a log's end at the last restart, and its last eight appends. Losing those in a crash exposes the
     gap in between."""
-    leader, follower, _ = calm.roles()
+    leader, follower, _ = slow_motion.roles()
     if restarts:
-        calm.run(f"restart {follower}")
-        calm.retry(f"get synced --endpoints={follower}")
+        slow_motion.run(f"restart {follower}")
+        slow_motion.retry(f"get synced --endpoints={follower}")
     for number in range(12):
-        calm.run(f"put synced {number} --endpoints={follower}")
-    browser.begin(calm.url)
+        slow_motion.run(f"put synced {number} --endpoints={follower}")
+    browser.begin(slow_motion.url)
     wait_for_entry(browser, "synced=11")
     last_synced = browser.evaluate("live.scene.members[0].entries.at(-1).index")
     assert not browser.texts(".is-gap")
 
-    calm.run(f"hang-disk {follower}")
+    slow_motion.run(f"hang-disk {follower}")
     for number in range(unsynced):
-        calm.run(f"put unsynced {number} --endpoints={follower}")
+        slow_motion.run(f"put unsynced {number} --endpoints={follower}")
     # Reads push the appends out of the recent events that the page receives in full.
-    size = calm.trace_bytes()
-    while calm.trace_bytes() < size + 400_000:
-        calm.run(f"get synced --endpoints={leader}")
-    calm.run(f"kill {follower}")
+    size = slow_motion.trace_bytes()
+    while slow_motion.trace_bytes() < size + 400_000:
+        slow_motion.run(f"get synced --endpoints={leader}")
+    slow_motion.run(f"kill {follower}")
     browser.expect(role(follower), "down")
     browser.wait_for("document.getAnimations().length === 0")
     browser.keep_picture(f"gap-{pattern}")
@@ -542,7 +542,7 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
         "a caption that names the new leader",
     )
     browser.wait_for(f"live.time > {browser.evaluate('live.time')} + 1000")
-    assert not re.search(CHATTER, browser.text("#told")) and browser.texts(".strip-outage")
+    assert not re.search(TRANSIENT_CAPTIONS, browser.text("#told")) and browser.texts(".strip-outage")
     browser.keep_picture("failover")
 
     # Rewind to the write. The strip rescales as it grows, so a click can miss.
@@ -581,25 +581,25 @@ def test_a_failover_can_be_caused_rewound_and_downloaded_from_the_page(live, bro
 
 
 @pytest.mark.browser
-def test_heal_works_while_a_write_hangs(calm, browser):
+def test_heal_works_while_a_write_hangs(slow_motion, browser):
     """If `heal` had to wait for the write, the write would time out instead of succeeding."""
-    for name in calm.roles()[1:]:
-        calm.retry(f"hang-disk {name}")
+    for name in slow_motion.roles()[1:]:
+        slow_motion.retry(f"hang-disk {name}")
     with ThreadPoolExecutor() as pool:
-        write = pool.submit(calm.run, "put a 1")
-        wait_for(lambda: any(row.startswith("Still waiting") for row in calm.output()), "the write to hang")
-        calm.retry("heal")
+        write = pool.submit(slow_motion.run, "put a 1")
+        wait_for(lambda: any(row.startswith("Still waiting") for row in slow_motion.output()), "the write to hang")
+        slow_motion.retry("heal")
         assert write.result().endswith("OK")
 
     # The page has a queue of its own. A starved browser can't beat the write's timeout, so here we make a write hang
     # forever.
-    browser.begin(calm.url)
+    browser.begin(slow_motion.url)
     browser.evaluate("""{ const send = fetch;
         window.fetch = (url, options) => options.body === "put a 2" ? new Promise(() => {}) : send(url, options); }""")
     browser.enter("put a 2")
-    heals = calm.output().count("› heal")
+    heals = slow_motion.output().count("› heal")
     browser.click("#heal")
-    wait_for(lambda: calm.output().count("› heal") > heals, "the page to send `heal`")
+    wait_for(lambda: slow_motion.output().count("› heal") > heals, "the page to send `heal`")
 
 
 @pytest.mark.browser
@@ -622,11 +622,11 @@ def test_the_page_shows_outages_and_keeps_its_labels_across_a_restart(live, brow
 
 @pytest.mark.browser
 @pytest.mark.prerelease
-def test_a_delayed_write_is_not_answered_on_the_stage_before_it_commits(calm, browser):
-    for name in calm.roles()[1:]:
-        calm.run(f"delay {name} 300")
-    calm.run("put slow 1")
-    browser.begin(calm.url)
+def test_a_delayed_write_is_not_answered_on_the_stage_before_it_commits(slow_motion, browser):
+    for name in slow_motion.roles()[1:]:
+        slow_motion.run(f"delay {name} 300")
+    slow_motion.run("put slow 1")
+    browser.begin(slow_motion.url)
     browser.expect("#told", "put slow 1: revision")
     assert (
         browser.evaluate("""live.filmAt(live.episode.start).then((film) => {
@@ -639,10 +639,10 @@ def test_a_delayed_write_is_not_answered_on_the_stage_before_it_commits(calm, br
 
 @pytest.mark.browser
 @pytest.mark.prerelease
-def test_each_menu_item_has_the_effect_of_its_command(calm, browser):
-    browser.begin(calm.url)
-    name = calm.roles()[1]
-    for command, amount, cure in (
+def test_each_menu_item_has_the_effect_of_its_command(slow_motion, browser):
+    browser.begin(slow_motion.url)
+    name = slow_motion.roles()[1]
+    for command, amount, undo in (
         ("pause", "", "resume"),
         ("slow-disk", 500, "mend-disk"),
         ("hang-disk", "", "mend-disk"),
@@ -651,31 +651,31 @@ def test_each_menu_item_has_the_effect_of_its_command(calm, browser):
     ):
         browser.use_menu(name, command)
         browser.expect("#output div", rf"› {command} .*\n.*(until|longer).*$")
-        faults = wait_for(calm.faults, f"`{command}` to take effect")
-        browser.use_menu(name, cure) if cure else browser.click("#heal")
-        wait_for(lambda: not calm.faults(), f"`{command}` to end")
-        calm.desk.run(f"{command} {name} {amount}")
-        assert calm.faults() == faults
-        calm.retry("heal")
+        faults = wait_for(slow_motion.faults, f"`{command}` to take effect")
+        browser.use_menu(name, undo) if undo else browser.click("#heal")
+        wait_for(lambda: not slow_motion.faults(), f"`{command}` to end")
+        slow_motion.desk.run(f"{command} {name} {amount}")
+        assert slow_motion.faults() == faults
+        slow_motion.retry("heal")
 
 
 @pytest.mark.browser
 @pytest.mark.benchmark
 @pytest.mark.parametrize("size", [1_000_000, pytest.param(8_000_000, marks=pytest.mark.prerelease)])
-def test_the_page_is_steady_under_load_and_still_shows_a_write(calm, browser, size):
-    calm.run("put a 0")
-    browser.begin(calm.url)
+def test_the_page_is_steady_under_load_and_still_shows_a_write(slow_motion, browser, size):
+    slow_motion.run("put a 0")
+    browser.begin(slow_motion.url)
     browser.enter("load")
     browser.expect("#told", "under load")
-    wait_for(lambda: calm.trace_bytes() > size, "long traces", 600)
+    wait_for(lambda: slow_motion.trace_bytes() > size, "long traces", 600)
     assert_steady(browser)
-    calm.run("put b 1")
+    slow_motion.run("put b 1")
     start = time.monotonic()
     browser.expect(".pairs", "b=1")
     latency = time.monotonic() - start
     browser.keep_picture("load")
     assert "a=0" in browser.text(".pairs"), "the load's keys crowded out an earlier one"
-    response = len(calm.request("/data?token=TOKEN")[1])
+    response = len(slow_motion.request("/data?token=TOKEN")[1])
     print(f"the write appeared after {latency:.2f} s, and a poll returns {response} bytes")
     assert response < 500_000 and (latency < 2 or not JUDGES_TIMES)
 

@@ -232,10 +232,10 @@ def test_keys_that_only_free_pages_have_come_back_if_the_operator_asks():
     for _ in range(3):
         ask(server, "Compact", revision=ask(server, "Put", key=b"new").header.revision, physical=True)
     server.stop()
-    careful, bold = (Salvaged(database_of(server.directory), flags=flags) for flags in ([], ["--trust-free-pages"]))
-    assert len(careful.keys()) < 30 and "--trust-free-pages" in careful.report, careful
-    added = {key: pair for key, pair in bold.keys().items() if key not in careful.keys()}
-    assert len(added) > 100 and added.items() <= truth.items() and set(added) <= bold.doubted, bold
+    default, trusting = (Salvaged(database_of(server.directory), flags=flags) for flags in ([], ["--trust-free-pages"]))
+    assert len(default.keys()) < 30 and "--trust-free-pages" in default.report, default
+    added = {key: pair for key, pair in trusting.keys().items() if key not in default.keys()}
+    assert len(added) > 100 and added.items() <= truth.items() and set(added) <= trusting.doubted, trusting
 
 
 @pytest.mark.etcd

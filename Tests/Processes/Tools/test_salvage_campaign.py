@@ -26,8 +26,8 @@ pytestmark = [pytest.mark.etcd, pytest.mark.prerelease]
 
 
 class History:
-    def __init__(self, kind, choose):
-        self.choose, self.states, self.databases, self.compacted = choose, {1: {}}, [], 1
+    def __init__(self, kind, rng):
+        self.rng, self.states, self.databases, self.compacted = rng, {1: {}}, [], 1
         server = Server(kind, flags=["--snapshot-count=60", "--backend-batch-interval=2ms"]).start()
         self.directory = server.directory
         with server.direct_channel() as self.channel:
@@ -67,14 +67,14 @@ class History:
             )
 
     def write(self):
-        choose, revision = self.choose, max(self.states)
-        key, lease, kind = b"/key/%d" % choose.randrange(10, 70), choose.randrange(1, 5), choose.randrange(100)
-        put = {"key": key, "value": choose.randbytes(5).hex().encode() * choose.choice([3, 20, 60, 60, 900])}
+        rng, revision = self.rng, max(self.states)
+        key, lease, kind = b"/key/%d" % rng.randrange(10, 70), rng.randrange(1, 5), rng.randrange(100)
+        put = {"key": key, "value": rng.randbytes(5).hex().encode() * rng.choice([3, 20, 60, 60, 900])}
         if kind < 30:
             self.ask("Put", **put, lease=lease if kind < 8 else 0)
         elif kind < 75:
             known = (
-                self.states[revision if kind > 35 else choose.choice(list(self.states))]
+                self.states[revision if kind > 35 else rng.choice(list(self.states))]
                 .get(key, pb.KeyValue())
                 .mod_revision
             )
@@ -90,16 +90,16 @@ class History:
         elif kind < 97:
             self.ask("LeaseGrant", ID=lease, TTL=9000) if kind < 93 else self.ask("LeaseRevoke", ID=lease)
         else:
-            self.compacted = max(self.compacted, revision - choose.randrange(30))
+            self.compacted = max(self.compacted, revision - rng.randrange(30))
             self.ask("Compact", revision=self.compacted, physical=True)
 
 
-def damage_log(directory, choose):
+def damage_log(directory, rng):
     if not (logs := logs_of(directory)):
         return "no log"
     path, kind = (
-        choose.choice([logs[0], logs[-1], logs[-1]]),
-        choose.choice(["bit", "sector", "sector", "cut", "missing"]),
+        rng.choice([logs[0], logs[-1], logs[-1]]),
+        rng.choice(["bit", "sector", "sector", "cut", "missing"]),
     )
     # The segments are symlinks to the history's files, so make a copy to corrupt.
     subprocess.run(
@@ -107,26 +107,26 @@ def damage_log(directory, choose):
     )
     os.replace(f"{path}.copy", path)
     with open(path, "rb") as file:
-        place = choose.randrange(1 + len(file.read(1 << 18).rstrip(b"\0")))
+        offset = rng.randrange(1 + len(file.read(1 << 18).rstrip(b"\0")))
     {
-        "bit": lambda: flip(path, place, choose.randrange(8)),
-        "sector": lambda: overwrite(path, place // 512 * 512, bytes(512)),
-        "cut": lambda: os.truncate(path, place),
+        "bit": lambda: flip(path, offset, rng.randrange(8)),
+        "sector": lambda: overwrite(path, offset // 512 * 512, bytes(512)),
+        "cut": lambda: os.truncate(path, offset),
         "missing": path.unlink,
     }[kind]()
     return f"log {kind}"
 
 
-def damage_database(directory, history, choose):
+def damage_database(directory, history, rng):
     path, kind = (
         database_of(directory),
-        choose.choice(["bit", "zeros", "zeros", "misplaced", "stale", "metas", "cut", "old", "empty", "snap"]),
+        rng.choice(["bit", "zeros", "zeros", "misplaced", "stale", "metas", "cut", "old", "empty", "snap"]),
     )
-    data, old = path.read_bytes(), choose.choice(history.databases)[:-32]
+    data, old = path.read_bytes(), rng.choice(history.databases)[:-32]
     used = [start for start in range(0, len(data), PAGE) if data[start : start + PAGE].strip(b"\0")] or [0]
-    start, other = choose.choice(used), choose.choice(used)
+    start, other = rng.choice(used), rng.choice(used)
     {
-        "bit": lambda: flip(path, start + choose.randrange(choose.choice([200, PAGE])), choose.randrange(8)),
+        "bit": lambda: flip(path, start + rng.randrange(rng.choice([200, PAGE])), rng.randrange(8)),
         "zeros": lambda: overwrite(path, start, bytes(PAGE)),
         "misplaced": lambda: overwrite(path, start, data[other : other + PAGE]),
         "stale": lambda: overwrite(path, start, old[start : start + PAGE]),
@@ -139,7 +139,7 @@ def damage_database(directory, history, choose):
     return f"database {kind}"
 
 
-def judge(history, salvaged, damages):
+def best_verdict(history, salvaged, damages):
     """Compares the salvaged keys with each revision that the report allows, and returns the best verdict."""
     if salvaged.code == 1:
         return "nothing left" if "contain no WAL entries" in salvaged.errors else "WRONG: refused"
@@ -193,26 +193,26 @@ def test_no_key_is_wrong_or_missing_unless_the_report_says_so(kind):
     count, first = wanted_seeds(4, 4)
     verdicts = collections.Counter()
     for seed in range(first, first + count):
-        choose = random.Random(f"{kind} {seed}")
-        history = History(kind, choose)
+        rng = random.Random(f"{kind} {seed}")
+        history = History(kind, rng)
         assert len(logs_of(history.directory)) > 1
         for trial in range(50):
             directory = Path(tempfile.mkdtemp(dir=work_directory()))
             shutil.copytree(Path(history.directory, "member/snap"), directory / "member/snap")
             (directory / "member/wal").mkdir()
             # A cluster that has run for a while has deleted its oldest WAL segment.
-            for log in logs_of(history.directory)[choose.randrange(2) :]:
+            for log in logs_of(history.directory)[rng.randrange(2) :]:
                 (directory / "member/wal" / log.name).symlink_to(log)
             damages = [
-                damage_log(directory, choose) if choose.random() < 0.4 else damage_database(directory, history, choose)
-                for _ in range(choose.randint(1, 3))
+                damage_log(directory, rng) if rng.random() < 0.4 else damage_database(directory, history, rng)
+                for _ in range(rng.randint(1, 3))
             ]
             sources = [directory]
-            if choose.random() < 0.25:
+            if rng.random() < 0.25:
                 sources.append(directory / "backup")
-                sources[1].write_bytes(choose.choice(history.databases))
+                sources[1].write_bytes(rng.choice(history.databases))
             salvaged = Salvaged(*sources)
-            verdict = judge(history, salvaged, damages)
+            verdict = best_verdict(history, salvaged, damages)
             assert "WRONG" not in verdict, f"seed {seed}, trial {trial}, {damages}: {verdict}\n{salvaged}"
             verdicts[verdict] += 1
             for path in directory, Path(salvaged.directory).parent:

@@ -36,7 +36,7 @@ pytestmark = [pytest.mark.etcd, pytest.mark.slow]
 TOOLS = {"etcdctl": (ETCDCTL, program("etcdctl")), "etcdutl": (ETCDUTL, program("etcdutl"))}
 FORMATS = ["simple", "fields", "json", "protobuf", "table"]
 
-# ---- Arguments. `Half.fill` replaces the words in capital letters -------------------------------------------
+# ---- Arguments. `Side.fill` replaces the words in capital letters -------------------------------------------
 
 ARGUMENTS = {
     "alarm disarm": "",
@@ -61,7 +61,7 @@ ARGUMENTS = {
     "lease revoke": "7",
     "lease timetolive": "7",
     "lock": "l",
-    "make-mirror": "PLACE --prefix=k/ --dest-prefix=copy/",
+    "make-mirror": "ENDPOINT --prefix=k/ --dest-prefix=copy/",
     "member add": "new --peer-urls=http://127.0.0.1:PORT --learner",
     "member list": "",
     "member promote": "LEARNER",
@@ -90,7 +90,7 @@ ARGUMENTS = {
     "watch": "k/1 --rev=REVISION -- false",
 }
 #: Complete arguments for the flags that don't work with their command's usual ARGUMENTS.
-INSTEAD = {
+ARGUMENT_OVERRIDES = {
     "backup --wal-dir": "--data-dir=DATA --wal-dir=DATA/member/wal --backup-dir=copy",
     "check datascale --load": "--load=zz",
     "check datascale --prefix": "--prefix=k/",
@@ -102,9 +102,9 @@ INSTEAD = {
     "etcdutl defrag": "--data-dir=DATA",
     "etcdutl defrag --data-dir": "--data-dir=DATA",
     "get --prefix": "k/ --prefix",
-    "make-mirror --dest-prefix": "PLACE --prefix=k/ --dest-prefix=other/",
-    "make-mirror --no-dest-prefix": "PLACE --prefix=k/ --no-dest-prefix",
-    "make-mirror --prefix": "PLACE --prefix=k/2 --dest-prefix=copy/",
+    "make-mirror --dest-prefix": "ENDPOINT --prefix=k/ --dest-prefix=other/",
+    "make-mirror --no-dest-prefix": "ENDPOINT --prefix=k/ --no-dest-prefix",
+    "make-mirror --prefix": "ENDPOINT --prefix=k/2 --dest-prefix=copy/",
     "put --ignore-value": "k/1 --ignore-value",
     "role revoke-permission --from-key": "web z --from-key",
     "role revoke-permission --prefix": "web p/ --prefix",
@@ -117,7 +117,7 @@ INSTEAD = {
     "watch --progress-notify": "k/1 --progress-notify --rev=REVISION -- false",
 }
 #: The values of flags. Other flags need none.
-VALUES = {
+FLAG_VALUES = {
     "backup-dir": "--backup-dir=other",
     "backup-wal-dir": "--backup-wal-dir=log",
     "bump-revision": "--bump-revision=100 --mark-compacted",
@@ -135,7 +135,7 @@ VALUES = {
     "dial-timeout": "--dial-timeout=20s",
     "discovery-srv": "--discovery-srv=none.invalid",
     "discovery-srv-name": "--discovery-srv-name=none",
-    "endpoints": "--endpoints=PLACE,PLACE",
+    "endpoints": "--endpoints=ENDPOINT,ENDPOINT",
     "initial-advertise-peer-urls": "--initial-advertise-peer-urls=http://localhost:2380",
     "initial-cluster": "--initial-cluster=default=http://localhost:2380,m=http://localhost:1",
     "initial-cluster-token": "--initial-cluster-token=t",
@@ -173,20 +173,20 @@ ENDLESS = {"elect", "lock", "make-mirror", "lease keep-alive", "watch --interact
 # ---- The command lines ----------------------------------------------------------------------------------------
 
 
-class Cell:
+class Case:
     """A command with a flag and an output format."""
 
-    def __init__(self, tool, command, flag, form, port, is_patient):
+    def __init__(self, tool, command, flag, form, port, has_long_timeouts):
         self.tool, self.command, self.form = tool, command, form
         name = f"{command} --{flag}" if flag else command
-        words = INSTEAD.get(f"{tool} {name}", INSTEAD.get(name))
+        words = ARGUMENT_OVERRIDES.get(f"{tool} {name}", ARGUMENT_OVERRIDES.get(name))
         if words is None:
-            words = f"{VALUES.get(flag, '--' + flag) if flag else ''} {ARGUMENTS[command]}"
+            words = f"{FLAG_VALUES.get(flag, '--' + flag) if flag else ''} {ARGUMENTS[command]}"
         self.words = f"{command} -w {form} {words.strip()}".replace("PORT", str(port)).strip()
         self.input = INPUT.get(name, INPUT.get(command, ""))
         self.is_endless = bool({command, name} & ENDLESS) and flag != "once"
         #: Longer timeouts for a busy machine. They're optional because some global flags make a command time out.
-        self.limits = "--command-timeout=60s --dial-timeout=60s" if is_patient else ""
+        self.limits = "--command-timeout=60s --dial-timeout=60s" if has_long_timeouts else ""
         #: What the command needs besides the usual data.
         self.needs = [
             need
@@ -223,20 +223,20 @@ def commands(original, path=""):
 
 
 @pytest.fixture(scope="module")
-def cells():
+def cases():
     found = []
     for tool, (original, _) in TOOLS.items():
         for command, own, common in commands(original):
             for flag in ["", *own, *(common if IS_LONG else [])]:
-                for form in FORMATS if IS_LONG else [FORMATS[len(found) % 5]]:
+                for form in FORMATS if IS_LONG else [FORMATS[len(found) % len(FORMATS)]]:
                     found.append(
-                        Cell(
+                        Case(
                             tool,
                             command,
                             flag,
                             form,
                             port=10_000 + len(found),
-                            is_patient=tool == "etcdctl" and flag not in common,
+                            has_long_timeouts=tool == "etcdctl" and flag not in common,
                         )
                     )
     return found
@@ -245,11 +245,11 @@ def cells():
 # ---- Running them ---------------------------------------------------------------------------------------------
 
 
-class Half:
+class Side:
     """One tool with its server."""
 
-    def __init__(self, side, files):
-        self.side, self.files = side, files
+    def __init__(self, tool_index, files):
+        self.tool_index, self.files = tool_index, files
         self.server = Server("real")
         self.secure = f"https://127.0.0.1:{free_ports(1)[0]}"
         self.server.flags = [
@@ -343,7 +343,7 @@ class Half:
             "LEARNER": f"{learner:x}",
             "MEMBER": str(learner),
             "LEADER": f"{self.id:x}",
-            "PLACE": self.server.address,
+            "ENDPOINT": self.server.address,
             "SECURE": self.secure,
             "DATA": "data",
             "SAVED": self.files["saved"],
@@ -354,21 +354,26 @@ class Half:
         """Every write increases it, and reads do not."""
         return self.ask("Status").raftIndex
 
-    def run(self, cell):
+    def run(self, case):
         """Runs a command in an empty folder. Returns everything that must be equal."""
         folder = tempfile.mkdtemp(dir=work_directory())
         for name in ("ca.pem", "alice.pem", "alice.key"):
             shutil.copy(f"{self.files['keys']}/{name}", folder)
-        if "DATA" in cell.words:
+        if "DATA" in case.words:
             subprocess.run(["cp", "-r", "--sparse=always", self.files["data"], f"{folder}/data"], check=True)
         line, text = (
             re.sub("|".join(self.words), lambda found: self.words[found.group()], part)
-            for part in (cell.words, cell.input)
+            for part in (case.words, case.input)
         )
-        if cell.tool == "etcdctl" and "--endpoints" not in line:
+        if case.tool == "etcdctl" and "--endpoints" not in line:
             line = f"--endpoints={self.server.address} {line}"
         # A shell that starts the tests in the background ignores SIGINT, and the tool would inherit that.
-        words = ["env", "--default-signal=INT", TOOLS[cell.tool][self.side], *shlex.split(f"{cell.limits} {line}")]
+        words = [
+            "env",
+            "--default-signal=INT",
+            TOOLS[case.tool][self.tool_index],
+            *shlex.split(f"{case.limits} {line}"),
+        ]
         process = subprocess.Popen(
             words,
             cwd=folder,
@@ -377,13 +382,13 @@ class Half:
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
         )
-        if cell.is_endless:
+        if case.is_endless:
             process.stdin.write(text.encode())
             process.stdin.flush()
             wait_idle(0.7, process.pid, self.server.pid, until=lambda: process.poll() is not None)
             process.send_signal(signal.SIGINT)
         try:
-            out, err = process.communicate(None if cell.is_endless else text.encode(), timeout=100)
+            out, err = process.communicate(None if case.is_endless else text.encode(), timeout=100)
         except subprocess.TimeoutExpired:
             process.kill()
             out, err = process.communicate()
@@ -391,13 +396,13 @@ class Half:
             os.path.relpath(os.path.join(place, name), folder) for place, _, names in os.walk(folder) for name in names
         )
         shutil.rmtree(folder)
-        out, err = (self.mask(cell, part.decode("latin-1")) for part in (out, err))
-        if cell.command.startswith("auth"):
+        out, err = (self.mask(case, part.decode("latin-1")) for part in (out, err))
+        if case.command.startswith("auth"):
             self.log_in()
         reply = self.ask("Range", key=b"\0", range_end=b"\0")
-        keys = [(differences.mask_output(str(cell), pair.key.decode()), pair.value, pair.version) for pair in reply.kvs]
+        keys = [(differences.mask_output(str(case), pair.key.decode()), pair.value, pair.version) for pair in reply.kvs]
         # The original copies each key in a transaction of its own.
-        revision = None if cell.command == "make-mirror" else reply.header.revision
+        revision = None if case.command == "make-mirror" else reply.header.revision
         return {
             "output": out,
             "error": differences.only_errors(err),
@@ -407,47 +412,47 @@ class Half:
             "revision": revision,
         }
 
-    def mask(self, cell, text):
-        for word in ("SECURE", "PLACE", "LEARNER", "MEMBER"):
+    def mask(self, case, text):
+        for word in ("SECURE", "ENDPOINT", "LEARNER", "MEMBER"):
             if self.words[word] != "0":
                 text = text.replace(self.words[word], word)
-        return differences.mask_output(str(cell), text)
+        return differences.mask_output(str(case), text)
 
 
-def prepare(halves, needs):
+def prepare(sides, needs):
     """Creates the same data on both servers, unless they still have it."""
-    if [half.needs for half in halves] == [needs, needs] and all(half.log_index() == half.filled for half in halves):
+    if [side.needs for side in sides] == [needs, needs] and all(side.log_index() == side.filled for side in sides):
         return
-    for half in halves:
-        half.clear()
+    for side in sides:
+        side.clear()
     for index in range(3):
-        numbers = [half.counters()[index] for half in halves]
+        numbers = [side.counters()[index] for side in sides]
         for number, add_one in numbers:
             for _ in range(max(other for other, _ in numbers) - number):
                 add_one()
-    for half in halves:
-        half.fill(needs)
+    for side in sides:
+        side.fill(needs)
 
 
-def run_both(cell, halves):
+def run_both(case, sides):
     """A new member's ID is a hash of the current second, and affects the order and length of the output. So we retry
     `member add` until both tools have run it in the same second."""
     deadline = time.monotonic() + PATIENCE
     while True:
-        prepare(halves, cell.needs)
-        if cell.command == "member add":
+        prepare(sides, case.needs)
+        if case.command == "member add":
             time.sleep(1.01 - time.time() % 1)
         with ThreadPoolExecutor(2) as both:
-            outcomes = list(both.map(lambda half: half.run(cell), halves))
-        if cell.command != "member add" or time.monotonic() > deadline:
+            outcomes = list(both.map(lambda side: side.run(case), sides))
+        if case.command != "member add" or time.monotonic() > deadline:
             return outcomes
-        first, second = ([member.ID for member in half.ask("MemberList").members] for half in halves)
+        first, second = ([member.ID for member in side.ask("MemberList").members] for side in sides)
         if first == second or len(first) != len(second):
             return outcomes
 
 
 @pytest.fixture(scope="module")
-def halves():
+def sides():
     """Both sides share certificates, a saved snapshot and a stopped member's data directory."""
     server = Server("real").start()
     files = {"keys": certificates(), "saved": os.path.join(work_directory(), "saved.db"), "data": server.directory}
@@ -456,23 +461,23 @@ def halves():
             [ETCDCTL, f"--endpoints={server.address}", *words], env=clean_environment(), check=True, capture_output=True
         )
     server.stop()
-    return [Half(side, files) for side in (0, 1)]
+    return [Side(tool_index, files) for tool_index in (0, 1)]
 
 
-def test_the_table_has_exactly_the_commands_of_the_original_tools(cells):
-    assert {cell.command for cell in cells} == set(ARGUMENTS)
+def test_the_table_has_exactly_the_commands_of_the_original_tools(cases):
+    assert {case.command for case in cases} == set(ARGUMENTS)
 
 
 @pytest.mark.parametrize("command", ARGUMENTS, ids=lambda command: command.replace(" ", "_"))
-def test_a_command_has_the_same_effect_and_output_as_the_original(cells, halves, command):
+def test_a_command_has_the_same_effect_and_output_as_the_original(cases, sides, command):
     wrong = []
-    for cell in (cell for cell in cells if cell.command == command):
-        original, ours = run_both(cell, halves)
+    for case in (case for case in cases if case.command == command):
+        original, ours = run_both(case, sides)
         if not differences.is_deliberate(
-            str(cell), ours["output"] + ours["error"], worked=original["exit status"] == 0
+            str(case), ours["output"] + ours["error"], worked=original["exit status"] == 0
         ):
             wrong += [
-                f"{cell}: {part}\n   original {original[part]!r:.600}\n   ours     {ours[part]!r:.600}"
+                f"{case}: {part}\n   original {original[part]!r:.600}\n   ours     {ours[part]!r:.600}"
                 for part in original
                 if original[part] != ours[part]
             ]
