@@ -15,12 +15,15 @@ from harness.servers import Proxy, Server
 from harness.workloads.expensive import FULL_SIZE, call, framed, put_all
 
 MB = 1 << 20
+MAX_FRAME_BYTES = 16384
 BUDGET = 1024 * MB if FULL_SIZE else 32 * MB
 #: The number of keys that LIST returns, and the size of each value.
 KEYS, VALUE_BYTES = (200_000, 1_000) if FULL_SIZE else (400, 20_000)
-LARGE, SHORT = 1_400_000, 7_000
+LARGE = 1_400_000
+SHORT = 7_000
 LIST = pb.RangeRequest(key=b"k", range_end=b"l")
-GET, GET_SHORT = pb.RangeRequest(key=b"large"), pb.RangeRequest(key=b"short")
+GET = pb.RangeRequest(key=b"large")
+GET_SHORT = pb.RangeRequest(key=b"short")
 
 
 def start(*flags):
@@ -54,8 +57,8 @@ def measure_count(server, kind):
 
 def data(stream, body, flags=0):
     return b"".join(
-        frame(0, flags if start + 16384 >= len(body) else 0, stream, body[start : start + 16384])
-        for start in range(0, len(body), 16384)
+        frame(0, flags if start + MAX_FRAME_BYTES >= len(body) else 0, stream, body[start : start + MAX_FRAME_BYTES])
+        for start in range(0, len(body), MAX_FRAME_BYTES)
     )
 
 
@@ -65,7 +68,10 @@ class Connection:
     def __init__(self, server, window=MB):
         self.socket = socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
         self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, b"\0\4" + window.to_bytes(4, "big")))
-        self.input, self.sizes, self.open, self.next = bytearray(), {}, 0, 1
+        self.input = bytearray()
+        self.sizes = {}
+        self.open = 0
+        self.next = 1
         #: The streams whose responses have begun.
         self.begun = set()
 
@@ -80,7 +86,9 @@ class Connection:
         if message:
             fields[b"content-type"] = b"application/grpc"
         head = b"".join(b"\0" + bytes([len(key)]) + key + bytes([len(value)]) + value for key, value in fields.items())
-        flags, body = 0 if body else 1, body or message and framed(message)
+        flags = 0 if body else 1
+        if message and not body:
+            body = framed(message)
         streams = range(self.next, self.next + 2 * times, 2)
         self.socket.sendall(
             b"".join(
@@ -89,7 +97,8 @@ class Connection:
             )
         )
         self.sizes.update(dict.fromkeys(streams, 0))
-        self.open, self.next = self.open + times, streams.stop
+        self.open += times
+        self.next = streams.stop
         return self
 
     def open_windows(self):
@@ -107,17 +116,16 @@ class Connection:
         self.input += received
         offset = taken = 0
         while len(self.input) - offset >= 9 + (length := int.from_bytes(self.input[offset : offset + 3], "big")):
-            kind, flags, stream = (
-                self.input[offset + 3],
-                self.input[offset + 4],
-                int.from_bytes(self.input[offset + 5 : offset + 9], "big"),
-            )
+            kind = self.input[offset + 3]
+            flags = self.input[offset + 4]
+            stream = int.from_bytes(self.input[offset + 5 : offset + 9], "big")
             if kind == 0:
                 self.sizes[stream] += length
                 taken += length
             if kind == 1:
                 self.begun.add(stream)
-            self.open -= kind in (0, 1) and flags & 1
+            if kind in (0, 1) and flags & 1:
+                self.open -= 1
             offset += 9 + length
         del self.input[:offset]
         if taken:

@@ -23,10 +23,10 @@ from greedy_clients import (
     VALUE_BYTES,
     Connection,
     checked_server,
-    wait_until_released,
     measure_count,
     metric,
     page,
+    wait_until_released,
 )
 
 from harness.api import METHODS, pb
@@ -79,9 +79,8 @@ def check_serves_others(server):
 
 def test_fifty_clients_list_all_keys_with_little_memory(server):
     whole = call(server, "Range", LIST)
-    assert [(pair.key, pair.value[-8:]) for pair in whole.kvs] == [
-        (b"k%07d" % n, b"%07d." % n) for n in range(KEYS)
-    ] and whole.count == KEYS, "the list is wrong"
+    listed = [(pair.key, pair.value[-8:]) for pair in whole.kvs]
+    assert listed == [(b"k%07d" % n, b"%07d." % n) for n in range(KEYS)] and whole.count == KEYS, "the list is wrong"
     with growth_limit(server, SMALL_GROWTH):
         sizes = read_all([Connection(server).request(METHODS["Range"].path, LIST) for _ in range(50)])
     assert sizes == [5 + whole.ByteSize()] * 50, f"the responses have the sizes {set(sizes)}"
@@ -91,18 +90,14 @@ def test_a_transaction_of_many_lists_needs_little_memory(server):
     """At full size the response exceeds the 2 GiB message limit, so the server measures it and returns an error."""
     count = 128 if FULL_SIZE else 24
     with growth_limit(server, SMALL_GROWTH):
-        (size,) = read_all(
-            [
-                Connection(server).request(
-                    METHODS["Txn"].path, pb.TxnRequest(success=[pb.RequestOp(request_range=LIST)] * count)
-                )
-            ]
-        )
+        request = pb.TxnRequest(success=[pb.RequestOp(request_range=LIST)] * count)
+        (size,) = read_all([Connection(server).request(METHODS["Txn"].path, request)])
     assert size == 0 if FULL_SIZE else size > count * KEYS * VALUE_BYTES, f"the response has {size} bytes"
 
 
 def test_gets_of_large_values_wait_until_their_client_reads(server):
-    count, term = 600 if FULL_SIZE else 100, call(server, "Range", GET).header.raft_term
+    count = 600 if FULL_SIZE else 100
+    term = call(server, "Range", GET).header.raft_term
     with growth_limit(server, SMALL_GROWTH):
         connection = Connection(server).request(METHODS["Range"].path, GET, times=count)
         wait_for(lambda: measure_count(server, "waited") > count // 2, "that most gets wait")
@@ -157,7 +152,8 @@ def test_a_thousand_unread_backups_need_little_memory(server):
 
 
 def test_too_many_watchers_with_huge_keys_are_refused(server):
-    count, over = 2_000 if FULL_SIZE else 80, threading.Event()
+    count = 2_000 if FULL_SIZE else 80
+    over = threading.Event()
 
     def requests():
         for number in range(count):
@@ -265,7 +261,8 @@ def test_unread_pages_of_metrics_need_little_memory(server):
 
 
 def test_twenty_lists_as_json_stay_within_the_budget(server):
-    whole, limit = {"key": "aw==", "range_end": "bA=="}, KEYS // 4
+    whole = {"key": "aw==", "range_end": "bA=="}
+    limit = KEYS // 4
 
     def count_values(_):
         return post(server, "/v3/kv/range", {**whole, "limit": limit}, timeout=10 * PATIENCE).count(b'"value"')

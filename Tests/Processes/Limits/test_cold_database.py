@@ -32,13 +32,16 @@ def make_cold(member, reads_per_second):
         line for line in Path(f"/proc/{member.pid}/maps").read_text().splitlines() if line.endswith("/snap/db")
     )
     pages = (ctypes.c_size_t * 2)(int(mapping.split("-")[0], 16), file.stat().st_size)
-    process, process_madvise, page_out = os.pidfd_open(member.pid), 440, 21
+    process = os.pidfd_open(member.pid)
+    process_madvise = 440
+    page_out = 21
     with open(file) as opened:
         os.fsync(opened.fileno())
         assert ctypes.CDLL(None).syscall(process_madvise, process, pages, 1, page_out, 0) > 0
         os.posix_fadvise(opened.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     os.close(process)
-    group, device = GROUPS / f"etcd-{member.pid}", file.stat().st_dev
+    group = GROUPS / f"etcd-{member.pid}"
+    device = file.stat().st_dev
     group.mkdir()
     at_end(group.rmdir)
     at_end(lambda: (GROUPS / "cgroup.procs").write_text(str(member.pid)))
@@ -58,7 +61,8 @@ def test_a_list_from_a_cold_file_causes_no_election(reads_per_second, tmp_path):
     put_all(cluster.leader(), lambda place: (b"pods/%05d" % numbers[place], bytes(6_000)), KEYS, at_once=2)
     leader = cluster.leader()
     call(leader, "Hash")  # This waits until all pages are in the file.
-    term, group = leader.status().raftTerm, make_cold(leader, reads_per_second)
+    term = leader.status().raftTerm
+    group = make_cold(leader, reads_per_second)
     assert len(call(leader, "Range", pb.RangeRequest(**everything(b"pods/", limit=KEYS))).kvs) == KEYS
     reads = int((group / "blkio.throttle.io_serviced").read_text().split(" Read ")[1].split()[0])
     print(

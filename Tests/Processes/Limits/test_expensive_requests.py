@@ -47,7 +47,8 @@ pytestmark = pytest.mark.prerelease
 SCALE = 1 if FULL_SIZE else 10
 #: The maximum latency of another client's put, in seconds. Entries are applied in order, so the put has to wait for an
 #: expensive write.
-MAX_LATENCY_DURING_READ, MAX_LATENCY_DURING_WRITE = 1, 5
+MAX_LATENCY_DURING_READ = 1
+MAX_LATENCY_DURING_WRITE = 5
 
 
 @pytest.fixture(scope="module")
@@ -104,9 +105,8 @@ def others_are_served(cluster, limit=MAX_LATENCY_DURING_READ):
 @pytest.mark.parametrize("puts", [1, 0], ids=["with a put", "read-only"])
 def test_a_transaction_of_127_sorted_ranges_stops_no_other_client(cluster, leader, puts):
     fill(leader, b"sort/", 100_000 // SCALE)
-    operations = [
-        pb.RequestOp(request_range=pb.RangeRequest(**everything(b"sort/", limit=1, sort_order=1, sort_target=4)))
-    ] * 127
+    by_value = pb.RangeRequest(**everything(b"sort/", limit=1, sort_order="ASCEND", sort_target="VALUE"))
+    operations = [pb.RequestOp(request_range=by_value)] * 127
     operations += [pb.RequestOp(request_put=pb.PutRequest(key=b"one"))] * puts
     with others_are_served(cluster):
         reply = call(leader, "Txn", pb.TxnRequest(success=operations))
@@ -116,12 +116,8 @@ def test_a_transaction_of_127_sorted_ranges_stops_no_other_client(cluster, leade
 @pytest.mark.parametrize("is_nested", [False, True], ids=["flat", "nested"])
 def test_comparisons_without_a_write_stop_no_other_client_and_end_with_their_own(cluster, leader, is_nested):
     fill(leader, b"compare/", 300_000 // SCALE)
-    request = pb.TxnRequest(
-        compare=[
-            pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"compare/"))
-        ]
-        * 128
-    )
+    comparison = pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"compare/"))
+    request = pb.TxnRequest(compare=[comparison] * 128)
     if is_nested:
         request = pb.TxnRequest(success=[pb.RequestOp(request_txn=request)] * 20)
     with others_are_served(cluster), leader.direct_channel() as channel:
@@ -149,12 +145,8 @@ def test_long_histories_and_long_values_stop_no_other_client(cluster, leader):
     with others_are_served(cluster):
         for _ in range(5):
             assert call(leader, "Txn", pb.TxnRequest(success=gets)).responses[127].response_range.count == 16
-        assert (
-            call(leader, "Range", pb.RangeRequest(**everything(b"value/", sort_order=1, sort_target=4, keys_only=True)))
-            .kvs[0]
-            .key
-            == b"value/0"
-        )
+        by_value = pb.RangeRequest(**everything(b"value/", sort_order="ASCEND", sort_target="VALUE", keys_only=True))
+        assert call(leader, "Range", by_value).kvs[0].key == b"value/0"
 
 
 @pytest.mark.parametrize("clients, size", [(50, 44_000), (20, 2_100_000)], ids=["small", "large"])
@@ -167,9 +159,8 @@ def test_deeply_nested_json_stops_no_other_client(cluster, leader, clients, size
 def test_a_large_deletion_only_delays_other_writes(cluster, leader):
     fill(leader, b"delete/", 1_500_000 // SCALE)
     with others_are_served(cluster, MAX_LATENCY_DURING_WRITE):
-        assert (
-            call(leader, "DeleteRange", pb.DeleteRangeRequest(**everything(b"delete/"))).deleted == 1_500_000 // SCALE
-        )
+        reply = call(leader, "DeleteRange", pb.DeleteRangeRequest(**everything(b"delete/")))
+        assert reply.deleted == 1_500_000 // SCALE
     check_keys(cluster.followers()[0], b"delete/", 0)
 
 

@@ -20,7 +20,9 @@ from harness.workloads.expensive import framed
 
 def first_window(incoming):
     """Reads the peer's first frames, and returns how much we may send on a stream without waiting."""
-    settings, window_update, initial_window_size = 4, 8, 4
+    settings = 4
+    window_update = 8
+    initial_window_size = 4
     payloads = {}
     while window_update not in payloads:
         head = incoming.read(9)

@@ -19,7 +19,9 @@ from harness.workloads.expensive import everything, fill, repeating
 
 pytestmark = pytest.mark.prerelease
 
-KEPT_LEASE, ABANDONED_LEASE, LARGE_LEASE = 1, 2, 3
+KEPT_LEASE = 1
+ABANDONED_LEASE = 2
+LARGE_LEASE = 3
 KEYS = 20_000
 GET = [pb.RequestOp(request_range=pb.RangeRequest(key=b"data/secret", serializable=True))]
 
@@ -45,7 +47,8 @@ class User:
         return self.begin(member, call, **fields).result()
 
     def renew(self, member, lease):
-        method, requests = METHODS["LeaseKeepAlive"], queue.Queue()
+        method = METHODS["LeaseKeepAlive"]
+        requests = queue.Queue()
         requests.put(method.request(ID=lease).SerializeToString())
         try:
             responses = self.channels[member].stream_stream(method.path)(
@@ -59,7 +62,7 @@ class User:
 def add_user(ask, name, prefix):
     ask("UserAdd", name=name, password=name)
     ask("RoleAdd", name=name)
-    ask("RoleGrantPermission", name=name, perm=dict(permType=2, **everything(prefix)))
+    ask("RoleGrantPermission", name=name, perm=dict(permType="READWRITE", **everything(prefix)))
     ask("UserGrantRole", user=name, role=name)
 
 
@@ -96,9 +99,8 @@ def alice(cluster):
 
 def comparisons(count):
     """Returns `count` comparisons, each of which scans all keys and succeeds."""
-    return [
-        pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"data/"))
-    ] * count
+    comparison = pb.Compare(result=pb.Compare.NOT_EQUAL, target=pb.Compare.VALUE, value=b"-", **everything(b"data/"))
+    return [comparison] * count
 
 
 def test_a_lease_is_renewed_through_each_member_while_large_leases_are_revoked(cluster, root, alice):
@@ -115,7 +117,8 @@ def test_a_lease_is_renewed_through_each_member_while_large_leases_are_revoked(c
 
 
 def test_waiting_transactions_of_a_deleted_user_read_nothing_new(cluster, root):
-    leader, bob = cluster.leader(), User(cluster, "bob")
+    leader = cluster.leader()
+    bob = User(cluster, "bob")
     reads = [bob.begin(leader, "Txn", compare=comparisons(4), success=GET) for _ in range(100)]
     reads[0].result()
     root.call(leader, "UserDelete", name="bob")

@@ -43,7 +43,9 @@ ALL = pb.RangeRequest(**everything(b"k")).SerializeToString()
 AS_JSON = {"key": "aw==", "range_end": "bA==", "limit": 40_000}
 #: How many milliseconds of CPU time the server may use for other work before it responds. (The time is read shortly
 #: after the response, so it may include some later work.)
-LIMIT, JSON_LIMIT, DEFRAGMENTATION_LIMIT = 60, 150, 10
+LIMIT = 60
+JSON_LIMIT = 150
+DEFRAGMENTATION_LIMIT = 10
 #: gRPC options for a client that receives no more than it reads.
 SMALL_WINDOW = [("grpc.http2.bdp_probe", 0), ("grpc.http2.lookahead_bytes", 1 << 16)]
 
@@ -77,7 +79,8 @@ def short_requests(server, limit, summary=max):
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
         def request():
-            before, reply = main_thread_seconds(server), b""
+            before = main_thread_seconds(server)
+            reply = b""
             client.sendall(b"GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")
             while b"\r\n\r\nok" not in reply:
                 part = client.recv(4096)
@@ -106,9 +109,11 @@ def test_a_health_check_is_cheap_however_many_keys_there_are(filled):
     "fields, rank",
     [
         pytest.param({}, lambda number: number, id="by key"),
-        pytest.param(dict(sort_order=2, sort_target=0), lambda number: -number, id="by key, descending"),
-        pytest.param(dict(sort_order=2, sort_target=3), lambda number: -(number // 100), id="by revision, descending"),
-        pytest.param(dict(sort_order=1, sort_target=4), value, id="by value"),
+        pytest.param(dict(sort_order="DESCEND", sort_target="KEY"), lambda number: -number, id="by key, descending"),
+        pytest.param(
+            dict(sort_order="DESCEND", sort_target="MOD"), lambda number: -(number // 100), id="by revision, descending"
+        ),
+        pytest.param(dict(sort_order="ASCEND", sort_target="VALUE"), value, id="by value"),
     ],
 )
 def test_short_requests_are_served_during_a_list_of_all_keys(filled, fields, rank):
@@ -181,7 +186,8 @@ def test_a_defragmentation_shrinks_the_file_in_place_while_short_requests_are_se
     for _ in range(4):
         fill(server)
     compact(server)
-    expected, before = call(server, "HashKV").hash, os.path.getsize(path)
+    expected = call(server, "HashKV").hash
+    before = os.path.getsize(path)
     with (
         repeating(lambda: os.path.getsize(path), pause=0.001) as sizes,
         short_requests(server, DEFRAGMENTATION_LIMIT) as costs,
@@ -201,7 +207,8 @@ def test_a_compaction_that_leaves_every_page_half_empty_ends_the_alarm_of_the_qu
         "ours", flags=[f"--quota-backend-bytes={24 << 20}", "--experimental-quota-counts-pages-in-use"]
     ).start()
     with server.channel() as channel:
-        send, number = channel.unary_unary(METHODS["Txn"].path), 0
+        send = channel.unary_unary(METHODS["Txn"].path)
+        number = 0
         while not call(server, "Status").errors:
             assert number < 100_000, "the database is much larger than its quota, and there is no alarm"
             changes = [

@@ -44,7 +44,8 @@ from harness.workloads.expensive import (
     post,
 )
 
-SECONDS, KEYS = float(os.environ.get("ETCD_SEARCH_SECONDS", 0)), int(os.environ.get("ETCD_SEARCH_KEYS", 20_000))
+SECONDS = float(os.environ.get("ETCD_SEARCH_SECONDS", 0))
+KEYS = int(os.environ.get("ETCD_SEARCH_KEYS", 20_000))
 #: The maximum CPU time of a turn, in milliseconds.
 LIMIT = 50
 FLAGS = ["--quota-backend-bytes=8000000000", "--max-txn-ops=200", "--experimental-watch-progress-notify-interval=1s"]
@@ -119,7 +120,10 @@ def pages(server, size, rng):
             pass
 
 
-DATA, HEADERS, SETTINGS, WINDOW_UPDATE = 0, 1, 4, 8
+DATA = 0
+HEADERS = 1
+SETTINGS = 4
+WINDOW_UPDATE = 8
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
 #: Setting 4 and a WINDOW_UPDATE let the server send without a limit.
 WINDOWS = frame(SETTINGS, 0, 0, b"\0\4\x7f\0\0\0") + frame(WINDOW_UPDATE, 0, 0, b"\x7f\0\0\0")
@@ -148,7 +152,8 @@ def field(name, value):
 def calls_of(path, body, count, *headers, is_last=True, content_type=b"application/grpc"):
     """Returns the frames for `count` calls, using as few bytes as possible. In HPACK, 0x83 means POST."""
     headers = [(b":path", path.encode()), (b":authority", b"x"), (b"content-type", content_type), *headers]
-    first, again = b"".join(field(*header) for header in headers), bytes(range(0xBD + len(headers), 0xBD, -1))
+    first = b"".join(field(*header) for header in headers)
+    again = bytes(range(0xBD + len(headers), 0xBD, -1))
     return [
         frame(HEADERS, 4, stream, b"\x83\x86" + (first if stream == 1 else again)) + frame(DATA, is_last, stream, body)
         for stream in range(1, 2 * max(1, count), 2)
@@ -177,7 +182,8 @@ def flood(server, frames, sockets, rng, preface=PREFACE):
 
 def tiny_calls(server, size, rng, name=None, request=None, *headers):
     """Calls of any method, whose first field is missing, `k` or 2."""
-    name, sockets = name or rng.choice(sorted(METHODS)), rng.choice([1, 8, 64])
+    name = name or rng.choice(sorted(METHODS))
+    sockets = rng.choice([1, 8, 64])
     body = request or framed(rng.choice([b"", b"\x0a\x01k", b"\x08\x02"]))
     count = min(15_000, size // 16 // sockets, 4 * size // len(body) // sockets)
     with flood(server, calls_of(METHODS[name].path, body, count, *headers), sockets, rng):
@@ -249,10 +255,8 @@ def many_watchers(server, size, rng):
     options = rng.choice(
         [{}, {"progress_notify": True}, {"range_end": b"idlf"}, {"filters": ["NOPUT"]}, {"start_revision": 1 << 40}]
     )
-    first, body = (
-        create(key=b"idle", start_revision=rng.choice([0, 1 << 40])),
-        create(key=b"idle0000000", **options),
-    )
+    first = create(key=b"idle", start_revision=rng.choice([0, 1 << 40]))
+    body = create(key=b"idle0000000", **options)
     spacing = rng.choice([0, 1])
     with flood(server, [WINDOWS + calls_of(METHODS["Watch"].path, first, 1, is_last=False)[0]], 1, rng) as client:
         for start in range(0, rng.randrange(size // 2), 500):
@@ -292,7 +296,8 @@ def numbered_calls(server, name, first, count, /, **fields):
 
 def users(server, size, rng):
     """Many users of one role, a change or the deletion of that role, and lists. Each round adds to the users."""
-    first, count = rng.randrange(size), size // 250
+    first = rng.randrange(size)
+    count = size // 250
     numbered_calls(server, "RoleAdd", 0, 1, name="all")
     for start in range(first, first + 2 * count, count):
         numbered_calls(server, "UserAdd", start, count, name="NUMBER_", options={"no_password": True})
@@ -354,7 +359,8 @@ def open_streams(server, size, rng):
             ("/grpc.health.v1.Health/Watch", pb.LeaseLeasesRequest()),
         ]
     )
-    sockets, deadline = rng.choice([1, 10, 1_000]), rng.choice([[], [], [(b"grpc-timeout", b"1S")]])
+    sockets = rng.choice([1, 10, 1_000])
+    deadline = rng.choice([[], [], [(b"grpc-timeout", b"1S")]])
     calls = calls_of(
         path,
         framed(request.SerializeToString()),
@@ -385,7 +391,8 @@ def gets(server, size, rng):
     at_once(
         server,
         "Range",
-        [pb.RangeRequest(key=b"k", range_end=b"l", limit=limit, sort_target=rng.randrange(5), sort_order=2)] * count,
+        [pb.RangeRequest(key=b"k", range_end=b"l", limit=limit, sort_target=rng.randrange(5), sort_order="DESCEND")]
+        * count,
     )
 
 
@@ -546,7 +553,9 @@ def test_a_client_that_closes_its_sending_side_receives_all_responses(server):
 def test_random_expensive_requests_cause_no_crash_and_no_long_turn():
     seed = int(os.environ.get("ETCD_TEST_FIRST_SEED") or (time.time() if SECONDS else 1))
     print(f"ETCD_TEST_FIRST_SEED={seed}")
-    rng, found, pool = random.Random(seed), [], ThreadPoolExecutor(100)
+    rng = random.Random(seed)
+    found = []
+    pool = ThreadPoolExecutor(100)
     # This runs after the server is killed, which ends the actions that still wait for it.
     at_end(pool.shutdown)
     server = Server("ours", flags=[*FLAGS, LOG_SLOW_TURNS]).start()
@@ -554,7 +563,8 @@ def test_random_expensive_requests_cause_no_crash_and_no_long_turn():
     fill(server, b"k", KEYS, lease=1)
     add_bystanders(server)
     with open(server.log, errors="replace") as log:
-        rounds, end = 0, time.monotonic() + SECONDS
+        rounds = 0
+        end = time.monotonic() + SECONDS
         while rounds < 10 or time.monotonic() < end:
             names = play_round(server, pool, rng)
             rounds += 1

@@ -18,7 +18,8 @@ from harness.members import PATIENCE
 from harness.servers import IS_LONG, SANITIZE, Server, at_end
 from harness.workloads.expensive import KIND, anonymous_memory, call, framed
 
-IDLE_WATCHERS, LATE_WATCHERS = 100_000, 200 if IS_LONG else 80
+IDLE_WATCHERS = 100_000
+LATE_WATCHERS = 200 if IS_LONG else 80
 #: A quarter of the bytes that etcd 3.5.1 needs for a watcher.
 MAX_BYTES_PER_WATCHER = 780 / 4
 
@@ -32,7 +33,9 @@ class Stream:
             iter(self.outgoing.get, None)
         )
         self.condition = threading.Condition()
-        self.created, self.events, self.cancelled = 0, [], []
+        self.created = 0
+        self.events = []
+        self.cancelled = []
         at_end(self.outgoing.put, None)
         at_end(self.call.cancel)
 
@@ -94,7 +97,8 @@ class TenStreams:
 
     def __init__(self, server):
         self.socket = socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
-        self.frames, self.bodies = self.socket.makefile("rb"), [bytearray() for _ in range(10)]
+        self.frames = self.socket.makefile("rb")
+        self.bodies = [bytearray() for _ in range(10)]
         at_end(self.socket.close)
         at_end(self.frames.close)
         # In HPACK, 0x83 and 0x86 mean POST and http, 4 is the path, 1 the host, and 0x0f10 the content type.
@@ -146,7 +150,8 @@ def test_100000_watchers_need_little_memory_and_each_gets_only_its_own_event(ser
     assert SANITIZE or each < MAX_BYTES_PER_WATCHER
 
     for number in range(0, IDLE_WATCHERS, 251):
-        revision, (connection, stream) = put(key(number)), streams[number % 100]
+        revision = put(key(number))
+        connection, stream = streams[number % 100]
         response = connection.receive(stream)
         assert response.watch_id == number // 100
         assert [(event.type, event.kv.key, event.kv.mod_revision) for event in response.events] == [
@@ -186,7 +191,8 @@ def watcher_that_does_not_read(server):
 
 def test_a_watcher_that_does_not_read_costs_little_memory_and_later_gets_all_events(server, put):
     def write():
-        before, revisions = anonymous_memory(server), write_120_megabytes(put)
+        before = anonymous_memory(server)
+        revisions = write_120_megabytes(put)
         time.sleep(1)
         return (anonymous_memory(server) - before) >> 20, revisions
 

@@ -16,10 +16,10 @@ from greedy_clients import (
     MB,
     Connection,
     checked_server,
-    wait_until_released,
     measure_count,
     metric,
     start,
+    wait_until_released,
 )
 
 from harness.api import METHODS, pb
@@ -43,7 +43,8 @@ def test_a_client_that_stalls_a_compaction_gets_an_error_that_may_be_retried():
     relay = socket.create_server(("127.0.0.1", 0))
     with relay, grpc.insecure_channel("%s:%d" % relay.getsockname(), options) as channel:
         response = channel.unary_unary(METHODS["Range"].path).future(LIST.SerializeToString(), timeout=10 * PATIENCE)
-        client, upstream = relay.accept()[0], socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
+        client = relay.accept()[0]
+        upstream = socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
 
         def copy(source, target, count):
             with contextlib.suppress(OSError):
@@ -119,10 +120,12 @@ def test_a_large_get_is_served_while_hundreds_of_clients_read_a_byte_at_a_time(s
 @pytest.mark.parametrize("held", ["unread responses", "half a request"])
 def test_many_clients_that_each_hold_little_do_not_keep_a_large_response_waiting(server, held):
     if held == "unread responses":
-        request, step = dict(path=METHODS["Range"].path, message=GET_SHORT, times=10), ONE_MORE_BYTE
+        request = dict(path=METHODS["Range"].path, message=GET_SHORT, times=10)
+        step = ONE_MORE_BYTE
     else:
         half = framed(pb.PutRequest(key=b"half", value=bytes(LARGE)))[:60_000]
-        request, step = dict(path=METHODS["Put"].path, message=GET, body=half), frame(0, 0, 1, b"\0")
+        request = dict(path=METHODS["Put"].path, message=GET, body=half)
+        step = frame(0, 0, 1, b"\0")
     connections = []
     with trickling(connections, step):
         while (

@@ -20,10 +20,12 @@ from pathlib import Path
 
 from harness.servers import BUILT, CHECKOUT, at_end, work_directory
 
-SCRIPTS, RECIPES = Path(CHECKOUT, "Tutorials/scripts"), Path(CHECKOUT, "Tutorials/how-to")
+SCRIPTS = Path(CHECKOUT, "Tutorials/scripts")
+RECIPES = Path(CHECKOUT, "Tutorials/how-to")
 sys.path.append(str(SCRIPTS))
 RUNNER = runpy.run_path(str(SCRIPTS / "run"))
-MEMBERS, EVERY_MACHINE = "n1,n2,n3", "n1,n2,n3,admin"
+MEMBERS = "n1,n2,n3"
+EVERY_MACHINE = "n1,n2,n3,admin"
 FAILED = "This command failed:"
 
 #: A client on admin that keeps writing, and records which writes were acknowledged.
@@ -63,7 +65,9 @@ CUSTOM_PATHS = {
 
 class Machines:
     def __init__(self, kind, variant, binaries=BUILT):
-        self.variant, self.terminals, self.edits = dataclasses.replace(variant), {}, {}
+        self.variant = dataclasses.replace(variant)
+        self.terminals = {}
+        self.edits = {}
         self.directory = Path(work_directory(), "machines")
         self.nodes = [
             "env",
@@ -173,7 +177,8 @@ class SystemdCluster(Machines):
         self.binaries = binaries
 
     def install(self, **settings):
-        variant, twice = self.variant, self.variant.twice
+        variant = self.variant
+        twice = self.variant.twice
         variant.twice = False  # The test of new-cluster.md covers that.
         self.edits = CUSTOM_PATHS if variant.custom else {}
         self.follow(

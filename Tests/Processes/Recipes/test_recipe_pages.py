@@ -14,7 +14,9 @@ NOT_RECIPES = {"README", "production", "troubleshooting", "tuning"}
 )
 def test_a_recipe_is_complete_listed_and_tested(page):
     text = page.read_text()
-    for heading in re.findall(r"\n## .*\n", (RECIPES / "backup.md").read_text()):
+    headings = re.findall(r"\n## .*\n", (RECIPES / "backup.md").read_text())
+    assert headings, "found no headings in backup.md"
+    for heading in headings:
         assert heading in text
     assert f"(how-to/{page.name})" in (RECIPES.parent / "SUMMARY.md").read_text()
     assert f"({page.name})" in (RECIPES / "README.md").read_text()

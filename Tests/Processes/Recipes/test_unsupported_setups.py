@@ -55,7 +55,8 @@ BAD_EDITS = {
 @pytest.fixture
 def debian():
     """A cluster that runs Debian's etcd-server package: its binary, its unit and its /etc/default/etcd."""
-    cluster, package = SystemdCluster(Variant(tls=False), REFERENCE), Path(REFERENCE).parents[1]
+    cluster = SystemdCluster(Variant(tls=False), REFERENCE)
+    package = Path(REFERENCE).parents[1]
     cluster.follow("README", "Set up your shell", blocks=slice(2), edits={"SCHEME=https": "SCHEME=http"})
     cluster.follow("certificates", blocks=slice(2))
     unit, defaults = (

@@ -318,12 +318,14 @@ def test_only_the_server_with_the_flag_shows_its_effect(pair, flag):
 def groups(program):
     """The flags in the output of --help, by the title of their group."""
     text = subprocess.run([program, "--help"], capture_output=True, text=True, timeout=60)
-    found, title = {}, ""
+    found = {}
+    title = ""
     for line in (text.stdout + text.stderr).splitlines():
         if re.match(r"\S.*:$", line):
             title = re.match(r"\w*", line)[0]
         elif flag := re.match(r"\s+--([a-z0-9-]+) '(.*)'$", line):
             found[flag[1]] = (title, flag[2])
+    assert found, f"found no flags in the help of {program}"
     return found
 
 
@@ -339,9 +341,8 @@ WITHOUT_EFFECT = ["Accepted", "Obsolete", "Removed", "Missing"]
 @pytest.fixture(scope="module")
 def table():
     """The group and the default value of each flag of any version."""
-    return dict.fromkeys([*groups(PROGRAMS["real"]), *groups(PROGRAMS["old"]), *NEWER], ("Missing", "false")) | groups(
-        PROGRAMS["ours"]
-    )
+    upstream = [*groups(PROGRAMS["real"]), *groups(PROGRAMS["old"]), *NEWER]
+    return dict.fromkeys(upstream, ("Missing", "false")) | groups(PROGRAMS["ours"])
 
 
 def is_treated_as_promised(flag, title, default):
@@ -389,6 +390,14 @@ def test_a_flag_without_effect_is_treated_as_its_group_promises(table, group):
     flags = {flag: default for flag, (title, default) in table.items() if title == group}
     assert flags
     assert not [flag for flag, default in flags.items() if not is_treated_as_promised(flag, group, default)]
+
+
+def test_a_slow_turn_is_logged_with_the_fields_that_the_limits_tests_read():
+    """Those tests pass if they find no slow turn, so they wouldn't notice a renamed field."""
+    server = Server("ours", flags=["--warning-apply-duration=0s"]).start()
+    put(server)
+    line = wait_for(lambda: re.search(r'(?m)^.*"raft-waited":true.*\}$', server.tail(1000)), "a slow turn")[0]
+    assert {"processor-time", "commands"} <= json.loads(line).keys()
 
 
 def test_at_most_15_flags_cause_only_a_warning():

@@ -61,7 +61,8 @@ WHOLE_TIMEOUT = 7.7
 
 def observe_cluster(*flags):
     """Starts three members, adds a learner, kills the leader, and pauses the last follower."""
-    cluster, seen = Cluster(["ours"] * 3, flags=["--election-timeout=8000", *flags]), SimpleNamespace(adds_member=False)
+    cluster = Cluster(["ours"] * 3, flags=["--election-timeout=8000", *flags])
+    seen = SimpleNamespace(adds_member=False)
     begin = time.monotonic()
     for member in cluster.members:
         member.spawn()
@@ -217,9 +218,8 @@ def test_other_versions_of_tls_are_refused(folder, flag, accepted):
     """--tls-min-version --tls-max-version"""
     server, _ = listening(folder, flag)
     versions = ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3
-    assert [
-        is_accepted(server.peer_port, *identity(folder, "alice"), version=version) for version in versions
-    ] == accepted
+    results = [is_accepted(server.peer_port, *identity(folder, "alice"), version=version) for version in versions]
+    assert results == accepted
 
 
 # ---- Discovery --------------------------------------------------------------------------------------------

@@ -164,6 +164,7 @@ def pages_after_snapshot(kind):
 def test_snapshot_transfers_and_lost_peers_have_the_same_metrics_as_in_etcd():
     for texts in zip(pages_after_snapshot("ours"), pages_after_snapshot("newest")):
         ours, theirs = (set(re.findall(r"(?m)^# TYPE (.*)", text)) for text in texts)
+        assert ours and theirs, "found no metric types"
         # Round-trip times only appear after the first probe, which we don't wait for.
         assert not {
             name for name in theirs - ours if not name.startswith((*ABSENT_METRICS, "etcd_network_peer_round_trip"))
@@ -172,7 +173,7 @@ def test_snapshot_transfers_and_lost_peers_have_the_same_metrics_as_in_etcd():
         ours, theirs = (
             {name for name in values(text) if re.match("etcd_network_(snapshot|disconnected)", name)} for text in texts
         )
-        assert ours == theirs
+        assert ours and ours == theirs
         assert all(values(texts[0])[name] == 0 for name in ours if "inflights" in name)
 
 
@@ -183,14 +184,16 @@ def test_the_transfer_of_the_database_to_a_learner_and_its_promotion_are_counted
         leader.ask("Put", pb.PutRequest(key=b"%d" % number, value=bytes(100_000)), timeout=60)
     learner = cluster.add("ours", learner=True)
     cluster.promote(learner)
-    sent, received = values(page(leader.port)), values(page(learner.port))
+    sent = values(page(leader.port))
+    received = values(page(learner.port))
     assert sent["etcd_server_learner_promote_successes"] == 1
     for side, name in (
         (sent, "etcd_disk_backend_snapshot_duration_seconds"),
         (received, "etcd_snap_db_save_total_duration_seconds"),
         (sent, "etcd_snap_fsync_duration_seconds"),
     ):
-        count, total = side[f"{name}_count"], side[f"{name}_sum"]
+        count = side[f"{name}_count"]
+        total = side[f"{name}_sum"]
         assert count >= 1 and 0 < total < 60, f"{name}: {count} times, {total} s"
 
 

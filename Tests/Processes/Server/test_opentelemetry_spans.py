@@ -26,7 +26,8 @@ from harness.servers import Server, at_end, free_ports
 
 pytestmark = pytest.mark.programs
 
-TRACE_ID, CLIENT_SPAN_ID = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
+TRACE_ID = "0af7651916cd43dd8448eb211c80319c"
+CLIENT_SPAN_ID = "b7ad6b7169203331"
 #: The latency that the slow disk adds to each fsync, in seconds.
 FSYNC_DELAY = 1.0
 PUT = "etcdserverpb.KV/Put"
@@ -64,7 +65,8 @@ class Collector:
     def __init__(self):
         from opentelemetry.proto.collector.trace.v1 import trace_service_pb2 as otlp
 
-        self.spans, self.replies = [], threading.Event()
+        self.spans = []
+        self.replies = threading.Event()
         self.replies.set()
         self.server = grpc.server(ThreadPoolExecutor(4))
         method = grpc.unary_unary_rpc_method_handler(self.export, otlp.ExportTraceServiceRequest.FromString)
@@ -105,7 +107,8 @@ class Collector:
     def take(self, name, count=1):
         """Waits for `count` spans called `name`, then removes and returns all collected spans."""
         wait_for(lambda: sum(span.name == name for span in self.spans) >= count, f"{count} spans {name}")
-        spans, self.spans = self.spans, []
+        spans = self.spans
+        self.spans = []
         assert all(len(span.trace) == 32 and len(span.id) == 16 for span in spans), "an ID has the wrong length"
         return spans
 
@@ -163,12 +166,10 @@ def check_put_spans(spans, leader, followers, slow, start, end):
     assert {span.trace for span in spans} == {TRACE_ID}, "not all spans have the ID of the client's trace"
     assert len({span.id for span in spans}) == len(spans), "two spans have the same ID"
     by_name = {span.name: span for span in spans if span.member != slow}
-    put, commit, apply, late = (
-        by_name[PUT],
-        by_name["raft.commit"],
-        by_name["apply"],
-        next(span for span in spans if span.member == slow),
-    )
+    put = by_name[PUT]
+    commit = by_name["raft.commit"]
+    apply = by_name["apply"]
+    late = next(span for span in spans if span.member == slow)
     for span in spans:
         assert put.start <= span.start <= span.end and not span.error, f"wrong times or an error: {span}"
     assert start <= put.start and put.end <= end, (
@@ -210,7 +211,8 @@ MISTAKES = {
 def traced_put(traced):
     """The arguments to `check_put_spans` for a put sent to the leader."""
     cluster, collector = traced
-    leader, (fast, slow) = cluster.leader(), cluster.followers()
+    leader = cluster.leader()
+    fast, slow = cluster.followers()
     begin(slow, "slow-disk", milliseconds=int(1000 * FSYNC_DELAY))
     times = ask(leader, "Put", pb.PutRequest(key=b"color", value=b"blue"), sampled())
     spans = collector.take(PUT)
@@ -269,7 +271,8 @@ def test_an_invalid_request_is_not_an_error_of_the_server(traced):
 
 def test_only_a_valid_field_of_a_sampled_trace_has_an_effect(traced):
     cluster, collector = traced
-    leader, last = cluster.leader(), "f" * 32
+    leader = cluster.leader()
+    last = "f" * 32
     for field in [
         "",
         "00",
@@ -314,7 +317,7 @@ def test_the_span_of_a_request_is_the_same_as_in_etcd(collector):
         for name, request in (
             ("Put", pb.PutRequest(key=b"a")),
             ("Put", pb.PutRequest()),
-            ("Alarm", pb.AlarmRequest(action=1, memberID=1, alarm=2)),
+            ("Alarm", pb.AlarmRequest(action="ACTIVATE", memberID=1, alarm="CORRUPT")),
             ("Put", pb.PutRequest(key=b"a")),
         ):
             ask(server, name, request, sampled())
@@ -410,7 +413,8 @@ def test_each_reader_of_the_trace_page_receives_events_while_they_happen():
     with urllib.request.urlopen(url, timeout=10) as one, urllib.request.urlopen(url, timeout=10) as two:
         ask(server, "Put", pb.PutRequest(key=b"color"))
         for reply in (one, two):
-            events, names = [], []
+            events = []
+            names = []
             while "request-completed" not in names or "put" not in [event.get("method") for event in events]:
                 events.append(json.loads(reply.readline()))
                 names.append(events[-1]["event"])

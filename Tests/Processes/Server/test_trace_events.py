@@ -100,36 +100,29 @@ def recorded():
 
 
 def test_no_event_is_missing_and_causes_come_first(recorded):
-    assert [event["seq"] for event in recorded.events if event["event"] != "gap"] == list(
-        range(1, len(recorded.events) + 1)
-    )
+    numbers = [event["seq"] for event in recorded.events if event["event"] != "gap"]
+    assert numbers == list(range(1, len(recorded.events) + 1))
     assert not [event for event in recorded.events if any(cause >= event["seq"] for cause in event.get("causes", []))]
 
 
 def events_of_write(events, revision):
     """The events of a put, in the order in which it was processed."""
-    applied = next(
-        e
-        for e in reversed(events)
-        if e["event"] == "entry-applied" and e["method"] == "put" and e["revision"] == revision
-    )
-    proposed = next(
-        e
-        for e in reversed(events[: applied["seq"]])
-        if e["event"] == "request-proposed" and e["index"] == applied["index"]
-    )
-    name = proposed["request"]
-    received = events[name - 1]
-    replied = next(
-        e for e in events[applied["seq"] - 1 :] if e["event"] == "request-completed" and e["request"] == name
-    )
-    flushed = next(e for e in events[replied["seq"] - 1 :] if e["event"] == "responses-sent")
-    synced = next(
-        e for e in events[proposed["seq"] - 1 :] if e["event"] == "log-synced" and e["index"] >= applied["index"]
-    )
-    committed = next(
-        e for e in events[synced["seq"] - 1 :] if e["event"] == "commit-advanced" and e["commit"] >= applied["index"]
-    )
+
+    def first(name, candidates, matches=lambda event: True):
+        return next(event for event in candidates if event["event"] == name and matches(event))
+
+    def since(event):
+        return events[event["seq"] - 1 :]
+
+    applied = first("entry-applied", reversed(events), lambda e: e["method"] == "put" and e["revision"] == revision)
+    index = applied["index"]
+    proposed = first("request-proposed", reversed(events[: applied["seq"]]), lambda e: e["index"] == index)
+    request = proposed["request"]
+    received = events[request - 1]
+    replied = first("request-completed", since(applied), lambda e: e["request"] == request)
+    flushed = first("responses-sent", since(replied))
+    synced = first("log-synced", since(proposed), lambda e: e["index"] >= index)
+    committed = first("commit-advanced", since(synced), lambda e: e["commit"] >= index)
     written = [
         e
         for e in events[committed["seq"] - 1 : applied["seq"]]
@@ -185,7 +178,8 @@ def test_a_rejection_is_sent_before_the_next_request_is_received(recorded):
 
 def test_the_picture_of_the_keys_shows_what_etcdctl_reads_at_each_revision(recorded):
     text = draw("mvcc", recorded.trace, "--keys", "x,y,z")
-    shown, revisions = {}, []
+    shown = {}
+    revisions = []
     for block in re.findall(r"(?ms)^revision .*?^in the file", text):
         head, *lines = block.splitlines()
         columns = {int(found[0]): found.start() for found in re.finditer(r"\d+", head)}

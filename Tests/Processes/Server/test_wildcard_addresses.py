@@ -41,7 +41,8 @@ def responds(host, port):
 def test_every_kind_of_port_accepts_both_families():
     # We mustn't rely on the system's default.
     Path("/proc/sys/net/ipv6/bindv6only").write_text("1")
-    server, folder = Server(KIND), certificates()
+    server = Server(KIND)
+    folder = certificates()
     metrics, pages, secure_peers, gateway, proxy = free_ports(5)
     server.flags = [
         f"--listen-client-urls=http://0.0.0.0:{server.port}",

@@ -69,7 +69,8 @@ def zero(path, start, count=512):
 
 def records(path):
     """Yields the offset of each record in a WAL segment."""
-    data, offset = path.read_bytes(), 0
+    data = path.read_bytes()
+    offset = 0
     while length := int.from_bytes(data[offset : offset + 7], "little"):
         yield offset
         offset += 8 + (length + 7) // 8 * 8
@@ -99,7 +100,8 @@ def killed_after_puts(kind, count, flags=()):
         ask(server, "Put", put(number))
     server.kill()
     database_of(server).write_bytes(old)
-    server.kind, server.program = "ours", PROGRAMS["ours"]
+    server.kind = "ours"
+    server.program = PROGRAMS["ours"]
     return server
 
 
@@ -146,13 +148,15 @@ def test_a_start_that_a_flag_refuses_removes_no_member():
 @pytest.mark.etcd
 def test_a_hole_is_refused_where_etcd_took_over_our_log():
     server = killed_after_puts("ours", 10)
-    ours, old = len(list(records(wal_of(server)))), database_of(server).read_bytes()
+    ours = len(list(records(wal_of(server))))
+    old = database_of(server).read_bytes()
     etcd = Server("real", server.directory).start()
     for number in range(10, 30):
         ask(etcd, "Put", put(number))
     etcd.kill()
     database_of(server).write_bytes(old)
-    intact, offsets = wal_of(server).read_bytes(), list(records(wal_of(server)))
+    intact = wal_of(server).read_bytes()
+    offsets = list(records(wal_of(server)))
     for offset in offsets[ours - 1 : ours + 2]:
         wal_of(server).write_bytes(intact)
         zero(wal_of(server), offset)
@@ -163,14 +167,16 @@ def test_a_hole_is_refused_where_etcd_took_over_our_log():
 def test_a_hole_is_refused_in_the_part_of_our_log_that_etcd_wrote():
     server = killed_after_puts("ours", 3)
     old = database_of(server).read_bytes()
-    server.kind, server.program = "real", PROGRAMS["real"]
+    server.kind = "real"
+    server.program = PROGRAMS["real"]
     server.start()
     for number in range(3, 60):
         ask(server, "Put", put(number))
     server.kill()
     database_of(server).write_bytes(old)
     zero(wal_of(server), offset_of(server, 30) // 512 * 512)
-    server.kind, server.program = "ours", PROGRAMS["ours"]
+    server.kind = "ours"
+    server.program = PROGRAMS["ours"]
     refuses(server, "(hole-in-synced-part)")
 
 
@@ -178,7 +184,8 @@ def test_a_hole_in_the_last_write_is_copied_repaired_and_logged():
     server = killed_after_puts("ours", 5).start()
     ask(server, "Put", put(5, 5000))
     server.kill()
-    log, start = wal_of(server), offset_of(server, 5)
+    log = wal_of(server)
+    start = offset_of(server, 5)
     offsets = list(records(log))
     # Simulate a power failure before the fsync: there's no later write and no database commit.
     zero(log, next(offset for offset in offsets + [start + 5100] if offset > start), 4096)

@@ -26,7 +26,8 @@ pytestmark = pytest.mark.etcd
 
 #: A small number, so that each round starts a new log file and writes a snapshot.
 FLAGS = ["--snapshot-count=150"]
-ROUNDS, CALLS_PER_ROUND = 5, 300 if IS_LONG else 200
+ROUNDS = 5
+CALLS_PER_ROUND = 300 if IS_LONG else 200
 
 
 class AlternatingRun(Run):
@@ -98,11 +99,11 @@ def take_turns(guests, seed):
 def check_snapshot(run):
     """Checks a snapshot of the guest with etcd's tools, and starts both programs from it."""
     folder = tempfile.mkdtemp(dir=work_directory())
-    saved, guest = os.path.join(folder, "snapshot.db"), run.servers[1]
+    saved = os.path.join(folder, "snapshot.db")
+    guest = run.servers[1]
     tool(ETCDCTL, f"--endpoints={guest.address}", "snapshot", "save", saved)
-    assert json.loads(tool(ETCDUTL, "snapshot", "status", saved, "-w", "json"))["revision"] == run.work.revision, (
-        guest.kind
-    )
+    status = json.loads(tool(ETCDUTL, "snapshot", "status", saved, "-w", "json"))
+    assert status["revision"] == run.work.revision, guest.kind
     before = run.sides[1].ask("HashKV", pb.HashKVRequest())
     flags = [
         flag
@@ -130,9 +131,10 @@ def test_each_program_knows_the_alarms_that_the_other_has_raised():
     directory = None
     for number, kind in enumerate(["real", "ours", "real", "ours"], 1):
         server = Server(kind, directory=directory, name=f"alarm-{kind}").start()
-        directory, side = server.directory, Side(server)
+        directory = server.directory
+        side = Side(server)
         put = side.ask("Put", pb.PutRequest(key=b"a"))
-        side.ask("Alarm", pb.AlarmRequest(action=1, memberID=number, alarm=1))
+        side.ask("Alarm", pb.AlarmRequest(action="ACTIVATE", memberID=number, alarm="NOSPACE"))
         found = sorted(alarm.memberID for alarm in side.ask("Alarm", pb.AlarmRequest()).alarms)
         side.close()
         server.stop()

@@ -41,7 +41,8 @@ class Writer(threading.Thread):
 
     def __init__(self, number, server, seed):
         super().__init__(daemon=True)
-        self.number, self.server = number, server
+        self.number = number
+        self.server = server
         self.random = random.Random(seed)
         self.sequence = 0
         self.acknowledged = []  # (revision, {key: value or None})
@@ -86,7 +87,7 @@ class Writer(threading.Thread):
         return (
             "Txn",
             pb.TxnRequest(
-                compare=[pb.Compare(key=b"nothing", target=1, create_revision=0)],
+                compare=[pb.Compare(key=b"nothing", target="CREATE", create_revision=0)],
                 success=[
                     pb.RequestOp(request_put=pb.PutRequest(key=key, value=value)),
                     pb.RequestOp(request_put=pb.PutRequest(key=other, value=value)),
@@ -101,7 +102,10 @@ class Compactor(threading.Thread):
 
     def __init__(self, server, watchers):
         super().__init__(daemon=True)
-        self.server, self.watchers, self.stopping, self.done = server, watchers, False, 0
+        self.server = server
+        self.watchers = watchers
+        self.stopping = False
+        self.done = 0
         #: Set while the server defragments the database.
         self.defragmenting = threading.Event()
 

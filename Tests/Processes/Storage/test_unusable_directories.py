@@ -35,7 +35,8 @@ def test_a_member_waits_for_a_database_that_another_process_is_still_creating():
 
 
 def test_a_member_whose_log_is_not_mounted_says_where_it_should_be():
-    cluster, log = Cluster(["ours"] * 3), os.path.join(folder(), "wal")
+    cluster = Cluster(["ours"] * 3)
+    log = os.path.join(folder(), "wal")
     member = cluster.members[2]
     member.flags = [f"--wal-dir={log}"]
     cluster.start()

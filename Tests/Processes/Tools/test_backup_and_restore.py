@@ -72,7 +72,8 @@ def test_without_a_data_dir_a_restore_creates_name_dot_etcd_and_never_overwrites
 
 def test_a_restore_with_a_higher_revision_hides_the_older_ones(backup_of_etcd):
     path, (_, _, revision) = backup_of_etcd
-    states, counts = set(), set()
+    states = set()
+    counts = set()
     for kind in ("ours", "real"):
         data = os.path.join(folder(), "data")
         text = must("ours", "snapshot", "restore", path, "--data-dir", data, "--bump-revision=1000", "--mark-compacted")
@@ -170,7 +171,8 @@ def test_a_restore_that_is_killed_at_any_rename_leaves_no_log_without_a_database
     """A server would start from such a WAL as an empty cluster."""
     for number in range(1, 10):
         place = folder()
-        data, log = f"{place}/data", f"{place}/disk/wal"
+        data = f"{place}/data"
+        log = f"{place}/disk/wal"
         code, _, errors = run(
             "strace",
             "-f",
@@ -207,7 +209,8 @@ def test_a_restored_member_does_not_start_without_its_database(backup, tool):
 @each_tool
 def test_a_member_does_not_apply_its_old_log_to_a_restored_database(backup, tool):
     place = folder()
-    data, log = f"{place}/data", f"{place}/log"
+    data = f"{place}/data"
+    log = f"{place}/log"
     server = Server("ours", data, [f"--wal-dir={log}"]).start()
     server.stop()
     shutil.rmtree(data)

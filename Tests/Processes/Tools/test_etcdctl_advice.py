@@ -64,7 +64,8 @@ class OurShell(Shell):
 
 def with_tls(keys, *flags):
     """A shell for a new server, which also listens at $SECURE. The certificates are in its directory."""
-    server, secure = Server("ours"), f"https://127.0.0.1:{free_ports(1)[0]}"
+    server = Server("ours")
+    secure = f"https://127.0.0.1:{free_ports(1)[0]}"
     server.flags = [
         f"--listen-client-urls=http://{server.address},{secure},{secure.replace('127.0.0.1', '127.0.0.2')}",
         "--bcrypt-cost=4",
@@ -507,7 +508,8 @@ def test_missing_doubled_and_misspelt_words_are_rejected_and_change_nothing(shel
         "get '' --prefix -w json --limit 1",
     ]
     state = " && ".join(f"{ETCDCTL} --command-timeout=60s --dial-timeout=60s {view}" for view in views)
-    before, accepted = shell.run(state), []
+    before = shell.run(state)
+    accepted = []
     for command in WRITING:
         text, _, status = shell.run(f"etcdctl {command} --help")
         example = re.search(r"EXAMPLE:\n    (.*)", text)
@@ -526,15 +528,20 @@ def test_each_command_and_flag_of_the_help_has_a_test():
     tests = "".join(
         re.sub(r'"\n +"', "", Path(CHECKOUT, "Tests/Processes", name).read_text()) for name in TESTS
     ).splitlines()
-    shell, untested = OurShell(), []
+    shell = OurShell()
+    untested = []
     listed = re.search(r"COMMANDS:\n(.*?)\n\n", shell.run("etcdctl --help").output, re.DOTALL)[1]
     commands = re.findall(r"^    (\S+(?: \S+)?)  ", listed, re.MULTILINE)
+    flag_count = 0
     for command in commands:
         lines = [line for line in tests if all(word in line for word in command.split())]
         if not lines:
             untested.append(command)
         own = shell.run(f"etcdctl {command} --help").output.partition("GLOBAL OPTIONS")[0]
-        for short, flag in re.findall(r"^    (?:-(\w), |    )--([a-z-]+)", own, re.MULTILINE):
+        flags = re.findall(r"^    (?:-(\w), |    )--([a-z-]+)", own, re.MULTILINE)
+        flag_count += len(flags)
+        for short, flag in flags:
             if not any(f"--{flag}" in line or short and f" -{short}" in line for line in lines):
                 untested.append(f"{command} --{flag}")
-    assert commands and not untested
+    assert commands and flag_count, "found no commands or no flags in the help"
+    assert not untested

@@ -22,7 +22,8 @@ class Side:
     """A server, and an etcdctl that talks to it. `clean` removes the errors that need not be equal."""
 
     def __init__(self, kind, etcdctl, clean=lambda errors: errors):
-        self.name, self.clean = f"{etcdctl} with the server `{kind}`", clean
+        self.name = f"{etcdctl} with the server `{kind}`"
+        self.clean = clean
         self.server = Server(
             kind, flags=["--bcrypt-cost=4", *(["--unsafe-no-fsync"] if kind == "real" else [])]
         ).start()
@@ -34,7 +35,8 @@ class Side:
 
 
 def compare(lines, part, *sides):
-    lines, wrong = [line for line in lines if line.part == part], []
+    lines = [line for line in lines if line.part == part]
+    wrong = []
     assert lines
     with ThreadPoolExecutor(2) as both:
         for line in lines:

@@ -81,7 +81,8 @@ def test_recover_prints_the_command_with_which_the_last_member_continues():
 
 def test_recover_and_backup_ask_for_a_log_that_is_in_another_directory():
     place = folder()
-    data, log = f"{place}/data", f"{place}/log"
+    data = f"{place}/data"
+    log = f"{place}/log"
     server = Server("ours", data, [f"--wal-dir={log}"]).start()
     ask(server, "Put", key=b"color", value=b"blue")
     state = state_of(server)
@@ -97,7 +98,8 @@ def test_recover_and_backup_ask_for_a_log_that_is_in_another_directory():
 def test_wrong_arguments_damaged_files_and_a_full_disk_change_nothing():
     file = saved("ours").path
     place = os.path.dirname(file)
-    data, new = f"{place}/data", f"{place}/new"
+    data = f"{place}/data"
+    new = f"{place}/new"
     must("ours", "snapshot", "restore", file, "--data-dir", data)
     whole = Path(file).read_bytes()
     damaged = {"changed": whole[:9000] + b"?" + whole[9001:], "cut": whole[:20000], "empty": b"", "text": b"hello\n"}
@@ -150,7 +152,8 @@ def test_check_finds_a_member_healthy_that_only_denies_a_permission(server):
 
 
 def test_the_databases_of_all_versions_are_shown_and_not_changed():
-    files, before = sorted(GOLDEN.glob("Bolt/*.db")), contents(GOLDEN / "Bolt")
+    files = sorted(GOLDEN.glob("Bolt/*.db"))
+    before = contents(GOLDEN / "Bolt")
     assert files
     for path in files:
         for view in ("buckets", "keys", "pages", "check"):
@@ -240,7 +243,8 @@ def test_defrag_leaves_no_trace_of_a_compacted_value_and_changes_nothing_else(is
     ask(server, "DeleteRange", key=b"secret", range_end=b"secreu")
     save(server)  # A backup writes the values to the file.
     ask(server, "Compact", revision=ask(server, "Put", key=b"last").header.revision, physical=True)
-    state, database = state_of(server), Path(server.directory, "member/snap/db")
+    state = state_of(server)
+    database = Path(server.directory, "member/snap/db")
     if not is_running:
         server.stop()
     assert database.read_bytes().count(b"hunter2") > 0, (

@@ -186,6 +186,7 @@ def test_each_object_is_printed_as_kubectl_prints_it(plane, etcdctl):
         - {"podtemplates", "limitranges"}
     )
     theirs = items(plane.kubectl("get", ",".join(sorted(resources)), "-A", "-o", "yaml"))
+    assert theirs, "found no objects in kubectl's output"
 
     def version(item):
         return re.search(r'\n    resourceVersion: "(\d+)"', item)[1]

@@ -53,7 +53,8 @@ class Store:
     """Runs our tools against a server."""
 
     def __init__(self, server):
-        self.address, self.directory = server.address, server.directory
+        self.address = server.address
+        self.directory = server.directory
 
     def put(self, key, value):
         body = {"key": base64.b64encode(key).decode(), "value": base64.b64encode(value).decode()}
@@ -127,7 +128,9 @@ def test_unknown_kinds_and_fields_are_shown_by_number_and_left_out_of_manifests(
 
 
 def test_damaged_values_are_shown_as_bytes(store):
-    rng, whole, nested = random.Random(57), pod(b"web"), b""
+    rng = random.Random(57)
+    whole = pod(b"web")
+    nested = b""
     for _ in range(2000):
         nested = message((2, nested))
     values = [whole[:length] for length in range(len(whole))] + [stored(b"v1", b"Deep", (2, nested)), b'{"a":' * 5000]

@@ -87,7 +87,8 @@ class Container:
     """Runs a container's command as a process. `hosts` has every container's DNS name, and `host` is this one's."""
 
     def __init__(self, host, hosts, ports, command, variables, volume):
-        self.address, self.ports = f"127.0.0.{2 + hosts.index(host)}", ports
+        self.address = f"127.0.0.{2 + hosts.index(host)}"
+        self.ports = ports
         folder = tempfile.mkdtemp(prefix="volume-", dir=work_directory())
 
         def translated(text):
@@ -164,7 +165,8 @@ def check_statefulset(kubectl):
     # The pods have no volumes here and never run, so there are three only if none of them waits for another.
     pods = wait_for(three_pods, "the pods of the StatefulSet", PATIENCE)
     hosts = [f"{pod['spec']['hostname']}.{pod['spec']['subdomain']}" for pod in pods]
-    ports, containers = dict(zip((2379, 2380), free_ports(2))), []
+    ports = dict(zip((2379, 2380), free_ports(2)))
+    containers = []
     for host, pod in zip(hosts, pods):
         container = pod["spec"]["containers"][0]
         variables = {
@@ -181,7 +183,9 @@ def check_statefulset(kubectl):
 
 
 def test_a_download_needs_a_yes_and_the_right_checksum():
-    requests, content, checksums = [], b"#!/bin/sh\n", ["0" * 64]
+    requests = []
+    content = b"#!/bin/sh\n"
+    checksums = ["0" * 64]
 
     class Site(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
@@ -197,7 +201,8 @@ def test_a_download_needs_a_yes_and_the_right_checksum():
     threading.Thread(target=site.serve_forever, daemon=True).start()
     at_end(site.server_close)
     at_end(site.shutdown)
-    desk, tools = Desk("download"), Path(tempfile.mkdtemp(dir=work_directory()))
+    desk = Desk("download")
+    tools = Path(tempfile.mkdtemp(dir=work_directory()))
     path = [folder for folder in os.environ["PATH"].split(":") if not os.path.exists(f"{folder}/kube-scheduler")]
     desk.environment |= {
         "ETCD_TOOLS": str(tools),

@@ -47,10 +47,11 @@ def leader(desk, line):
 def test_each_command_has_help_and_the_tutorials_examples_work(desk):
     with open(os.path.join(CHECKOUT, "Tutorials/visualizer/playground.md"), encoding="utf-8") as file:
         text = file.read()
-    commands = desk.run("help").split("\n\n")[-1]
-    for line in commands.splitlines():
-        if line.startswith("  "):
-            assert "example: " in desk.run(f"help {line.split()[0]}"), f"`help` about{line}"
+    listing = desk.run("help").split("\n\n")[-1]
+    commands = [line.split()[0] for line in listing.splitlines() if line.startswith("  ")]
+    assert commands, f"found no commands in the help:\n{listing}"
+    for command in commands:
+        assert "example: " in desk.run(f"help {command}"), f"`help {command}` has no example"
     # The commands of the page can be pasted, with their comments.
     pasted = text[text.index("    put color blue ") :].partition("\n\n")[0] + "\n"
     assert "acknowledged writes are there" in desk.run("", script=pasted), "the commands of the page should work"
@@ -76,7 +77,8 @@ def test_a_cluster_in_the_background_survives_kills_and_restarts(desk):
     desk.etcdctl(line, "put shape round")
     assert "shape\nround\n" in desk.run("get sh*"), "`get` should read what etcdctl has written"
 
-    before, processes = leader(desk, line), desk.processes()
+    before = leader(desk, line)
+    processes = desk.processes()
     desk.run("kill leader")
     assert len(desk.processes()) == 2, "`kill` should end one process"
     assert "stopped" in desk.run("status"), "`status` should show the killed member"

@@ -652,7 +652,10 @@ def test_each_menu_item_has_the_effect_of_its_command(slow_motion, browser):
         browser.use_menu(name, command)
         browser.expect("#output div", rf"› {command} .*\n.*(until|longer).*$")
         faults = wait_for(slow_motion.faults, f"`{command}` to take effect")
-        browser.use_menu(name, undo) if undo else browser.click("#heal")
+        if undo:
+            browser.use_menu(name, undo)
+        else:
+            browser.click("#heal")
         wait_for(lambda: not slow_motion.faults(), f"`{command}` to end")
         slow_motion.desk.run(f"{command} {name} {amount}")
         assert slow_motion.faults() == faults

@@ -105,7 +105,8 @@ def test_watches_and_partitions_work_and_a_typo_gets_a_suggestion(desk):
 @pytest.mark.prerelease
 @pytest.mark.slow
 def test_two_prompts_run_at_once_with_tab_history_and_a_live_table(desk):
-    one, two = Terminal(desk), Terminal(desk, "--members 1")
+    one = Terminal(desk)
+    two = Terminal(desk, "--members 1")
     for terminal in (one, two):
         terminal.expect("playground> ")
     assert len(desk.processes()) == 4, "two clusters should run at the same time"
@@ -196,6 +197,7 @@ TYPED = [
 @pytest.mark.slow
 def test_each_command_works_at_the_prompt(desk):
     listed = {line.split()[0] for line in desk.run("help").split("\n\n")[-1].splitlines() if line.startswith("  ")}
+    assert listed, "found no commands in the help"
     assert listed - {"exit"} <= {command.split()[0] for command, _ in TYPED}, (
         f"TYPED lacks some of the commands {sorted(listed)}"
     )

@@ -113,7 +113,7 @@ def store_a_list_of_free_pages(directory, page, page_count):
     for start in 0, PAGE:
         meta = bytearray(database_of(directory).read_bytes()[start + 16 : start + 72])
         meta[32:48] = struct.pack("<QQ", page, page_count)
-        checksum = 0xCBF29CE484222325
+        checksum = 0xCBF29CE484222325  # 64-bit FNV-1a
         for byte in meta:
             checksum = (checksum ^ byte) * 0x100000001B3 % 2**64
         overwrite(database_of(directory), start + 16, bytes(meta) + struct.pack("<Q", checksum))
@@ -158,7 +158,7 @@ REPORTS = {
 def written(request):
     """The kind of a server, its directory, its keys, and an early copy of its database."""
     server = filled(request.param, 3, ["--snapshot-count=15"])
-    old = backup(server).read_bytes()[:-32]
+    old = backup(server).read_bytes()[:-32]  # without the backup's SHA-256 checksum
     for number in range(3, 40):
         ask(server, "Put", key=b"key%03d" % number, value=value(number))
     truth = keys_of(server)
@@ -168,9 +168,8 @@ def written(request):
 
 def refuses(kind, directory, error):
     broken = Server(kind, directory).spawn()
-    assert broken.process.wait(PATIENCE) != 0 and re.search(error, Path(broken.log).read_text(errors="replace")), (
-        broken.tail(40)
-    )
+    assert broken.process.wait(PATIENCE) != 0, broken.tail(40)
+    assert re.search(error, Path(broken.log).read_text(errors="replace")), broken.tail(40)
 
 
 @pytest.mark.parametrize("report", REPORTS)
@@ -201,7 +200,8 @@ def test_a_log_without_its_first_file_needs_no_snapshot():
 
 
 def keep_only_the_last_leaf(directory):
-    data, (branch, place) = database_of(directory).read_bytes(), root_of_the_keys(directory)
+    data = database_of(directory).read_bytes()
+    branch, place = root_of_the_keys(directory)
     last_child = branch + 16 * struct.unpack_from("<H", data, branch + 10)[0]
     overwrite(database_of(directory), place, data[last_child + 8 : last_child + 16])
 
@@ -400,9 +400,8 @@ def test_a_torn_last_write_is_no_loss_unless_it_was_committed(kind):
         database_of(directory).write_bytes(early)
     assert Salvaged(synced).code == DOUBTS
     salvaged = Salvaged(server.directory)
-    assert salvaged.code == 0 and salvaged.keys() == truth and "incomplete write" in salvaged.report.splitlines()[0], (
-        salvaged
-    )
+    assert salvaged.code == 0 and salvaged.keys() == truth, salvaged
+    assert "incomplete write" in salvaged.report.splitlines()[0], salvaged
 
 
 @pytest.mark.etcd
@@ -411,7 +410,8 @@ def test_a_commit_in_the_torn_write_is_no_loss_only_for_a_lone_etcd_3_5():
     wait_for(lambda: b"3.5.0" in database_of(server.directory).read_bytes(), "the version of the cluster")
     truth = keys_of(server)
     server.stop()
-    database, [log] = database_of(server.directory), logs_of(server.directory)
+    database = database_of(server.directory)
+    [log] = logs_of(server.directory)
     early = database.read_bytes()
     ask(server.start(), "Put", key=b"torn", value=value(999, 3000))
     own = ask(server, "Status").header.member_id
@@ -434,7 +434,8 @@ def test_a_commit_in_the_torn_write_is_no_loss_only_for_a_lone_etcd_3_5():
 
 def test_different_histories_are_refused():
     """Both clusters have the same IDs, and the same first writes."""
-    one, other = filled("ours", 5), filled("ours", 5)
+    one = filled("ours", 5)
+    other = filled("ours", 5)
     for server in one, other:
         for number in range(3):
             ask(server, "Put", key=b"name", value=b"%d %s" % (number, server.directory.encode()))
@@ -492,11 +493,9 @@ def test_the_result_is_a_new_cluster_and_the_steps_add_the_other_members():
     saved = backup(first)
     second.kill()
     first.stop()
-    salvaged, source, own = (
-        Salvaged(first.directory),
-        first.directory,
-        [f"--name={first.name}", f"--initial-cluster={first.name}={first.peer_url}"],
-    )
+    salvaged = Salvaged(first.directory)
+    source = first.directory
+    own = [f"--name={first.name}", f"--initial-cluster={first.name}={first.peer_url}"]
     assert etcdutl("snapshot", "restore", saved, "--data-dir=back.etcd", "--until-revision=2", *own).returncode == 0
     for directory in salvaged.directory, str(Path(work_directory(), "back.etcd")):
         assert ask(Server("ours", directory).start(), "Range", key=b"a").header.cluster_id != old
@@ -539,7 +538,8 @@ def kubernetes_object(kind, metadata, rest=b""):
 
 def test_the_history_is_that_of_one_key_with_its_times_and_the_steps_name_the_owner():
     server = Server("ours").start()
-    created, deleted = field(8, b"\x08\x01"), field(9, b"\x08\x3c")
+    created = field(8, b"\x08\x01")
+    deleted = field(9, b"\x08\x3c")
     for name, times in (b"shop", created), (b"shop-test", created + deleted), (b"shop", created + deleted):
         ask(server, "Put", key=b"/" + name, value=kubernetes_object(b"Namespace", field(1, name) + times))
     ask(server, "Put", key=b"/shop/tea")
@@ -574,7 +574,8 @@ def test_a_value_that_is_proven_wrong_is_replaced_or_left_out_and_saved():
         ]
         return kubernetes_object(b"Secret", field(1, b"name"), b"".join(entries))
 
-    server, text = Server("ours").start(), b"a" * 2000 + b"middle" + b"z" * 2000
+    server = Server("ours").start()
+    text = b"a" * 2000 + b"middle" + b"z" * 2000
     ask(server, "Put", key=b"updated", value=secret(b"older"))
     for key, data in {
         b"updated": secret(b"middle"),
@@ -591,12 +592,10 @@ def test_a_value_that_is_proven_wrong_is_replaced_or_left_out_and_saved():
         overwrite(database_of(server.directory), found.start() // 512 * 512, bytes(512))
     salvaged = Salvaged(server.directory)
     keys = salvaged.keys()
-    assert set(keys) == {b"updated", b"encrypted", b"/registry/deep", b"as-written"} and keys[
-        b"updated"
-    ].value == secret(b"older"), salvaged
-    assert salvaged.code == DOUBTS and salvaged.listed("proven wrong") == {b"updated", b"once", b"/registry/custom"}, (
-        salvaged
-    )
+    assert set(keys) == {b"updated", b"encrypted", b"/registry/deep", b"as-written"}, salvaged
+    assert keys[b"updated"].value == secret(b"older"), salvaged
+    assert salvaged.code == DOUBTS, salvaged
+    assert salvaged.listed("proven wrong") == {b"updated", b"once", b"/registry/custom"}, salvaged
     assert "wrong at revision 3; now as at revision 2" in salvaged.report, salvaged
     saved = Path(re.search(r"once .* bytes are in (.*)\)", salvaged.report)[1]).read_bytes()
     assert len(saved) == len(secret(b"middle")) and bytes(512) in saved
@@ -625,7 +624,8 @@ def test_many_damaged_values_are_not_another_history(damage):
     server = Server("ours").start()
     for number in range(24):
         ask(server, "Put", key=b"key%03d" % number, value=value(number, 2000))
-    truth, saved = keys_of(server), backup(server)
+    truth = keys_of(server)
+    saved = backup(server)
     server.stop()
     database = database_of(server.directory)
     for found in re.finditer(rb"<(\d\d\d)>v{2000}", database.read_bytes()):

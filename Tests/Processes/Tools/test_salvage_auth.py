@@ -142,6 +142,5 @@ def test_writes_without_a_user_stay_rejected_if_the_database_is_lost():
     assert b"planted" in logs_of(server.directory)[0].read_bytes(), "etcd rejects it only when it applies the entry"
     database_of(server.directory).unlink()
     salvaged = Salvaged(server.directory)
-    assert {key: pair.value for key, pair in salvaged.keys().items()} == {
-        b"config": b"good"
-    } and "AUTH IS OFF" in salvaged.report, salvaged
+    values = {key: pair.value for key, pair in salvaged.keys().items()}
+    assert values == {b"config": b"good"} and "AUTH IS OFF" in salvaged.report, salvaged

@@ -24,10 +24,18 @@ from harness.storage.salvage import PAGE, WRITERS, Salvaged, database_of, flip, 
 # The pages of etcd's files differ from run to run, so a seed does not repeat a failure exactly.
 pytestmark = [pytest.mark.etcd, pytest.mark.prerelease]
 
+#: A backup is a database followed by its SHA-256 checksum.
+CHECKSUM_BYTES = 32
+
 
 class History:
+    """Runs random writes on a server, keeping its keys at each revision and periodic backups."""
+
     def __init__(self, kind, rng):
-        self.rng, self.states, self.databases, self.compacted = rng, {1: {}}, [], 1
+        self.rng = rng
+        self.states = {1: {}}
+        self.databases = []
+        self.compacted = 1
         server = Server(kind, flags=["--snapshot-count=60", "--backend-batch-interval=2ms"]).start()
         self.directory = server.directory
         with server.direct_channel() as self.channel:
@@ -59,6 +67,7 @@ class History:
         )
 
     def fill_log_file(self):
+        # 46 entries of 1.4 MB overflow a 64 MB segment. The comparison fails, so the store doesn't change.
         for _ in range(46):
             self.ask(
                 "Txn",
@@ -67,17 +76,17 @@ class History:
             )
 
     def write(self):
-        rng, revision = self.rng, max(self.states)
-        key, lease, kind = b"/key/%d" % rng.randrange(10, 70), rng.randrange(1, 5), rng.randrange(100)
+        rng = self.rng
+        revision = max(self.states)
+        key = b"/key/%d" % rng.randrange(10, 70)
+        lease = rng.randrange(1, 5)
+        kind = rng.randrange(100)
         put = {"key": key, "value": rng.randbytes(5).hex().encode() * rng.choice([3, 20, 60, 60, 900])}
         if kind < 30:
             self.ask("Put", **put, lease=lease if kind < 8 else 0)
         elif kind < 75:
-            known = (
-                self.states[revision if kind > 35 else rng.choice(list(self.states))]
-                .get(key, pb.KeyValue())
-                .mod_revision
-            )
+            state = self.states[revision if kind > 35 else rng.choice(list(self.states))]
+            known = state.get(key, pb.KeyValue()).mod_revision
             write = {"request_delete_range": {"key": key}} if kind > 68 else {"request_put": put}
             self.ask(
                 "Txn",
@@ -87,8 +96,10 @@ class History:
             )
         elif kind < 85:
             self.ask("DeleteRange", key=key, range_end=key[:-1] + b":" if kind < 77 else b"")
+        elif kind < 93:
+            self.ask("LeaseGrant", ID=lease, TTL=9000)
         elif kind < 97:
-            self.ask("LeaseGrant", ID=lease, TTL=9000) if kind < 93 else self.ask("LeaseRevoke", ID=lease)
+            self.ask("LeaseRevoke", ID=lease)
         else:
             self.compacted = max(self.compacted, revision - rng.randrange(30))
             self.ask("Compact", revision=self.compacted, physical=True)
@@ -97,10 +108,8 @@ class History:
 def damage_log(directory, rng):
     if not (logs := logs_of(directory)):
         return "no log"
-    path, kind = (
-        rng.choice([logs[0], logs[-1], logs[-1]]),
-        rng.choice(["bit", "sector", "sector", "cut", "missing"]),
-    )
+    path = rng.choice([logs[0], logs[-1], logs[-1]])
+    kind = rng.choice(["bit", "sector", "sector", "cut", "missing"])
     # The segments are symlinks to the history's files, so make a copy to corrupt.
     subprocess.run(
         ["cp", "--sparse=always", "--remove-destination", os.path.realpath(path), f"{path}.copy"], check=True
@@ -108,24 +117,25 @@ def damage_log(directory, rng):
     os.replace(f"{path}.copy", path)
     with open(path, "rb") as file:
         offset = rng.randrange(1 + len(file.read(1 << 18).rstrip(b"\0")))
-    {
+    actions = {
         "bit": lambda: flip(path, offset, rng.randrange(8)),
         "sector": lambda: overwrite(path, offset // 512 * 512, bytes(512)),
         "cut": lambda: os.truncate(path, offset),
         "missing": path.unlink,
-    }[kind]()
+    }
+    actions[kind]()
     return f"log {kind}"
 
 
 def damage_database(directory, history, rng):
-    path, kind = (
-        database_of(directory),
-        rng.choice(["bit", "zeros", "zeros", "misplaced", "stale", "metas", "cut", "old", "empty", "snap"]),
-    )
-    data, old = path.read_bytes(), rng.choice(history.databases)[:-32]
+    path = database_of(directory)
+    kind = rng.choice(["bit", "zeros", "zeros", "misplaced", "stale", "metas", "cut", "old", "empty", "snap"])
+    data = path.read_bytes()
+    old = rng.choice(history.databases)[:-CHECKSUM_BYTES]
     used = [start for start in range(0, len(data), PAGE) if data[start : start + PAGE].strip(b"\0")] or [0]
-    start, other = rng.choice(used), rng.choice(used)
-    {
+    start = rng.choice(used)
+    other = rng.choice(used)
+    actions = {
         "bit": lambda: flip(path, start + rng.randrange(rng.choice([200, PAGE])), rng.randrange(8)),
         "zeros": lambda: overwrite(path, start, bytes(PAGE)),
         "misplaced": lambda: overwrite(path, start, data[other : other + PAGE]),
@@ -135,7 +145,8 @@ def damage_database(directory, history, rng):
         "old": lambda: path.write_bytes(old),
         "empty": lambda: path.write_bytes(b""),
         "snap": lambda: [file.write_bytes(b"") for file in path.parent.glob("*.snap")],
-    }[kind]()
+    }
+    actions[kind]()
     return f"database {kind}"
 
 
@@ -143,7 +154,9 @@ def best_verdict(history, salvaged, damages):
     """Compares the salvaged keys with each revision that the report allows, and returns the best verdict."""
     if salvaged.code == 1:
         return "nothing left" if "contain no WAL entries" in salvaged.errors else "WRONG: refused"
-    found, doubted, unverified = salvaged.keys(), salvaged.doubted, salvaged.listed("not verified")
+    found = salvaged.keys()
+    doubted = salvaged.doubted
+    unverified = salvaged.listed("not verified")
     losses = [
         (int(after), int(end or 1 << 62))
         for after, end in re.findall(r"(?m)^Lost: .*after revision (\d+)(?:, up to revision (\d+))?", salvaged.report)
@@ -152,6 +165,7 @@ def best_verdict(history, salvaged, damages):
     is_short = any(damage.startswith("log") for damage in damages)
 
     def verdict(revision):
+        """Returns a severity, from 0 (best) to 5 (a test failure), and a description."""
         truth = history.states[revision]
         wrong = {
             key

@@ -40,7 +40,8 @@ def test_a_control_plane_runs_again_and_a_deleted_namespace_comes_back():
         )
 
         server.kill()
-        log, database = logs_of(server.directory)[0], database_of(server.directory)
+        log = logs_of(server.directory)[0]
+        database = database_of(server.directory)
         flip(log, log.read_bytes().index(b"three-coins"))
         for start in pages_with(database, b"three-coins"):
             overwrite(database, start, bytes(PAGE))

@@ -177,7 +177,9 @@ class Case:
     """A command with a flag and an output format."""
 
     def __init__(self, tool, command, flag, form, port, has_long_timeouts):
-        self.tool, self.command, self.form = tool, command, form
+        self.tool = tool
+        self.command = command
+        self.form = form
         name = f"{command} --{flag}" if flag else command
         words = ARGUMENT_OVERRIDES.get(f"{tool} {name}", ARGUMENT_OVERRIDES.get(name))
         if words is None:
@@ -249,7 +251,8 @@ class Side:
     """One tool with its server."""
 
     def __init__(self, tool_index, files):
-        self.tool_index, self.files = tool_index, files
+        self.tool_index = tool_index
+        self.files = files
         self.server = Server("real")
         self.secure = f"https://127.0.0.1:{free_ports(1)[0]}"
         self.server.flags = [
@@ -262,7 +265,8 @@ class Side:
         ]
         self.channel = self.server.start().channel()
         at_end(self.channel.close)
-        self.token, self.needs = "", None
+        self.token = ""
+        self.needs = None
         self.id = self.ask("Status").header.member_id
 
     def ask(self, call, /, **fields):
@@ -290,7 +294,7 @@ class Side:
             self.ask("AuthDisable")
             self.token = ""
         for alarm in self.ask("Alarm").alarms:
-            self.ask("Alarm", action=2, memberID=alarm.memberID, alarm=alarm.alarm)
+            self.ask("Alarm", action="DEACTIVATE", memberID=alarm.memberID, alarm=alarm.alarm)
         for member in self.ask("MemberList").members:
             if member.ID != self.id:
                 self.ask("MemberRemove", ID=member.ID)
@@ -320,7 +324,7 @@ class Side:
         self.ask("Compact", revision=revision, physical=True)  # Hashes include the history.
         self.ask("RoleAdd", name="web")
         for key, end in ((b"k/1", b""), (b"p/", b"p0"), (b"z", b"\0")):
-            self.ask("RoleGrantPermission", name="web", perm={"permType": 2, "key": key, "range_end": end})
+            self.ask("RoleGrantPermission", name="web", perm={"permType": "READWRITE", "key": key, "range_end": end})
         for user, password, role in (("root", "r", "root"), ("ann", "a", "web"), ("bob", "b", "")):
             self.ask("UserAdd", name=user, password=password)
             self.ask("UserGrantRole", user=user, role=role)
@@ -334,7 +338,7 @@ class Side:
             url = f"http://127.0.0.1:{time.monotonic_ns() % 50_000 + 1}"
             learner = self.ask("MemberAdd", peerURLs=[url], isLearner=True).member.ID
         if "alarm" in needs:
-            self.ask("Alarm", action=1, memberID=5, alarm=1)
+            self.ask("Alarm", action="ACTIVATE", memberID=5, alarm="NOSPACE")
         if "login" in needs:
             self.ask("AuthEnable")
             self.log_in()
@@ -348,7 +352,8 @@ class Side:
             "DATA": "data",
             "SAVED": self.files["saved"],
         }
-        self.needs, self.filled = needs, self.log_index()
+        self.needs = needs
+        self.filled = self.log_index()
 
     def log_index(self):
         """Every write increases it, and reads do not."""
