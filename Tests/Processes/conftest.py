@@ -115,7 +115,10 @@ def leftovers():
 
 
 def command_and_environment(process):
-    """Looks several times, because both are empty for a moment while a process replaces its program. Zombies and kernel threads have no program."""
+    """Looks several times, because both are empty for a moment while a process replaces its program.
+
+    Zombies and kernel threads have no program.
+    """
     for _ in range(100):
         command, environment = (process / "cmdline").read_bytes(), (process / "environ").read_bytes()
         if environment or not (process / "exe").exists():

@@ -1,18 +1,23 @@
-"""how_fast.py: measures this server beside etcd, and writes Tutorials/reference/how-fast.md, its plots, and the table in README.md.
+"""how_fast.py: measures this server beside etcd, and writes Tutorials/reference/how-fast.md, its plots, and the table
+in README.md.
 
     export ETCD_PROGRAMS=.build/release
-    PYTHONPATH=Tests/Processes .venv/bin/python Tests/Processes/Benchmarks/how_fast.py kubernetes small    it needs a quiet machine and 6 GB of disk
+    PYTHONPATH=Tests/Processes .venv/bin/python Tests/Processes/Benchmarks/how_fast.py kubernetes small
 
-The results are recorded in how_fast.json, and a part that is not named keeps its old ones. ETCD_NEWEST chooses another etcd.
+The results are recorded in how_fast.json, and a part that is not named keeps its old ones. ETCD_NEWEST chooses another
+etcd.
 
     part         section     servers                              loads (crowd.go), for each point
     kubernetes   nodes       three members with TLS               the phases of large_cluster.py
     small        one         one member, 10,000 keys              puts, then linearizable gets, by 1 to 1,000 clients
                  three       three members with TLS, the same     the same, sent to all members in turn
-                 store       one member, growing to 5 million     fill; kill -9 and start; gets by 16 clients; a list in pages
-    networks     network     three members, 2 to 100 ms apart     latency, failover, catch-up and throughput (real_networks.py)
+                 store       one member, growing to 5 million     fill; kill -9 and restart; gets by 16 clients;
+                                                                  a paginated list
+    networks     network     three members, 2 to 100 ms apart     latency, failover, catch-up and throughput
+                                                                  (real_networks.py)
 
-Most loads last for a fixed time, so that the run does not take longer when a server is slow. how_fast_page.py draws the results.
+Most loads last for a fixed time, so that the run does not take longer when a server is slow. how_fast_page.py draws the
+results.
 """
 
 import argparse

@@ -1,8 +1,8 @@
 """how_fast_page.py: turns the results of how_fast.py into a page with plots, and into the table of the README.
 
-The numbers decide which sentences appear. Each plot has a reason for the points at which this server is better, and one for those at
-which etcd is. Where we know no reason, the page says so. Times of a clock mean nothing on a busy machine, so their plots are then
-left out. The prose is in how_fast_page.txt.
+The numbers decide which sentences appear. Each plot has a reason for the points at which this server is better, and one
+for those at which etcd is. Where we know no reason, the page says so. Times of a clock mean nothing on a busy machine,
+so their plots are then left out. The prose is in how_fast_page.txt.
 """
 
 import math
@@ -20,17 +20,17 @@ NOISE = 1.2
 QUIET = 0.15
 
 GOROUTINES = (
-    "Go etcd hands each request between several goroutines and pays for garbage collection later. This server handles a "
-    "request on one thread from start to finish, and batches the system calls for requests that arrive together."
+    "Go etcd hands each request between several goroutines and pays for garbage collection later. This server handles "
+    "a request on one thread from start to finish, and batches the system calls for requests that arrive together."
 )
 QUEUEING = "Requests queue up for the CPU, so spending less CPU time on each one shortens the wait for those behind it."
 WAITING = (
-    "Most of this time is spent waiting for fsyncs or for the CPU, which is shared with the clients. In such a short run, a "
-    "single slow fsync can determine the result."
+    "Most of this time is spent waiting for fsyncs or for the CPU, which is shared with the clients. "
+    "In such a short run, a single slow fsync can determine the result."
 )
 HEAP = (
-    "Go lets its heap grow to twice the size of the live data before collecting garbage, and every connection and request needs "
-    "goroutines with their own stacks."
+    "Go lets its heap grow to twice the size of the live data before collecting garbage, "
+    "and every connection and request needs goroutines with their own stacks."
 )
 UNEXPLAINED = "We haven't found out why."
 
@@ -77,7 +77,8 @@ SECTIONS = [
                 "CPU time per put, all members",
                 "µs",
                 "All the puts from one event loop iteration go to each follower in a "
-                "single message, so they share one fsync and one TLS record. This batching helps least when there's only one client.",
+                "single message, so they share one fsync and one TLS record. "
+                "This batching helps least when there's only one client.",
                 None,
             ),
             (
@@ -101,7 +102,8 @@ SECTIONS = [
                 "CPU time per new key, 100 keys per transaction",
                 "µs",
                 "It indexes a key with one array row and one hash "
-                "table slot. Go etcd allocates several objects in a B-tree, which the garbage collector has to scan on every cycle.",
+                "table slot. Go etcd allocates several objects in a B-tree, "
+                "which the garbage collector has to scan on every cycle.",
                 None,
             ),
             (
@@ -119,7 +121,8 @@ SECTIONS = [
                 "Peak anonymous memory after startup",
                 "MB",
                 "Its key index is just a few large arrays "
-                "([KeyIndex.swift](../../Sources/StateMachine/MVCC/Index/KeyIndex.swift)), and no memory is tied up in uncollected garbage.",
+                "([KeyIndex.swift](../../Sources/StateMachine/MVCC/Index/KeyIndex.swift)), "
+                "and no memory is tied up in uncollected garbage.",
                 None,
             ),
             (
@@ -127,15 +130,16 @@ SECTIONS = [
                 "Time from restart to first response after kill -9",
                 "s",
                 "Both servers read every key in the database at "
-                "startup, but this server sorts them once while Go etcd inserts them into its tree one by one. Go etcd also waits for part of "
-                "an election timeout.",
+                "startup, but this server sorts them once while Go etcd inserts them into its tree one by one. "
+                "Go etcd also waits for part of an election timeout.",
                 None,
             ),
         ],
     ),
 ]
 
-#: The figures of the cluster with 1,000 nodes: name, words, unit, our goal as a share of etcd's figure, and what limits it.
+#: The figures of the cluster with 1,000 nodes: name, words, unit, our goal as a share of etcd's figure, and what limits
+#: it.
 GOALS = [
     (
         "day-cpu",
@@ -143,8 +147,8 @@ GOALS = [
         "s",
         1 / 4,
         "At this request rate, most writes arrive too far apart to be batched. Each one "
-        "wakes several threads on every member to fsync the write-ahead log and send TLS records. About a third of the time is spent in "
-        "the kernel, and no single function accounts for more than 4%.",
+        "wakes several threads on every member to fsync the write-ahead log and send TLS records. About a third of the "
+        "time is spent in the kernel, and no single function accounts for more than 4%.",
     ),
     (
         "pods-cpu",
@@ -152,8 +156,8 @@ GOALS = [
         "s",
         1 / 8,
         "A sixth of the time goes to copying data. A watch event is copied "
-        "four or five times between the database page and the socket, though each copy accounts for only 1 to 2%. Encryption and the "
-        "kernel take another third.",
+        "four or five times between the database page and the socket, though each copy accounts for only 1 to 2%. "
+        "Encryption and the kernel take another third.",
     ),
     (
         "day-memory",
@@ -170,7 +174,8 @@ GOALS = [
         "MB",
         1,
         "The sooner a server fsyncs, the fewer writes share each block of its "
-        "write-ahead log. This server also fills the log with zeros ahead of time, which is pure overhead on a file system with no journal.",
+        "write-ahead log. This server also fills the log with zeros ahead of time, "
+        "which is pure overhead on a file system with no journal.",
     ),
     (
         "compaction-disk",
@@ -212,29 +217,40 @@ NETWORK_ROWS = [
     ("silent", "Failover time when its machine goes silent (ms)", 3, None),
 ]
 NETWORKS = """\
-To see how network latency affects performance, we run three members with default timeouts and route their peer traffic through a
-[proxy](../../Tests/Processes/harness/faults/network.py) that delays it. Clients connect directly. The proxy and the client add a
+To see how network latency affects performance, \
+we run three members with default timeouts and route their peer traffic through a
+[proxy](../../Tests/Processes/harness/faults/network.py) that delays it. Clients connect directly. \
+The proxy and the client add a
 millisecond or two of their own, which is noticeable at the shortest round-trip time (RTT).
 The theoretical limit counts only the network, as if fsyncs and CPU time were free.
 
-- **Latency** is the median at {rate} requests per second, sent without waiting for responses. Reads are linearizable. The leader needs one
-  round trip to reach a quorum, and a follower needs another to reach the leader. With eight or more writes in flight, our leader batches new
+- **Latency** is the median at {rate} requests per second, sent without waiting for responses. Reads are linearizable. \
+The leader needs one
+  round trip to reach a quorum, and a follower needs another to reach the leader. With eight or more writes in flight, \
+our leader batches new
   ones for up to 10 ms to save CPU time, which can put it slightly behind Go etcd.
-- **Throughput** is measured with {clients} clients connected to the leader, each of which can finish at most one put per round trip.
+- **Throughput** is measured with {clients} clients connected to the leader, \
+each of which can finish at most one put per round trip.
   For these rows, higher is better.
-- **Catch-up time** is for a follower that missed {megabytes} MB of entries during a partition and receives them at {megabits} Mbit/s. The limit is
+- **Catch-up time** is for a follower that missed {megabytes} MB of entries during a partition and receives them at \
+{megabits} Mbit/s. The limit is
   the transfer time plus two round trips to reconnect. Go etcd sends many of the entries more than once.
-- **Failover time** runs until a follower acknowledges a new write, and is the median of {failovers} failovers. The pre-vote, the vote and the
-  commit take a round trip each. The limit excludes the time it takes to detect the failure. A killed process closes its connections,
-  but a silent machine is only noticed after the election timeout. Both servers pick that timeout at random between 1 and 2 s, so either
+- **Failover time** runs until a follower acknowledges a new write, and is the median of {failovers} failovers. \
+The pre-vote, the vote and the
+  commit take a round trip each. The limit excludes the time it takes to detect the failure. \
+A killed process closes its connections,
+  but a silent machine is only noticed after the election timeout. \
+Both servers pick that timeout at random between 1 and 2 s, so either
   can come out ahead."""
 
-CONDITIONS = """We ran these benchmarks against Go etcd {version} on {date}. They took {minutes} minutes on a {cores}-core machine
+CONDITIONS = """We ran these benchmarks against Go etcd {version} on {date}. \
+They took {minutes} minutes on a {cores}-core machine
 ({processor}), and other processes used up to {busy:.0%} of its CPU time"""
 NOT_BUSY = ", which is low enough for us to consider it quiet."
 BUSY = (
-    ". **That's too much background load to measure latency or startup time, so those plots are omitted.** CPU time and memory "
-    "are less sensitive, although on a busy machine more requests arrive together, which makes each one cheaper."
+    ". **That's too much background load to measure latency or startup time, so those plots are omitted.** CPU time "
+    "and memory are less sensitive, although on a busy machine more requests arrive together, "
+    "which makes each one cheaper."
 )
 
 
@@ -256,7 +272,8 @@ def svg(title, unit, counted, series):
         return f'<text x="{x:.0f}" y="{y:.0f}" text-anchor="{anchor}" fill="{color}">{words}</text>'
 
     parts = [
-        '<svg xmlns="http://www.w3.org/2000/svg" width="560" height="260" viewBox="0 0 560 260" font-family="sans-serif" font-size="13">',
+        '<svg xmlns="http://www.w3.org/2000/svg" width="560" height="260" viewBox="0 0 560 260" '
+        'font-family="sans-serif" font-size="13">',
         '<rect width="560" height="260" fill="#fff"/>',
         text(10, 20, f"{title} ({unit})", "start"),
         text(270, 250, counted.capitalize()),
@@ -271,7 +288,8 @@ def svg(title, unit, counted, series):
     for (end, name), shift in zip(ends, (-apart, apart)):
         places = [(across(x), up(series[name][x])) for x in xs]
         parts.append(
-            f'<polyline points="{" ".join(f"{x:.0f},{y:.0f}" for x, y in places)}" fill="none" stroke="{COLORS[name]}" stroke-width="2"/>'
+            f'<polyline points="{" ".join(f"{x:.0f},{y:.0f}" for x, y in places)}" fill="none" stroke="{COLORS[name]}" '
+            'stroke-width="2"/>'
         )
         parts += [f'<circle cx="{x:.0f}" cy="{y:.0f}" r="3.5" fill="{COLORS[name]}"/>' for x, y in places]
         parts.append(text(474, end + shift + 4, LABELS[name], "start", COLORS[name]))

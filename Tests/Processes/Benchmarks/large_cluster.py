@@ -1,10 +1,12 @@
 """large_cluster.py: what it costs three members to serve a Kubernetes cluster with any number of nodes.
 
     export ETCD_PROGRAMS=.build/release
-    PYTHONPATH=Tests/Processes .venv/bin/python Tests/Processes/Benchmarks/large_cluster.py 1000                 this server
-    PYTHONPATH=Tests/Processes .venv/bin/python Tests/Processes/Benchmarks/large_cluster.py 1000 /usr/bin/etcd   any other
+    export PYTHONPATH=Tests/Processes
+    .venv/bin/python Tests/Processes/Benchmarks/large_cluster.py 1000                 this server
+    .venv/bin/python Tests/Processes/Benchmarks/large_cluster.py 1000 /usr/bin/etcd   any other
 
-apiservers.go describes the load. Each phase has these figures. Sizes are in millions of bytes, and sums are over all members:
+apiservers.go describes the load. Each phase has these figures. Sizes are in millions of bytes, and sums are over all
+members:
 
     cpu, loop          seconds: the sum, and the main thread of the busiest member
     memory             the peak of the sum of anonymous memory

@@ -1,7 +1,7 @@
 """real_networks.py: measures three members whose links have latency, for the `networks` part of how_fast.py.
 
-Peer traffic passes through the proxies of harness/faults/network.py, while clients connect directly. The members run with their
-default timeouts, because those decide the failover time.
+Peer traffic passes through the proxies of harness/faults/network.py, while clients connect directly. The members run
+with their default timeouts, because those decide the failover time.
 """
 
 import dataclasses

@@ -1,11 +1,11 @@
 """test_beside_etcd.py: CPU time, memory and latency of this server and of etcd under the same loads.
 
-    ETCD_BENCH=1 pytest Tests/Processes/Benchmarks -s                       full size, with limits; it needs a quiet machine
-    pytest Tests/Processes/Benchmarks/test_beside_etcd.py -s -k range       small and without limits, to check that it works
-    ETCD_TEST_KIND=real ...                                       etcd beside itself: every ratio should be 1
+    ETCD_BENCH=1 pytest Tests/Processes/Benchmarks -s                   full size, with limits; needs a quiet machine
+    pytest Tests/Processes/Benchmarks/test_beside_etcd.py -s -k range   a small smoke test, without limits
+    ETCD_TEST_KIND=real ...                                             etcd against itself: every ratio should be 1
 
-The servers take turns for each load, three times at full size, and the median counts. Keys have 16 bytes and values 256,
-and a load has 16 connections with 16 streams each, unless a test says otherwise.
+The servers take turns for each load, three times at full size, and the median counts. Keys have 16 bytes and values
+256, and a load has 16 connections with 16 streams each, unless a test says otherwise.
 """
 
 import contextlib
@@ -179,8 +179,11 @@ def idle_megabytes(sides):
 
 
 def start_milliseconds(side):
-    """Starts the server, and stops it again. A start consists of many short steps in several threads, so we would mostly measure how
-    long they wait for a processor. The server therefore inherits real-time priority, if we may set that."""
+    """Starts the server, and stops it again.
+
+    A start consists of many short steps in several threads, so we would mostly measure how long they wait for a
+    processor. The server therefore inherits real-time priority, if we may set that.
+    """
     with contextlib.suppress(PermissionError):
         if JUDGES_TIMES:
             os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(20))
@@ -304,7 +307,10 @@ def test_the_longest_request_during_a_defragmentation_takes_a_tenth_of_the_time(
 
 
 def lateness(side, leases, seconds=4):
-    """Lets new leases expire together while clients write. Returns how many seconds after its time the last key was deleted."""
+    """Lets new leases expire together while clients write.
+
+    Returns how many seconds after its time the last key was deleted.
+    """
     ends = {}
     with side.server.channel() as channel:
         grant, attach = (channel.unary_unary(METHODS[name].path).future for name in ("LeaseGrant", "Put"))

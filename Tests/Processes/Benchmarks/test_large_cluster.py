@@ -33,7 +33,10 @@ def test_all_phases_make_their_requests_and_pods_leave_little_padding():
 
 @pytest.mark.night
 def test_file_and_memory_are_steady_after_an_hour():
-    """Like Kubernetes, it compacts every five minutes what is older than that. Events last for an hour, so the second hour counts."""
+    """Like Kubernetes, it compacts every five minutes what is older than that.
+
+    Events last for an hour, so the second hour counts.
+    """
     cluster = LargeCluster("ours", nodes=300, speed=30)
     cluster.run("create")
     revisions, periods = [cluster.side.revision()], [cluster.run("day", 300)]

@@ -1,4 +1,6 @@
-"""test_message_cost.py: runs the program MessageBenchmarks, which counts allocations, and judges times with ETCD_BENCH=1."""
+"""test_message_cost.py: runs the program MessageBenchmarks, which counts allocations, and judges times with
+ETCD_BENCH=1.
+"""
 
 from harness.workloads.bench import MARKS
 

@@ -42,8 +42,10 @@ def judge_rounds(rounds):
 
 
 def test_tracing_costs_the_main_thread_at_most_a_tenth_more_cpu_time():
-    """CPU time varies more than tracing costs: a process can be a fifth slower than another for its whole life, depending on where
-    its memory is. The variants therefore take turns in many short rounds, in changing order and with several processes each."""
+    """CPU time varies more than tracing costs: a process can be a fifth slower than another for its whole life,
+    depending on where its memory is. The variants therefore take turns in many short rounds, in changing order and with
+    several processes each.
+    """
     rounds = []
     for process in range(sized(15, 1)):
         with scope():

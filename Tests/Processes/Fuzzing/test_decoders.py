@@ -1,6 +1,7 @@
 """test_decoders.py: no golden byte string, intact or damaged, makes a decoder crash, hang or read beyond its input.
 
-This is a short version of fuzz.sh that uses the ordinary build. Replay.swift explains how it damages inputs and detects errors.
+This is a short version of fuzz.sh that uses the ordinary build. Replay.swift explains how it damages inputs and detects
+errors.
 """
 
 import os

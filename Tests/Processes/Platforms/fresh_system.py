@@ -1,8 +1,9 @@
-"""fresh_system.py: a newly bootstrapped Debian system with a copy of the last commit, to test what a new user would see.
+"""fresh_system.py: a newly bootstrapped Debian system with a copy of the last commit, to test what a new user would
+see.
 
-The system starts with little more than apt and sudo, so a package that our setup scripts forget will be missing. From the host it
-only borrows DNS, the CA certificates and the Swift toolchain, which is mounted where install.sh would have unpacked it.
-Like a default Docker container, it has 64 MB of /dev/shm.
+The system starts with little more than apt and sudo, so a package that our setup scripts forget will be missing. From
+the host it only borrows DNS, the CA certificates and the Swift toolchain, which is mounted where install.sh would have
+unpacked it. Like a default Docker container, it has 64 MB of /dev/shm.
 """
 
 import io
@@ -34,7 +35,10 @@ cd "$root"
 
 
 class FreshSystem:
-    """By default, commands run as an ordinary user who has sudo but can't create namespaces. With `privileged`, they run as root."""
+    """By default, commands run as an ordinary user who has sudo but can't create namespaces.
+
+    With `privileged`, they run as root.
+    """
 
     def __init__(self, release, clone, privileged=False):
         require(os.geteuid() == 0 and shutil.which("mmdebstrap"), "root and mmdebstrap to bootstrap a system")
@@ -62,7 +66,9 @@ class FreshSystem:
         self.path(f"{clone}/.toolchain/usr").mkdir(parents=True)
 
     def git_clone(self, *options):
-        """Fills the checkout with a shallow clone, by way of another directory because Git only clones into an empty one."""
+        """Fills the checkout with a shallow clone, by way of another directory because Git only clones into an empty
+        one.
+        """
         with tempfile.TemporaryDirectory() as directory:
             subprocess.run(
                 ["git", "clone", "--quiet", "--depth=1", *options, Path(CHECKOUT).as_uri(), f"{directory}/clone"],
@@ -72,13 +78,18 @@ class FreshSystem:
         self.give_checkout_to_student()
 
     def unzip_source(self):
-        """Fills the checkout from a source ZIP, which has no .git. Like some graphical tools, Python drops the executable bits."""
+        """Fills the checkout from a source ZIP, which has no .git.
+
+        Like some graphical tools, Python drops the executable bits.
+        """
         archive = subprocess.check_output(["git", "archive", "--format=zip", "HEAD"], cwd=CHECKOUT)
         zipfile.ZipFile(io.BytesIO(archive)).extractall(self.path(self.clone))
         self.give_checkout_to_student()
 
     def give_checkout_to_student(self):
-        """This also applies to a privileged system, because GitHub's workspace doesn't belong to the container's root either."""
+        """This also applies to a privileged system, because GitHub's workspace doesn't belong to the container's root
+        either.
+        """
         subprocess.run(["chroot", self.root, "chown", "-R", "student:", "/home/student", self.clone], check=True)
 
     def path(self, inside):
@@ -89,7 +100,8 @@ class FreshSystem:
         if self.privileged:
             user, home, enter = "root", "/root", ["sh", "-ec", 'pivot_root . mnt; umount --lazy /mnt; exec "$@"', "-"]
         else:
-            # Linux doesn't allow user namespaces inside a chroot, which has the same effect as Docker's seccomp profile.
+            # Linux doesn't allow user namespaces inside a chroot, which has the same effect as Docker's seccomp
+            # profile.
             user, home, enter = "student", "/home/student", ["chroot", "--userspec=student:student", "."]
         variables |= {
             "USER": user,

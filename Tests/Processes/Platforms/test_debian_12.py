@@ -1,4 +1,6 @@
-"""test_debian_12.py: the dev container's setup and both README commands work on a fresh Debian 12, the container's base."""
+"""test_debian_12.py: the dev container's setup and both README commands work on a fresh Debian 12, the container's
+base.
+"""
 
 import json
 import re

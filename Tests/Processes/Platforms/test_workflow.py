@@ -1,4 +1,6 @@
-"""test_workflow.py: the shell steps of GitHub's `ci` job pass in a fresh system that is set up like the job's container."""
+"""test_workflow.py: the shell steps of GitHub's `ci` job pass in a fresh system that is set up like the job's
+container.
+"""
 
 import shutil
 

@@ -1,4 +1,7 @@
-"""test_conftest.py: gives a second pytest tests that misbehave. If conftest.py overlooked one of them, it would hide real failures."""
+"""test_conftest.py: gives a second pytest tests that misbehave.
+
+If conftest.py overlooked one of them, it would hide real failures.
+"""
 
 import os
 import re

@@ -1,6 +1,7 @@
 """test_generated.py: generated code, reference pages and example diagrams match their sources (harness/generated.py).
 
-Generators that need more setup are tested next to their subject. `pytest Tests/Processes -m generated --collect-only` lists them all.
+Generators that need more setup are tested next to their subject. `pytest Tests/Processes -m generated --collect-only`
+lists them all.
 """
 
 import subprocess

@@ -1,6 +1,7 @@
 """test_modules.py: runs the Swift tests, with one process for each module.
 
-The debug build skips the slowest tests or gives them fewer seeds. `Tests/run.sh all modules` runs them in full with the release build.
+The debug build skips the slowest tests or gives them fewer seeds. `Tests/run.sh all modules` runs them in full with the
+release build.
 """
 
 import re
@@ -11,7 +12,8 @@ from harness.swift_tests import MODULES, run_swift_tests
 
 pytestmark = [pytest.mark.benchmark, pytest.mark.slow]
 
-#: ArchitectureTests lints the checkout, so it runs with the other linters. A user's stray file shouldn't fail the README's command.
+#: ArchitectureTests lints the checkout, so it runs with the other linters. A user's stray file shouldn't fail the
+#: README's command.
 MARKS = {"ArchitectureTests": pytest.mark.debug_build}
 
 
@@ -19,7 +21,8 @@ MARKS = {"ArchitectureTests": pytest.mark.debug_build}
     "module", [pytest.param(name, marks=MARKS.get(name, pytest.mark.essential)) for name in MODULES]
 )
 def test_the_swift_tests_pass(module, record_property):
-    # The B+tree manages its own memory. With this variable, `free` overwrites a block, so that a later read of it is noticed.
+    # The B+tree manages its own memory. With this variable, `free` overwrites a block, so that a later read of it is
+    # noticed.
     variables = {"MALLOC_PERTURB_": "165"} if module == "BoltFileTests" else {}
     printed = run_swift_tests(rf"^{module}\.", **variables)
 

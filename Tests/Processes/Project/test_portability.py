@@ -1,4 +1,7 @@
-"""test_portability.py: cheap guards against assuming that every machine is like ours. ../Platforms tests whole fresh systems."""
+"""test_portability.py: cheap guards against assuming that every machine is like ours.
+
+../Platforms tests whole fresh systems.
+"""
 
 import json
 import os

@@ -1,4 +1,7 @@
-"""test_project_version.py: every binary says which release of this project it belongs to. Release/test_archive.py checks the commit."""
+"""test_project_version.py: every binary says which release of this project it belongs to.
+
+Release/test_archive.py checks the commit.
+"""
 
 import re
 from pathlib import Path

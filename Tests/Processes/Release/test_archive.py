@@ -1,8 +1,8 @@
 """test_archive.py: the archive of Tutorials/project/archive.sh runs on a machine without any library.
 
-We make a release with the scripts that GitHub's workflow calls, and then use its files as a user or a teacher would. Podman runs the
-`docker` commands from our docs. Four things have stand-ins: a bootstrapped Debian for the base image, a directory for the registry,
-a script for GitHub's `gh` command, and empty files for the other architecture.
+We make a release with the scripts that GitHub's workflow calls, and then use its files as a user or a teacher would.
+Podman runs the `docker` commands from our docs. Four things have stand-ins: a bootstrapped Debian for the base image, a
+directory for the registry, a script for GitHub's `gh` command, and empty files for the other architecture.
 """
 
 import glob
@@ -65,7 +65,8 @@ class GitHub:
         """Runs a step of release.sh."""
         gh = f"""case "$1 $2 $3" in
             "release view {self.tag}") test -d {self.released} ;;
-            "release create {self.tag}") ! test -d {self.released} && mkdir -p {self.released} && cp "${{@:8}}" {self.released} ;;
+            "release create {self.tag}") ! test -d {self.released} && mkdir -p {self.released} && cp "${{@:8}}" \
+{self.released} ;;
             "release upload {self.tag}") cp "${{@:5}}" {self.released} ;;
             *) exit 1 ;;
         esac"""
@@ -125,7 +126,8 @@ def unpacked(archive, tmp_path_factory):
 
 
 #: Runs as PID 1 of new namespaces until its stdin closes. All containers, volumes and firewall rules disappear with it.
-#: Cgroups would outlive it, so they're disabled. We also lower Podman's ulimits, which can exceed the host's hard limits.
+#: Cgroups would outlive it, so they're disabled. We also lower Podman's ulimits, which can exceed the host's hard
+#: limits.
 CONTAINER_HOST = """for directory in /run /var/lib /var/cache /dev/shm; do mount -t tmpfs tmpfs $directory; done
 cp -r . /run/registry; cd /
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
@@ -141,14 +143,18 @@ read
 """
 #: The real Docker Compose talks to Podman's Docker-compatible socket.
 SHELL_FUNCTIONS = f"""
-docker() {{ if [[ $1 == compose ]]; then {DEBIAN}/forky/usr/libexec/docker/cli-plugins/docker-compose "${{@:2}}"; else podman "$@"; fi; }}
-retry() {{ local end=$((SECONDS + 30)); until "$@"; do ((SECONDS < end)) || {{ podman logs --tail=5 $(podman ps -aq); exit 1; }}; sleep 0.2; done; }}
+docker() {{ if [[ $1 == compose ]]; then {DEBIAN}/forky/usr/libexec/docker/cli-plugins/docker-compose "${{@:2}}"; \
+else podman "$@"; fi; }}
+retry() {{ local end=$((SECONDS + 30)); until "$@"; do ((SECONDS < end)) || {{ podman logs --tail=5 $(podman ps -aq); \
+exit 1; }}; sleep 0.2; done; }}
 """
 
 
 @pytest.fixture
 def shell(github):
-    """Runs a script in the checkout and returns its output, on a private container host that has the release's image as `etcd`."""
+    """Runs a script in the checkout and returns its output, on a private container host that has the release's image as
+    `etcd`.
+    """
     require(os.geteuid() == 0 and shutil.which("podman"), "root and Podman")
     environment = {
         "PATH": f"{BUILT}:/usr/sbin:/usr/bin",
@@ -181,8 +187,10 @@ def documented_commands():
 def test_the_server_and_the_tools_run_in_the_image(shell):
     # These are the arguments in etcd's release notes.
     shell("""docker run --detach --name etcd etcd /usr/local/bin/etcd --name s1 --data-dir /etcd-data \
-        --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://0.0.0.0:2379 --listen-peer-urls http://0.0.0.0:2380 \
-        --initial-advertise-peer-urls http://0.0.0.0:2380 --initial-cluster s1=http://0.0.0.0:2380 --initial-cluster-token tkn \
+        --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://0.0.0.0:2379 --listen-peer-urls \
+http://0.0.0.0:2380 \
+        --initial-advertise-peer-urls http://0.0.0.0:2380 --initial-cluster s1=http://0.0.0.0:2380 \
+--initial-cluster-token tkn \
         --initial-cluster-state new --log-level info --logger zap --log-outputs stderr
         retry docker exec etcd etcdctl endpoint health""")
     assert shell("pidof etcd") == shell("pgrep -x etcd") == shell("docker inspect --format '{{.State.Pid}}' etcd")
@@ -238,7 +246,8 @@ def test_the_compose_containers_find_each_other_by_name_after_their_addresses_ch
         address = f"docker exec etcd-n{number}-1 hostname -i"
         before = shell(address)
         shell(
-            f"{compose} rm --stop --force n{number}; retry etcdctl --endpoints=127.0.0.1:2379{number % 3 + 1} put key{number} value; {up}"
+            f"{compose} rm --stop --force n{number}; retry etcdctl --endpoints=127.0.0.1:2379{number % 3 + 1} put "
+            f"key{number} value; {up}"
         )
         assert shell(address) != before
         assert shell(f"retry etcdctl --endpoints=127.0.0.1:2379{number} get key{number} --print-value-only") == "value"
@@ -317,13 +326,19 @@ def test_the_class_archive_can_create_assignments_and_grade_challenges(class_arc
     output(labs, "assign", "quorum-loss", "roster.txt", "archives", "--seed-file", "seed.txt", **options)
     assert (tmp_path / "archives/quorum-loss/anna.tar.gz").exists()
 
-    solved = "cluster.html#challenge=majority&do=0:timeout+n1&do=1000:isolate+n1&do=1500:put+x+1+--endpoints%3Dn1&do=2500:timeout+n2"
+    solved = (
+        "cluster.html#challenge=majority&do=0:timeout+n1&do=1000:isolate+n1"
+        "&do=1500:put+x+1+--endpoints%3Dn1&do=2500:timeout+n2"
+    )
     (tmp_path / "inbox/anna/challenges.txt").write_text(solved)
     assert "anna: 1/" in output(labs, "grade", "inbox", "grades", "--assignment", "challenges", **options)
 
 
 def prepare_container(origin):
-    """Prepares a development container in a clone of this URL. Its installation of Swift only ends with the status 77."""
+    """Prepares a development container in a clone of this URL.
+
+    Its installation of Swift only ends with the status 77.
+    """
     clone = work_directory()
     for folder in "Tutorials", ".devcontainer":
         shutil.copytree(os.path.join(CHECKOUT, folder), os.path.join(clone, folder))

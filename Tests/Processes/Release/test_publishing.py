@@ -1,4 +1,7 @@
-"""test_publishing.py: quick checks of the workflows, the links and the license lists. test_archive.py makes a whole release."""
+"""test_publishing.py: quick checks of the workflows, the links and the license lists.
+
+test_archive.py makes a whole release.
+"""
 
 import html
 import itertools

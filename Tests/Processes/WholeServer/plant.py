@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
 """plant.py: plants mistakes in the server's core, one at a time, and reports those that no test catches.
 
-    plant.py                            drop each clause in the safety-critical code: Raft, the WAL, storage, auth and leases
+    plant.py                            drop each clause in the safety-critical code: Raft, the WAL, storage, auth and
+                                        leases
     plant.py Elections.swift:456        which test fails without the clauses on this line?
     plant.py Auth --tests AuthTests     one module, against some of the tests
     plant.py rest --count 60            a random sample from the rest of the core
     plant.py MVCC --kind delete         delete statements instead of clauses
 
-Coverage shows that code runs, but not that a test would notice if it were wrong. This script never changes your checkout. It exits with 1 if
-a mutant survives without an exemption. Tests/mutation.md explains what to do then.
+Coverage shows that code runs, but not that a test would notice if it were wrong. This script never changes your
+checkout. It exits with 1 if a mutant survives without an exemption. Tests/mutation.md explains what to do then.
 """
 
 import argparse
@@ -123,8 +124,8 @@ def main():
     for module, file, name in stale:
         print(f"exemptions/{module}.txt: {file} no longer has the clause `{name}`")
 
-    # With a switch on every clause of the core, the next run can reuse the build whatever it selects. But a deleted statement may not compile,
-    # which costs another build, so we only plant the ones that were asked for.
+    # With a switch on every clause of the core, the next run can reuse the build whatever it selects. But a deleted
+    # statement may not compile, which costs another build, so we only plant the ones that were asked for.
     binaries = HELPER_BINARIES + (PROCESS_BINARIES if options.pytest else [])
     built = set(scratch.build(selected if options.kind == "delete" else mutants, binaries))
     selected = [mutant for mutant in selected if mutant in built]

@@ -1,4 +1,5 @@
-"""test_whole_server.py: complete servers with clients, sockets, threads and files run on a simulated kernel, each run from one seed.
+"""test_whole_server.py: complete servers with clients, sockets, threads and files run on a simulated kernel, each run
+from one seed.
 
     ETCD_TEST_SEEDS=10000 pytest Tests/Processes/WholeServer      a long search; ETCD_TEST_FIRST_SEED is the first seed
     .build/release/whole-server 17                      repeats one seed, and prints its faults and logs

@@ -1,4 +1,6 @@
-"""Code that the process tests share. Start with servers.py, which launches one server, and members.py, which launches a cluster.
+"""Code that the process tests share.
+
+Start with servers.py, which launches one server, and members.py, which launches a cluster.
 
     clients/      ways to talk to a server, from raw HTTP/2 to Patroni and Kubernetes
     workloads/    generated traffic: random calls, concurrent clients, upgrades and benchmarks

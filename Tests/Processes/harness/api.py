@@ -1,7 +1,7 @@
 """api.py: the messages of etcd's API in Python, independent of our Swift code.
 
-protoc reads our .proto files, and Google's library encodes and decodes the messages. If our encoding had an error, using
-it on both sides would hide the error. Calls send and return bytes, which a test can decode.
+protoc reads our .proto files, and Google's library encodes and decodes the messages. If our encoding had an error,
+using it on both sides would hide the error. Calls send and return bytes, which a test can decode.
 
     from harness.api import pb, METHODS
     request = pb.RangeRequest(key=b"a", limit=3)

@@ -1,4 +1,7 @@
-"""fixtures.py: the servers and programs that most tests need. A test that needs other flags creates a Server or a Cluster itself."""
+"""fixtures.py: the servers and programs that most tests need.
+
+A test that needs other flags creates a Server or a Cluster itself.
+"""
 
 import subprocess
 

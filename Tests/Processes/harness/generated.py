@@ -1,7 +1,8 @@
 """generated.py: keeps checked-in generated files in step with the code that produces them.
 
-A test marked `generated` produces a file's contents and compares them with the checked-in copy. `Tests/run.sh refresh` runs the same
-tests with ETCD_REFRESH=1, which makes them write the file instead, so the check and the refresh can't drift apart.
+A test marked `generated` produces a file's contents and compares them with the checked-in copy. `Tests/run.sh refresh`
+runs the same tests with ETCD_REFRESH=1, which makes them write the file instead, so the check and the refresh can't
+drift apart.
 """
 
 import difflib
@@ -38,7 +39,10 @@ def check_generated(path, text):
 
 
 def check_generated_directory(path, texts):
-    """Like `check_generated`, for a directory that must hold exactly these files. `texts` maps their names to their contents."""
+    """Like `check_generated`, for a directory that must hold exactly these files.
+
+    `texts` maps their names to their contents.
+    """
     assert texts, f"nothing was generated for {path}"
     for name, text in texts.items():
         check_generated(Path(path, name), text)

@@ -11,7 +11,10 @@ from harness.servers import CHECKOUT
 
 
 def add_autograder(top):
-    """Lays out /autograder in `top`, with the page's two scripts. The caller adds the archive to `source`, and the submission."""
+    """Lays out /autograder in `top`, with the page's two scripts.
+
+    The caller adds the archive to `source`, and the submission.
+    """
     require(os.geteuid() == 0, "root, to run student code as another user")
     setup, run_autograder = re.findall(
         r"(?s)```bash\n(#!.*?)```", Path(CHECKOUT, "Tutorials/teaching/grading.md").read_text()

@@ -1,8 +1,8 @@
 """idle.py: a clock that runs only while some processes have nothing to do.
 
-Some tests show that nothing more arrives, so there is no condition to wait for. Half a second of silence proves little on a
-busy machine, where the server may have waited for a processor all that time. Linux tells the two cases apart: a thread that
-waits for a processor is in state R, and one that waits for input or a timer is in state S.
+Some tests show that nothing more arrives, so there is no condition to wait for. Half a second of silence proves little
+on a busy machine, where the server may have waited for a processor all that time. Linux tells the two cases apart: a
+thread that waits for a processor is in state R, and one that waits for input or a timer is in state S.
 
     the server's threads    S S R R R R R S S R R S S
     the idle clock          1 2 . . . . . 3 4 . . 5 6
@@ -30,7 +30,10 @@ def is_busy(pid):
 
 
 def wait_idle(seconds, *pids, until=lambda: False):
-    """Waits until all these processes together have been idle for so long in total. Returns true if `until` ended it earlier."""
+    """Waits until all these processes together have been idle for so long in total.
+
+    Returns true if `until` ended it earlier.
+    """
     deadline = time.monotonic() + MOST_SECONDS
     while seconds > 0 and not until() and time.monotonic() < deadline:
         time.sleep(STEP)

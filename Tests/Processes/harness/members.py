@@ -19,7 +19,8 @@ from harness.servers import GRPC_OPTIONS, PROGRAMS, Server, at_end
 
 #: Time limits are for a busy machine.
 PATIENCE = 60 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))
-#: Flags for tests whose result would be different after an election. On a busy machine, a leader can be silent for a second.
+#: Flags for tests whose result would be different after an election. On a busy machine, a leader can be silent for a
+#: second.
 STEADY = ["--election-timeout=5000"]
 
 
@@ -171,7 +172,10 @@ class Cluster:
     # ---- Leadership
 
     def leader(self, among=None):
-        """Waits until one of the members (default: the running ones) is the leader, and a majority agrees. Returns it."""
+        """Waits until one of the members (default: the running ones) is the leader, and a majority agrees.
+
+        Returns it.
+        """
 
         def find():
             replies = {member: reply for member in among or self.running if (reply := member.status())}
@@ -205,8 +209,11 @@ class Cluster:
     # ---- Membership
 
     def ask(self, name, request=None, already=None):
-        """Calls the leader until it accepts the request. It rejects membership changes until all members have been connected for
-        five seconds. The error `already` means that an earlier attempt succeeded, although its reply was lost."""
+        """Calls the leader until it accepts the request.
+
+        It rejects membership changes until all members have been connected for five seconds. The error `already` means
+        that an earlier attempt succeeded, although its reply was lost.
+        """
 
         def attempt():
             try:
@@ -269,8 +276,10 @@ class Cluster:
 
 
 def wait_for(condition, what, patience=PATIENCE):
-    """Calls a function until its result is true, and returns the result. A call of a member in it can fail for some time, because a
-    busy machine can cause an election at any moment."""
+    """Calls a function until its result is true, and returns the result.
+
+    A call of a member in it can fail for some time, because a busy machine can cause an election at any moment.
+    """
     deadline = time.monotonic() + patience
     while True:
         reason = ""

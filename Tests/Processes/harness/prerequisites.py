@@ -31,7 +31,10 @@ def succeeds(*command):
 
 
 def swift_toolchain():
-    """The toolchain's `usr` directory. We ask the compiler, because the `swiftc` on PATH may only be swiftly's proxy."""
+    """The toolchain's `usr` directory.
+
+    We ask the compiler, because the `swiftc` on PATH may only be swiftly's proxy.
+    """
     return Path(
         json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["paths"]["runtimeResourcePath"]
     ).parents[1]

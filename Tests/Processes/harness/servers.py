@@ -1,24 +1,27 @@
 """servers.py: starts servers that clients cannot tell apart by their identity.
 
-Tests that compare two servers should ignore as few fields as possible, because an ignored field is not tested. The IDs of
-a cluster and its members are hashes of names, peer URLs and a token, so all servers here get the same name, the same
+Tests that compare two servers should ignore as few fields as possible, because an ignored field is not tested. The IDs
+of a cluster and its members are hashes of names, peer URLs and a token, so all servers here get the same name, the same
 advertised URLs and the same token. Only the ports on which they listen differ:
 
     kind        program                                        purpose
     ours        BUILT/etcd                                     the server to test
     real        REFERENCE/etcd                                 etcd 3.5.16, the reference
     old         /usr/bin/etcd, or ETCD_OLD                     etcd 3.4, which a comparison must find to be different
-    newest      $ETCD_DEBIAN/forky/usr/bin/etcd                etcd 3.5.30 or later, to share a cluster with; or ETCD_NEWEST
+    newest      $ETCD_DEBIAN/forky/usr/bin/etcd                etcd 3.5.30 or later, to share a cluster with; or
+                                                               ETCD_NEWEST
     KIND!NAME   that server with a proxy in front of it        the proxy makes the mistake NAME (mutant.py)
 
-Then their IDs and terms are equal, and often even a hash over their whole database. The kinds 3.6 and 3.7 exist if ETCD_RELEASES
-names a folder with the folders 3.6 and 3.7, each with the programs of that etcd.
+Then their IDs and terms are equal, and often even a hash over their whole database. The kinds 3.6 and 3.7 exist if
+ETCD_RELEASES names a folder with the folders 3.6 and 3.7, each with the programs of that etcd.
 
-Our server runs at its newest version, as it does for users. Only in a test with Debian's older etcd, which has the mark `etcd` or `releases`,
-it gets `--cluster-version=3.5`. Put these marks only on the tests that need them, and use `etcd_tools` for a test that only runs its clients.
-A test can set `version` itself, and ETCD_TEST_VERSION names one for all tests.
+Our server runs at its newest version, as it does for users. Only in a test with Debian's older etcd, which has the mark
+`etcd` or `releases`, it gets `--cluster-version=3.5`. Put these marks only on the tests that need them, and use
+`etcd_tools` for a test that only runs its clients. A test can set `version` itself, and ETCD_TEST_VERSION names one for
+all tests.
 
-A server belongs to the `scope` in which it was created: a test, or the file of a fixture. It is killed when that scope ends.
+A server belongs to the `scope` in which it was created: a test, or the file of a fixture. It is killed when that scope
+ends.
 
 READ NEXT  members.py
 """
@@ -41,8 +44,8 @@ import grpc
 CHECKOUT = str(pathlib.Path(__file__).resolve().parents[3])
 CERTIFICATES_SCRIPT = os.path.join(CHECKOUT, "Tests/Processes/harness/certificates.sh")
 DEBIAN = os.environ.get("ETCD_DEBIAN", os.path.join(CHECKOUT, ".debian"))
-#: The folder with the programs that ours are compared with. To compare with another version of etcd, change this line, and the
-#: one in Tests/Modules/TestSupport/InstalledEtcd.swift.
+#: The folder with the programs that ours are compared with. To compare with another version of etcd, change this line,
+#: and the one in Tests/Modules/TestSupport/InstalledEtcd.swift.
 REFERENCE = os.path.join(DEBIAN, "trixie", "usr", "bin")
 ETCDCTL, ETCDUTL = os.path.join(REFERENCE, "etcdctl"), os.path.join(REFERENCE, "etcdutl")
 SANITIZE = os.environ.get("ETCD_TEST_SANITIZE", "")
@@ -102,7 +105,9 @@ RANGE = "/etcdserverpb.KV/Range"
 
 
 def roomy_memory_directory():
-    """Tests run faster in memory, but a container's /dev/shm is often too small for even one WAL segment, or forbids executables."""
+    """Tests run faster in memory, but a container's /dev/shm is often too small for even one WAL segment, or forbids
+    executables.
+    """
     if (
         os.access("/dev/shm", os.W_OK)
         and shutil.disk_usage("/dev/shm").free >= 4 << 30
@@ -142,7 +147,10 @@ def scope(version=""):
 
 
 def current_scope():
-    """That of the running test, or of its file while a fixture for the whole file is set up. A script has one until it ends."""
+    """That of the running test, or of its file while a fixture for the whole file is set up.
+
+    A script has one until it ends.
+    """
     if not _scopes:
         _scopes.append(Scope())
         atexit.register(_scopes[0].close)
@@ -192,8 +200,8 @@ def certificates():
     return folder
 
 
-#: A prefix for commands that kills the server when this script ends for any reason. (Python's own way to do that needs a
-#: fork, which does not work with gRPC's threads.)
+#: A prefix for commands that kills the server when this script ends for any reason. (Python's own way to do that needs
+#: a fork, which does not work with gRPC's threads.)
 KILLED_WITH_SCRIPT = ["setpriv", "--pdeathsig=KILL"]
 
 
@@ -251,7 +259,10 @@ class Server:
         return self
 
     def start(self, patience=120):
-        """Starts the process, and the proxy if there is one. Returns when the server responds to a linearizable range."""
+        """Starts the process, and the proxy if there is one.
+
+        Returns when the server responds to a linearizable range.
+        """
         self.spawn()
         self.wait_until_ready(patience)
         if self.mistake:

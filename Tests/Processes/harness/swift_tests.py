@@ -1,4 +1,7 @@
-"""swift_tests.py: runs some of the Swift tests. They are all in one program, which `swift test` would start only once at a time."""
+"""swift_tests.py: runs some of the Swift tests.
+
+They are all in one program, which `swift test` would start only once at a time.
+"""
 
 import os
 import re

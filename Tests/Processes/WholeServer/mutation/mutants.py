@@ -1,16 +1,17 @@
 """mutants.py: finds the mutants of a Swift file, and rewrites the file so that each one has a switch.
 
-A mutant is the code with one deliberate mistake. Compiling each one separately would take days, so we wrap every candidate in a call to a
-probe (scratch.py), and an environment variable picks the active mutant when the tests start:
+A mutant is the code with one deliberate mistake. Compiling each one separately would take days, so we wrap every
+candidate in a call to a probe (scratch.py), and an environment variable picks the active mutant when the tests start:
 
-    drop      guard isLeader, term == sent else {     guard mutantProbe(7, true, isLeader), mutantProbe(8, true, term == sent) else {
+    drop      guard isLeader, term == sent else {     guard mutantProbe(7, true, isLeader),
+                                                          mutantProbe(8, true, term == sent) else {
     drop      if termMatches {                        if mutantProbe(7, false, termMatches) {
     force     if termMatches {                        if mutantProbe(8, true, termMatches) {
     delete    waiting.take(id)                        if mutantProbe(7, false, true) { waiting.take(id) }
 
-Dropping a clause makes it true, like deleting it from the list. There are two ways to get rid of an `if` with only one clause, so it has two
-mutants: `drop` removes the whole branch, and `force` keeps the body and always runs it.
-Clauses that bind a variable can't be dropped, since the code that follows needs the variable.
+Dropping a clause makes it true, like deleting it from the list. There are two ways to get rid of an `if` with only one
+clause, so it has two mutants: `drop` removes the whole branch, and `force` keeps the body and always runs it. Clauses
+that bind a variable can't be dropped, since the code that follows needs the variable.
 
 This isn't a Swift parser. It relies on the layout that `swift format` enforces.
 """
@@ -37,8 +38,8 @@ class Mutant:
     kind: str
     path: str
     line: int
-    #: Identifies the mutant within its file, even if lines move: `function: code`, followed by ` #2` if that occurs again.
-    #: A forced branch is `function: always code`.
+    #: Identifies the mutant within its file, even if lines move: `function: code`, followed by ` #2` if that occurs
+    #: again. A forced branch is `function: always code`.
     name: str
     #: What the probe calls it. Each module counts from 0.
     number: int

@@ -1,7 +1,7 @@
 """scratch.py: builds a copy of the checkout in .build/planted, with a switch for every mutant.
 
-The copy uses the debug build, like the README's test command. We only write the files that changed, so after you edit a test, only its
-module is compiled again.
+The copy uses the debug build, like the README's test command. We only write the files that changed, so after you edit a
+test, only its module is compiled again.
 """
 
 import json
@@ -28,8 +28,9 @@ TEST_MODULES = {
     path.name: path for pattern in TEST_PATTERNS for path in sorted((CHECKOUT / "Tests/Modules").glob(pattern))
 }
 
-#: Every mutated module gets a probe. MUTANT picks the active mutant. MUTANT_RECORD names a directory with a file per module, in which the probe
-#: sets byte N whenever mutant N would have changed what happens. The names don't start with ETCD, since tests hide such variables from servers.
+#: Every mutated module gets a probe. MUTANT picks the active mutant. MUTANT_RECORD names a directory with a file per
+#: module, in which the probe sets byte N whenever mutant N would have changed what happens. The names don't start with
+#: ETCD, since tests hide such variables from servers.
 PROBE = """import Glibc
 
 private let activeMutant: Int = {

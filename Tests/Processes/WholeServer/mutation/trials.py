@@ -1,7 +1,8 @@
 """trials.py: finds a test that fails with a mutant, while running as few tests as possible.
 
-A mutant can only fail a test in which it changes something. So we first run each test once without any mutant, while the probes record which
-mutants would have mattered. That's the test's baseline, and it's saved until the code or the test's module changes.
+A mutant can only fail a test in which it changes something. So we first run each test once without any mutant, while
+the probes record which mutants would have mattered. That's the test's baseline, and it's saved until the code or the
+test's module changes.
 
 For each mutant, we then run only the tests that it matters in, quickest first, and stop at the first failure.
 """
@@ -26,7 +27,8 @@ BASELINES = COPY / ".build/baselines"
 SHARED_INPUTS = ["Sources", "Tests/Modules/TestSupport", "Tests/Modules/Storage/Golden"]
 SWIFT_TESTS = [str(BINARIES / "etcdPackageTests.xctest"), "--testing-library", "swift-testing"]
 
-#: A mutant can loop or allocate forever. We limit CPU time rather than elapsed time, so that a busy machine can't make a test fail.
+#: A mutant can loop or allocate forever. We limit CPU time rather than elapsed time, so that a busy machine can't make
+#: a test fail.
 MEMORY_LIMIT = 4 << 30
 CPU_LIMIT_FACTOR = 5
 MINIMUM_CPU_SECONDS = 5
@@ -80,7 +82,10 @@ def record_baseline(test):
 
 
 def tests_for(mutant, baselines):
-    """The tests that the mutant matters in. Those of its own module get a head start, since they're the likeliest to fail."""
+    """The tests that the mutant matters in.
+
+    Those of its own module get a head start, since they're the likeliest to fail.
+    """
     own_tests = "StorageThreadsTests" if mutant.module == "MemberStorage" else f"{mutant.module}Tests"
 
     def cost(baseline):
@@ -101,7 +106,8 @@ def within_budget(baselines, seconds):
 
 def swift_failure(mutant, baselines):
     """Describes the first of these tests that fails with the mutant, or returns None."""
-    # Starting a process takes longer than most tests, but a process picks its own order for the tests it's given. Growing batches are a compromise.
+    # Starting a process takes longer than most tests, but a process picks its own order for the tests it's given.
+    # Growing batches are a compromise.
     batch_size = 4
     while baselines:
         batch = baselines[:batch_size]
@@ -115,7 +121,10 @@ def swift_failure(mutant, baselines):
 
 
 def run_swift_tests(tests, cpu_limit, **variables):
-    """Runs the tests one at a time until one fails. Returns a description of that failure or None, and the CPU time used."""
+    """Runs the tests one at a time until one fails.
+
+    Returns a description of that failure or None, and the CPU time used.
+    """
     limits = ["prlimit", "--core=0", f"--cpu={int(cpu_limit)}", f"--data={MEMORY_LIMIT}"]
     pattern = "^(?:" + "|".join(re.escape(test) for test in tests) + ")"
     environment = (

@@ -1,16 +1,16 @@
 """comparison.py: sends the same calls to two servers, and finds where their replies differ.
 
-Two servers with the same identity receive the same calls in the same order. Their replies must be equal, except for what
-differences.py ignores:
+Two servers with the same identity receive the same calls in the same order. Their replies must be equal, except for
+what differences.py ignores:
 
     workload --- call ---> first  --- reply ---> equal bytes? --- no ---> equal without what
              \\-- call ---> second --- reply ---/                          differences.py ignores? --- no ---> reported
 
-Watches respond at any time, so their responses are collected in a list per watcher, and compared after a barrier: a put to
-a key that every stream watches. All earlier events must have arrived before the event of the barrier.
+Watches respond at any time, so their responses are collected in a list per watcher, and compared after a barrier: a put
+to a key that every stream watches. All earlier events must have arrived before the event of the barrier.
 
-At the end, all keys are read and hashed at every available revision, before and after a compaction, and the whole database
-files are compared.
+At the end, all keys are read and hashed at every available revision, before and after a compaction, and the whole
+database files are compared.
 """
 
 import collections
@@ -76,8 +76,10 @@ class WatchCall:
             self.condition.notify_all()
 
     def due(self, watch_id, newest):
-        """The responses up to the revision `newest` that have not been compared. A watcher that lags may receive newer events in the
-        same response, which is then split in two."""
+        """The responses up to the revision `newest` that have not been compared.
+
+        A watcher that lags may receive newer events in the same response, which is then split in two.
+        """
         with self.condition:
             responses, start = self.by_watcher[watch_id], self.compared[watch_id]
             for index in range(start, len(responses)):
@@ -130,8 +132,10 @@ class Side:
         return reply if isinstance(reply, str) else METHODS[name].response.FromString(reply)
 
     def watch(self, *requests):
-        """Opens a watch stream, sends these requests, and returns all responses. Some requests get none, so the server has time for
-        three rounds of its slowest watchers after each one."""
+        """Opens a watch stream, sends these requests, and returns all responses.
+
+        Some requests get none, so the server has time for three rounds of its slowest watchers after each one.
+        """
         stream = WatchCall(self.channel, self.work.stream_metadata)
         for request in requests:
             stream.outgoing.put(pb.WatchRequest(**request).SerializeToString())
@@ -278,7 +282,8 @@ class Coverage:
         missing += [f"errors: {text}" for text in self.ERRORS if not any(seen.startswith(text) for seen in self.errors)]
         if self.cuts > 3 + self.lists // differences.MOST_CUTS:
             missing.append(
-                f"watch responses: old events are grouped differently in {self.cuts} lists, and in the same way in {self.lists}"
+                f"watch responses: old events are grouped differently in {self.cuts} lists, "
+                f"and in the same way in {self.lists}"
             )
         return missing
 
@@ -428,8 +433,8 @@ class Run:
     def settle(self):
         """Waits until all expected events have arrived, then compares them.
 
-        The watchers of a stream may receive the events of a revision in any order. After the event of a second put, all of
-        them have received those of the first one. The events of the second put are compared the next time.
+        The watchers of a stream may receive the events of a revision in any order. After the event of a second put, all
+        of them have received those of the first one. The events of the second put are compared the next time.
         """
         streams = [(name, [side.streams[name] for side in self.sides]) for name in sorted(self.work.streams)]
         if not streams:

@@ -1,7 +1,8 @@
 """consistency.py: what must be true after clients have used a cluster, whatever happened to its members.
 
 C1  All members compute the same hash of the data, before and after a compaction.
-C2  The watchers of all members have received the same events, and these match what was acknowledged (K1 to K4 in events.py).
+C2  The watchers of all members have received the same events, and these match what was acknowledged (K1 to K4 in
+    events.py).
 C3  The operations on each key are linearizable (linearizable.py).
 """
 
@@ -88,5 +89,6 @@ def check_histories(clients):
             near = [one for one in history if one.end > reply.begin - 0.5 and one.begin < reply.end]
             lines = "".join(f"\n      {one}" for one in sorted(near, key=lambda one: one.begin)[-20:])
             raise AssertionError(
-                f"C3: {key} is not linearizable: nothing explains the reply of {reply}\n   among these operations:{lines}"
+                f"C3: {key} is not linearizable: nothing explains the reply of {reply}\n   among these "
+                f"operations:{lines}"
             )

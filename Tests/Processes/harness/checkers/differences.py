@@ -53,9 +53,9 @@ def mask(message):
 
 
 # ---- Files ---------------------------------------------------------------------------------------------
-# etcd writes a member's client URLs only to the old v2 store, and leaves its entry in the bucket `members` unchanged. We write
-# them to both. This changes the hash over all buckets (Maintenance.Hash), which is therefore compared only between servers of the
-# same kind. For others, we compare every entry of the two files.
+# etcd writes a member's client URLs only to the old v2 store, and leaves its entry in the bucket `members` unchanged.
+# We write them to both. This changes the hash over all buckets (Maintenance.Hash), which is therefore compared only
+# between servers of the same kind. For others, we compare every entry of the two files.
 
 
 def mask_entry(path, value, differs, restarted=False):
@@ -99,7 +99,10 @@ def same_but_for_ties(request, a, b):
 
 
 def range_pairs(request, a, b):
-    """All ranges that a transaction executed, with both responses. None if the two results have different structures."""
+    """All ranges that a transaction executed, with both responses.
+
+    None if the two results have different structures.
+    """
     if a.succeeded != b.succeeded or len(a.responses) != len(b.responses):
         return None
     operations = request.success if a.succeeded else request.failure
@@ -119,7 +122,10 @@ def range_pairs(request, a, b):
 
 
 def forgive_ties(request, a, b):
-    """Removes lists that differ only in the order of equal elements from both responses. Returns how many there were."""
+    """Removes lists that differ only in the order of equal elements from both responses.
+
+    Returns how many there were.
+    """
     name = request.DESCRIPTOR.name
     if name == "RangeRequest":
         pairs = [(request, a, b)]
@@ -245,8 +251,8 @@ CASES = [
 
 
 # ---- The JSON gateway -------------------------------------------------------------------------------------
-# Debian builds etcd with version 2 of the library for its gateway. etcd itself uses version 1, and so its users know that one, which we
-# follow. Tests/Modules/Wire/EtcdAPITests/Golden/gateway.json has its responses.
+# Debian builds etcd with version 2 of the library for its gateway. etcd itself uses version 1, and so its users know
+# that one, which we follow. Tests/Modules/Wire/EtcdAPITests/Golden/gateway.json has its responses.
 # (pattern, replacement, what version 2 does)
 GATEWAY = [
     (r'(?<=[\]}"\w]), (?=["{\[])', ",", "writes a space after each comma"),
@@ -300,7 +306,8 @@ OUTPUT = [
         "briefly",
         r"last connection error: .*",
         "last connection error: ENDED",
-        "a client may notice that it was rejected while writing or while reading, and etcd often closes the connection before the alert arrives",
+        "a client may notice that it was rejected while writing or while reading, "
+        "and etcd often closes the connection before the alert arrives",
     ),
     ("elect -w", r"(?<=e/)[0-9a-f]{16}", "ID", "the key of a candidate contains the random ID of its lease"),
     ("lock -w", r"(?<=l/)[0-9a-f]{16}", "ID", "the same"),
@@ -332,10 +339,18 @@ ABSENT_METRICS = {
     "go_": "the inside of Go's runtime",
     "promhttp_": "the inside of the library with which programs in Go serve this page",
     "etcd_grpc_proxy_": "the gRPC proxy, which is another program",
-    "etcd_debugging_disk_backend_commit_": "the steps of a commit in bbolt. Ours has other steps, which also run on another thread",
-    "etcd_debugging_mvcc_index_compaction_pause_": "our index is compacted in the same slices as the database, which have a metric",
-    "etcd_debugging_snap_save_marshalling_": "a snapshot file has only the list of members. Encoding it takes microseconds",
-    "process_network_": "the traffic of the whole machine or container, which Prometheus' node exporter reports in detail",
+    "etcd_debugging_disk_backend_commit_": (
+        "the steps of a commit in bbolt. Ours has other steps, which also run on another thread"
+    ),
+    "etcd_debugging_mvcc_index_compaction_pause_": (
+        "our index is compacted in the same slices as the database, which have a metric"
+    ),
+    "etcd_debugging_snap_save_marshalling_": (
+        "a snapshot file has only the list of members. Encoding it takes microseconds"
+    ),
+    "process_network_": (
+        "the traffic of the whole machine or container, which Prometheus' node exporter reports in detail"
+    ),
     "process_virtual_memory_max_bytes": "a limit that hardly any operator sets, because both servers map large files",
 }
 
@@ -348,7 +363,8 @@ OWN_TOOLS = [
     (
         r"^(?!etcdctl get ).*-w table",
         "^Error: table not supported",
-        "ours rejects a format that the command does not support. The original first sends the request, and so it may write",
+        "ours rejects a format that the command does not support. The original first sends the request, "
+        "and so it may write",
     ),
     (
         r"(auth status|user get|user list).*-w fields|user get -w fields",
@@ -357,7 +373,8 @@ OWN_TOOLS = [
     ),
     (r"alarm disarm -w fields", '"AlarmType" : NOSPACE', "the original crashes"),
     (
-        r"lease revoke -w protobuf|(move-leader|role \w+|user \w+) -w fields|member (add|remove|update|promote) -w fields",
+        r"lease revoke -w protobuf|(move-leader|role \w+|user \w+) -w fields"
+        r"|member (add|remove|update|promote) -w fields",
         ".",
         "the original cannot print its result in this format",
     ),
@@ -382,28 +399,39 @@ OWN_TOOLS = [
 
 
 def is_deliberate(command, text, worked):
-    """Whether our tools may differ in this command, and print this. They must not reject a format that worked in the original. (With
-    --listen, the original is interrupted before it finds out that it cannot print a table.)"""
+    """Whether our tools may differ in this command, and print this.
+
+    They must not reject a format that worked in the original. (With --listen, the original is interrupted before it
+    finds out that it cannot print a table.)
+    """
     return not (worked and "not supported as output format" in text and "--listen" not in command) and any(
         re.search(line, command) and re.search(ours, text, re.MULTILINE) for line, ours, _ in OWN_TOOLS
     )
 
 
 def own_skips(command):
-    """Whether our etcdctl may differ in this command of etcdctl_output.txt. There, -w table is also used with commands that support it."""
+    """Whether our etcdctl may differ in this command of etcdctl_output.txt.
+
+    There, -w table is also used with commands that support it.
+    """
     has_table = re.search(r"(member list|endpoint|snapshot status).*-w table", command)
     return "etcdctl" in command and not has_table and any(re.search(line, command) for line, _, _ in OWN_TOOLS)
 
 
 def without_removals(text):
-    """Removes the warnings of our tools that a later etcd no longer has a command. test_newer_releases.py checks them."""
+    """Removes the warnings of our tools that a later etcd no longer has a command.
+
+    test_newer_releases.py checks them.
+    """
     return re.sub(r"(?m)^Warning: etcd 3\.\d has removed .*\n", "", text)
 
 
 def only_errors(text):
-    """Removes what only one of the programs prints. The original logs each request that failed and each step of a snapshot,
-    it recommends etcdutl, and it warns that `del` will be slower in later versions. Ours says how to start a restored member, and what
-    to do after an error."""
+    """Removes what only one of the programs prints.
+
+    The original logs each request that failed and each step of a snapshot, it recommends etcdutl, and it warns that
+    `del` will be slower in later versions. Ours says how to start a restored member, and what to do after an error.
+    """
     text = re.sub(
         r'^(\{"level":.*|\S+\tinfo\t.*|Deprecated: .*\n|(INFO|WARNING): \d{4}/.*|In etcd v3.6, .*)\n',
         "",

@@ -1,7 +1,7 @@
 """events.py: a watcher that survives crashes, and the rules for the events that it receives.
 
-The tests that stop servers under load (test_kill_under_load.py, and those that use load.py) record the reply of each write, and
-watch all keys. At the end, the events of all revisions must match the replies:
+The tests that stop servers under load (test_kill_under_load.py, and those that use load.py) record the reply of each
+write, and watch all keys. At the end, the events of all revisions must match the replies:
 
     K1  The watcher has received each revision once, in order and without gaps.
     K2  The events at each revision are exactly what was acknowledged at that revision. (No acknowledged write is lost.)
@@ -21,8 +21,10 @@ from harness.api import METHODS, pb
 
 
 class Watcher(threading.Thread):
-    """Receives all events of a range, and reconnects after an error. `slip` adds a planted error to the revision at which it
-    continues."""
+    """Receives all events of a range, and reconnects after an error.
+
+    `slip` adds a planted error to the revision at which it continues.
+    """
 
     def __init__(self, server, key, end, prev=False, slip=0):
         super().__init__(daemon=True)
@@ -94,11 +96,14 @@ def changes_by_revision(events, first, last):
 
 
 def check_acknowledged(at, acknowledged):
-    """K2: compares the changes at each revision with the acknowledged ones, which are pairs of a revision and its changes."""
+    """K2: compares the changes at each revision with the acknowledged ones, which are pairs of a revision and its
+    changes.
+    """
     for revision, changes in acknowledged:
         if at.get(revision) != changes:
             raise AssertionError(
-                f"K2: revision {revision} was acknowledged as {brief(changes)}, but its events are {brief(at.get(revision))}"
+                f"K2: revision {revision} was acknowledged as {brief(changes)}, "
+                f"but its events are {brief(at.get(revision))}"
             )
 
 
@@ -125,5 +130,6 @@ def compare(who, expected, seen, previous=False):
             raise AssertionError(f"K4: {who}: event {index} should be {str(one)[:100]}, but is {str(other)[:100]}")
         if previous and other[3] is not None and one[3] != other[3]:
             raise AssertionError(
-                f"K4: {who}: the value before {str(one)[:80]} was {str(one[3])[:40]}, but the event contains {str(other[3])[:40]}"
+                f"K4: {who}: the value before {str(one)[:80]} was {str(one[3])[:40]}, "
+                f"but the event contains {str(other[3])[:40]}"
             )

@@ -4,7 +4,8 @@ consistency.py establishes one list of events, on which all members and all ackn
 follows what each key was at each revision, with its version and its creation. Each reply must agree:
 
     H1  A range returns the keys as they were at its revision, which can be an old one.
-    H2  A request that begins after the reply to another one does not get an earlier revision. With H1, lists are linearizable.
+    H2  A request that begins after the reply to another one does not get an earlier revision. With H1, lists are
+        linearizable.
     H3  After the revocation of a lease, no key has this lease.
 
 A WATCH is one watcher on one stream, from its creation until the stream ends. The client then resumes with another one.
@@ -47,7 +48,10 @@ def identity(event):
 
 
 class History:
-    """All changes up to the revision `last`. `events` are those of events.py, and `leases` has the lease of each value."""
+    """All changes up to the revision `last`.
+
+    `events` are those of events.py, and `leases` has the lease of each value.
+    """
 
     def __init__(self, events, last, leases):
         self.last, self.events = last, []
@@ -78,7 +82,8 @@ class History:
         page = pairs[: request.limit or None]
         if (list(reply.kvs), reply.count, reply.more) != (page, len(pairs), page != pairs):
             raise AssertionError(
-                f"H1: at revision {revision}, the range {show(request)} is {[show(pair) for pair in pairs]}, not {show(reply)}"
+                f"H1: at revision {revision}, the range {show(request)} is {[show(pair) for pair in pairs]}, "
+                f"not {show(reply)}"
             )
 
     def check_revocation(self, lease, revision):
@@ -123,7 +128,8 @@ class History:
                     and upcoming.kv.mod_revision <= response.header.revision
                 ):
                     raise AssertionError(
-                        f"W5: {show(request)} has all events up to revision {reached}, the next is {upcoming and show(upcoming)}, "
+                        f"W5: {show(request)} has all events up to revision {reached}, "
+                        f"the next is {upcoming and show(upcoming)}, "
                         f"and the bookmark is {response.header.revision}"
                     )
                 reached = response.header.revision

@@ -1,17 +1,18 @@
 """linearizable.py: decides whether a key behaves like a single variable, although several members store it.
 
 A history contains the operations of all clients on one key, each with the times of its request and its reply. It is
-LINEARIZABLE if every operation can be given one moment between its request and its reply, so that all replies are what a single
-variable would return if the operations happened at these moments (Herlihy and Wing, 1990):
+LINEARIZABLE if every operation can be given one moment between its request and its reply, so that all replies are what
+a single variable would return if the operations happened at these moments (Herlihy and Wing, 1990):
 
     a client   |---put 1---|                           the second client may read 1, because put 1 can have
     another         |---get 1---|  |---get 1---|       happened before the first read
 
-The moments are found by search (Wing and Gong, 1993). Only an operation that began before all remaining ones ended can be the
-next. Combinations of finished operations and value that were already tried are skipped (Lowe, 2017).
+The moments are found by search (Wing and Gong, 1993). Only an operation that began before all remaining ones ended can
+be the next. Combinations of finished operations and value that were already tried are skipped (Lowe, 2017).
 
-An operation without a reply can happen at any later time, once, or never. Each one could double the work, and a long election
-leaves dozens. Most of them are writes whose value nobody has read. These are interchangeable: it is enough to try the first one.
+An operation without a reply can happen at any later time, once, or never. Each one could double the work, and a long
+election leaves dozens. Most of them are writes whose value nobody has read. These are interchangeable: it is enough to
+try the first one.
 
 test_linearizability_checker.py has examples.
 """
@@ -79,7 +80,10 @@ def without_unread_values(history):
 
 
 def contradiction(history):
-    """Returns None if the history is linearizable. Otherwise, the first reply that no order of the operations explains."""
+    """Returns None if the history is linearizable.
+
+    Otherwise, the first reply that no order of the operations explains.
+    """
     operations = sorted(without_unread_values(history), key=lambda operation: operation.begin)
     replied = sum(1 << number for number, operation in enumerate(operations) if operation.end < NEVER)
     # A state of the search: the set of finished operations, as bits, and the value after them.

@@ -48,7 +48,9 @@ def is_accepted(port, *certificate, version=None, path="/version"):
 
 
 def read_frames(connection, patience):
-    """The kind, flags and payload of each HTTP/2 frame that arrives within `patience` seconds, and None if the server closes the connection."""
+    """The kind, flags and payload of each HTTP/2 frame that arrives within `patience` seconds, and None if the server
+    closes the connection.
+    """
     found, rest, end = [], b"", time.monotonic() + patience
     while (left := end - time.monotonic()) > 0:
         connection.settimeout(left)

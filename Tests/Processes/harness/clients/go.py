@@ -7,13 +7,16 @@ import subprocess
 from harness.servers import DEBIAN
 
 RELEASE = os.path.join(DEBIAN, "trixie")
-#: Builds share the cache only if their flags are equal. Less debug information and garbage collection make the compiler faster,
-#: and do not change the code that it produces.
+#: Builds share the cache only if their flags are equal. Less debug information and garbage collection make the compiler
+#: faster, and do not change the code that it produces.
 QUICKLY = {"GOFLAGS": "-trimpath -gcflags=all=-dwarf=false", "GOGC": "400"}
 
 
 def go(*arguments, folder=None):
-    """Runs the command `go`. Callers take turns, so that the second one finds gRPC in the cache instead of compiling it, too."""
+    """Runs the command `go`.
+
+    Callers take turns, so that the second one finds gRPC in the cache instead of compiling it, too.
+    """
     program = f"{RELEASE}/usr/lib/go-1.24/bin/go"
     assert os.access(program, os.X_OK), f"There is no {program}. `bash Tests/run.sh all` fetches it."
     environment = {

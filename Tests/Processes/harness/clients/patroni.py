@@ -117,7 +117,10 @@ class Database:
 
 
 def fail_over(cluster, api_name, check_primary=lambda name: None):
-    """The machine with the primary server and etcd's leader crashes, and the other server takes over. Patroni calls the old API `etcd`."""
+    """The machine with the primary server and etcd's leader crashes, and the other server takes over.
+
+    Patroni calls the old API `etcd`.
+    """
     # The account may not be allowed to read the checkout or the work directory.
     folder = tempfile.mkdtemp(prefix="patroni-")
     at_end(shutil.rmtree, folder, ignore_errors=True)

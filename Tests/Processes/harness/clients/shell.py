@@ -1,7 +1,8 @@
 """shell.py: runs command lines in bash, with the etcdctl that a test has chosen, and reads scripts of such lines.
 
-In a script, a line that begins with `#` is a comment. One that begins with `3.5` or `3.4` is only for that version of etcdctl, and
-one that begins with `@` is repeated in each output format. `### NAME` begins a part that needs none of the lines before it.
+In a script, a line that begins with `#` is a comment. One that begins with `3.5` or `3.4` is only for that version of
+etcdctl, and one that begins with `@` is repeated in each output format. `### NAME` begins a part that needs none of the
+lines before it.
 """
 
 import os
@@ -24,7 +25,7 @@ FUNCTIONS = r"""
 # Prints an HTTP/1.1 response. Names of header fields are converted to lower case, and the fields are sorted.
 page() { curl -s -i "$@" | tr -d '\r' | sed -E 's/^([A-Za-z-]+):/\L\1:/' | sort; }
 hex() { od -An -v -tx1; }
-# Prints the first N lines of a command that does not end by itself, then ends it. Its input stays open, as in a terminal.
+# Prints the first N lines of a command that never exits, then kills it. Its input stays open, as in a terminal.
 first() {
     local count=$1 pipe input; shift
     pipe=$(mktemp -u); mkfifo "$pipe.in" "$pipe.out"
@@ -84,7 +85,10 @@ class Result(NamedTuple):
 
 
 def fail_if_any(wrong):
-    """Takes pairs of a line and what was wrong with it. Only the first are explained, because the others are often consequences."""
+    """Takes pairs of a line and what was wrong with it.
+
+    Only the first are explained, because the others are often consequences.
+    """
     if wrong:
         raise AssertionError(
             "".join(

@@ -14,7 +14,10 @@ OLD_ETCDCTL = os.path.join(os.path.dirname(PROGRAMS["old"]), "etcdctl")
 
 
 def send(server, method, path, body=None, user=None, fields=None):
-    """Returns the response as soon as its head has arrived. A path without a slash at its beginning is below /v2/keys."""
+    """Returns the response as soon as its head has arrived.
+
+    A path without a slash at its beginning is below /v2/keys.
+    """
     connection = http.client.HTTPConnection("127.0.0.1", server.port, timeout=PATIENCE)
     head = {
         "Connection": "close",

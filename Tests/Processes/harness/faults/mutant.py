@@ -2,10 +2,10 @@
 
     python3 -m harness.faults.mutant PORT MISTAKE    a proxy in front of the server at that port; prints its own port
 
-A test that has never failed may be unable to fail, so test_differential_mutants.py compares etcd with an etcd that has this proxy
-in front of it. The proxy forwards everything unchanged, except for one mistake of the kind that developers make. The
-docstring of each function completes the sentence "a server that ...". The function is called for each request before it
-is forwarded (then `reply` is None), and for each reply.
+A test that has never failed may be unable to fail, so test_differential_mutants.py compares etcd with an etcd that has
+this proxy in front of it. The proxy forwards everything unchanged, except for one mistake of the kind that developers
+make. The docstring of each function completes the sentence "a server that ...". The function is called for each request
+before it is forwarded (then `reply` is None), and for each reply.
 """
 
 import queue

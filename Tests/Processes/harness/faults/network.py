@@ -1,6 +1,7 @@
 """network.py: a network between the members of a cluster that tests can slow down and break.
 
-Each member advertises a proxy's port instead of its own peer port, so all peer traffic passes through here, with or without TLS:
+Each member advertises a proxy's port instead of its own peer port, so all peer traffic passes through here, with or
+without TLS:
 
     m1 ----> m2's proxy ----> m2          the link from m1 to m2 carries m1's requests, and its replies to m2's requests
        <----            <----             the link from m2 to m1 carries the reverse
@@ -15,8 +16,8 @@ Here too, data is never lost in the middle of a connection. It's delayed, possib
     network.heal()
     network.link(leader, follower).bytes             how much the link has carried
 
-Unlike on a real network, `connect` returns at once, and the connection's first bytes pay for the handshake instead. There is no
-slow start, and the proxy's kernel answers TCP keepalives even during a partition.
+Unlike on a real network, `connect` returns at once, and the connection's first bytes pay for the handshake instead.
+There is no slow start, and the proxy's kernel answers TCP keepalives even during a partition.
 """
 
 import asyncio
@@ -62,7 +63,10 @@ class Link:
         return int(min(CHUNK, max(500, self.bandwidth / 200)))
 
     async def transmit(self, size):
-        """Waits for the link to carry a chunk. Each connection queues one chunk at a time, so they share the bandwidth equally."""
+        """Waits for the link to carry a chunk.
+
+        Each connection queues one chunk at a time, so they share the bandwidth equally.
+        """
         self.bytes += size
         # Up to 10 ms of idle time is credited. Otherwise every late wakeup would cost bandwidth.
         now = time.monotonic()
@@ -126,7 +130,10 @@ class Connection:
 
 
 class DelayLine:
-    """The chunks in flight in one direction of a connection, with their departure times. An empty chunk closes the connection."""
+    """The chunks in flight in one direction of a connection, with their departure times.
+
+    An empty chunk closes the connection.
+    """
 
     def __init__(self):
         self.chunks, self.size, self.has_shrunk = asyncio.Queue(), 0, asyncio.Event()
@@ -235,13 +242,19 @@ class Network:
         self.delay(math.inf, others, [member])
 
     def close_connections(self, members, others, path=b""):
-        """Closes the current connections between these members and those, or only the streams with this path. They can reconnect at once."""
+        """Closes the current connections between these members and those, or only the streams with this path.
+
+        They can reconnect at once.
+        """
         self.for_connections(
             members, others, lambda connection: path in connection.request and connection.task.cancel()
         )
 
     def silence_connections(self, members, others):
-        """Leaves the current connections open, but they never carry anything again, as after a power failure. New ones work."""
+        """Leaves the current connections open, but they never carry anything again, as after a power failure.
+
+        New ones work.
+        """
         self.for_connections(
             members, others, lambda connection: connection.links.update(dict.fromkeys(connection.links, Link(math.inf)))
         )
@@ -279,7 +292,10 @@ class Network:
 
 
 class PreciseSelector(selectors.EpollSelector):
-    """epoll rounds timeouts up to a millisecond, which would double a 2 ms round trip. select doesn't, but only takes low descriptors."""
+    """epoll rounds timeouts up to a millisecond, which would double a 2 ms round trip.
+
+    select doesn't, but only takes low descriptors.
+    """
 
     def select(self, timeout=None):
         if timeout and self.fileno() < 1024:
@@ -289,8 +305,10 @@ class PreciseSelector(selectors.EpollSelector):
 
 
 def proxy_socket():
-    """A socket with small buffers and Ethernet's segment size. With loopback's 64 KB segments, Linux would give the member at the
-    other end a send buffer of several megabytes."""
+    """A socket with small buffers and Ethernet's segment size.
+
+    With loopback's 64 KB segments, Linux would give the member at the other end a send buffer of several megabytes.
+    """
     new = socket.socket()
     new.setblocking(False)
     new.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -302,13 +320,19 @@ def proxy_socket():
 
 
 def descriptors(process, near):
-    """The file descriptors to search, likeliest first. Listing hundreds of them for each new connection would stall the proxy."""
+    """The file descriptors to search, likeliest first.
+
+    Listing hundreds of them for each new connection would stall the proxy.
+    """
     yield from range(near + 1, near + 4)
     yield from sorted(map(int, os.listdir(f"/proc/{process.pid}/fd")), key=lambda one: abs(one - near))
 
 
 def socket_inode(local, remote):
-    """The inode of the TCP socket with these addresses, or 0. We try sock_diag(7) first, because /proc/net/tcp takes milliseconds."""
+    """The inode of the TCP socket with these addresses, or 0.
+
+    We try sock_diag(7) first, because /proc/net/tcp takes milliseconds.
+    """
     sock_diag, by_family, is_request, anything = 4, 20, 1, 0xFFFF_FFFF
     query = struct.pack("=BBxxI", socket.AF_INET, socket.IPPROTO_TCP, anything) + struct.pack(
         "!HH16s16s4xII",

@@ -1,8 +1,9 @@
 """boltfile.py: reads an etcd database file, independent of our Swift code and of etcd.
 
-This small reader of bbolt's format makes it possible to compare the files of two servers without trusting either of them.
-Pages 0 and 1 are meta pages. The one with the higher transaction number contains the root. Other pages are branches
-(flag 1) or leaves (flag 2). A leaf element with flag 1 contains a bucket, which is stored inline if its root is page 0.
+This small reader of bbolt's format makes it possible to compare the files of two servers without trusting either of
+them. Pages 0 and 1 are meta pages. The one with the higher transaction number contains the root. Other pages are
+branches (flag 1) or leaves (flag 2). A leaf element with flag 1 contains a bucket, which is stored inline if its root
+is page 0.
 """
 
 import struct
@@ -45,7 +46,10 @@ def newest_meta(data):
 
 
 def account(data):
-    """What the bytes of a file are used for. `padding` ends a leaf of several pages, and `gaps` are unused in a leaf of one page."""
+    """What the bytes of a file are used for.
+
+    `padding` ends a leaf of several pages, and `gaps` are unused in a leaf of one page.
+    """
     size, root, pages = newest_meta(data)
     parts, waiting = {"pairs": 0, "tree": 2 * size, "padding": 0, "gaps": 0}, [root]
     while waiting:

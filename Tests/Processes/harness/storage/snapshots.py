@@ -1,4 +1,5 @@
-"""snapshots.py: runs the tools for snapshots and data directories, and checks the members that start from their results.
+"""snapshots.py: runs the tools for snapshots and data directories, and checks the members that start from their
+results.
 
 The tool "ours" is our etcdutl, and "real" is etcd's.
 """

@@ -1,7 +1,8 @@
 """cluster_page.py: builds the page with a cluster in a browser tab, and operates it.
 
-The copy in Visualizer/Pictures may be older than the sources, so it cannot show that they work. The tests therefore build their own
-page, without optimization. ETCD_PAGE names another one, such as the result of `Visualizer/Page/Browser/build`.
+The copy in Visualizer/Pictures may be older than the sources, so it cannot show that they work. The tests therefore
+build their own page, without optimization. ETCD_PAGE names another one, such as the result of
+`Visualizer/Page/Browser/build`.
 """
 
 import fcntl
@@ -66,10 +67,14 @@ class ClusterPage(Browser):
         self.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-reduced-motion", "value": value}])
 
     def run(self, lines, gap=700, rest=1000, **setup):
-        """Enters a line every `gap` ms into a cluster that n1 leads. Returns what Film.swift reports, without the replay."""
+        """Enters a line every `gap` ms into a cluster that n1 leads.
+
+        Returns what Film.swift reports, without the replay.
+        """
         actions = [[0, "timeout n1"]] + [[700 + gap * number, line] for number, line in enumerate(lines)]
         wanted = {"setup": {"members": 3, "seed": 1, "style": "etcd", **setup}, "actions": actions}
-        return self.evaluate(f"""site.player.simulator.film({json.dumps(wanted)}, {actions[-1][0]}, {rest}).then((film) => ({{
+        return self.evaluate(f"""site.player.simulator.film({json.dumps(wanted)}, {actions[-1][0]}, \
+{rest}).then((film) => ({{
             ...film.sandbox, replay: null, isPrinted: !JSON.stringify(film.sandbox).includes("cannot print") }}))""")
 
     def tell(self, name, count):
@@ -96,7 +101,8 @@ class ClusterPage(Browser):
     def wait(self, milliseconds):
         """Moves the slider forward, which is faster than watching."""
         self.evaluate(f"""{{ const slider = document.getElementById("time");
-            slider.max = 1e9; slider.value = site.sandbox.time + {milliseconds}; slider.dispatchEvent(new Event("input")); }}""")
+            slider.max = 1e9; slider.value = site.sandbox.time + {milliseconds}; \
+slider.dispatchEvent(new Event("input")); }}""")
         self.settle()
         self.wait_for("site.sandbox.shown === site.sandbox.time")
 

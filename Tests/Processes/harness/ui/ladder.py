@@ -12,7 +12,8 @@ def seconds(duration):
 
 def time_of(diagram, caption):
     """The time of the last step whose caption matches the pattern, in seconds."""
-    # Depending on the level, a step's caption is either above its rows or in a list below the figure, under the same number.
+    # Depending on the level, a step's caption is either above its rows or in a list below the figure, under the same
+    # number.
     steps = re.findall(r"(?m)^(\d+)( .*(?:\n   .*)*)", diagram.partition("\n\n")[2])
     matches = [number for number, text in steps if re.search(caption, " ".join(text.split()))]
     assert matches, f"no step matches `{caption}`:\n{diagram}"

@@ -42,7 +42,10 @@ class Desk:
         return process
 
     def run(self, command, status=0, script=None):
-        """Runs `playground` with these arguments, and returns what it prints. A `status` of None accepts any exit code."""
+        """Runs `playground` with these arguments, and returns what it prints.
+
+        A `status` of None accepts any exit code.
+        """
         result = subprocess.run(
             [PLAYGROUND, *command.split()],
             env=self.environment,

@@ -19,7 +19,10 @@ SECRET = b"only for tests"
 
 
 def token(name, revision):
-    """The metadata with a token, as etcd signs it. It contains the auth revision at the login, and is outdated after a change."""
+    """The metadata with a token, as etcd signs it.
+
+    It contains the auth revision at the login, and is outdated after a change.
+    """
     parts = [{"alg": "HS256", "typ": "JWT"}, {"username": name, "revision": revision, "exp": int(time.time()) + 3600}]
     text = b".".join(base64.urlsafe_b64encode(json.dumps(part).encode()).rstrip(b"=") for part in parts)
     signature = base64.urlsafe_b64encode(hmac.digest(SECRET, text, hashlib.sha256)).rstrip(b"=")

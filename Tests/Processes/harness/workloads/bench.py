@@ -1,12 +1,15 @@
-"""bench.py: the harness of all benchmarks. It starts a side of a comparison, applies a load, and measures what that costs.
+"""bench.py: the harness of all benchmarks.
+
+It starts a side of a comparison, applies a load, and measures what that costs.
 
     side = Side("ours", members=3).start()
     cost = side.h2load(pb.PutRequest(key=b"a"), 10_000)      equal requests, from the load generator of nghttp2
     cost = side.crowd("gets", 16, 2_000, 10_000)             etcd's Go client; Benchmarks/crowd.go lists its loads
     cost.cpu_per_request, cost.megabytes, cost.percentile(99)
 
-Requests per second depend on how much of the machine the load generator uses. The CPU time of the servers does not, so most limits
-are about that. It includes threads that write to disk or collect garbage. All sides use the same real disk, and sync every write.
+Requests per second depend on how much of the machine the load generator uses. The CPU time of the servers does not, so
+most limits are about that. It includes threads that write to disk or collect garbage. All sides use the same real disk,
+and sync every write.
 """
 
 import contextlib
@@ -235,8 +238,11 @@ class Side:
         return self
 
     def h2load(self, request, count, connections=16, streams=16):
-        """Sends a put, or a range of one key with VALUE, `count` times. If `request` is a list, each of its puts gets an equal share of
-        the count and of the connections. The cost has times if each connection has one stream."""
+        """Sends a put, or a range of one key with VALUE, `count` times.
+
+        If `request` is a list, each of its puts gets an equal share of the count and of the connections. The cost has
+        times if each connection has one stream.
+        """
         requests = request if isinstance(request, list) else [request]
         flags = ["--log-file=log"] if streams == 1 else []
         revision = self.revision()
@@ -301,16 +307,21 @@ def receives_response(client):
 
 
 def in_turn(sides, measure, rounds=sized(3, 1)):
-    """Measures the sides in turn, for some rounds. `measure` returns a tuple of figures. For each of them, the result has the
-    median of each side."""
+    """Measures the sides in turn, for some rounds.
+
+    `measure` returns a tuple of figures. For each of them, the result has the median of each side.
+    """
     results = [[measure(side) for side in sides] for _ in range(rounds)]
     medians = [map(statistics.median, zip(*of_side)) for of_side in zip(*results)]
     return list(zip(*medians))
 
 
 def instructions(make_side, request):
-    """Counts the instructions of a request in user mode with callgrind, which cannot run Go programs. Returns those of the main thread,
-    and of all threads. Subtracting a short run from a longer one removes the start and the stop."""
+    """Counts the instructions of a request in user mode with callgrind, which cannot run Go programs.
+
+    Returns those of the main thread, and of all threads. Subtracting a short run from a longer one removes the start
+    and the stop.
+    """
 
     def count(requests):
         side, folder = make_side(), Path(folder_on_disk())

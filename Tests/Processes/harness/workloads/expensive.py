@@ -46,7 +46,9 @@ def everything(prefix, **fields):
 
 
 def put_all(member, pairs, count, batch=100, lease=0, at_once=32):
-    """Puts the keys and values `pairs(0)` to `pairs(count - 1)`, `batch` in each transaction, and `at_once` transactions at a time."""
+    """Puts the keys and values `pairs(0)` to `pairs(count - 1)`, `batch` in each transaction, and `at_once`
+    transactions at a time.
+    """
     with member.direct_channel() as channel:
         send, running = channel.unary_unary(METHODS["Txn"].path), []
         for start in range(0, count, batch):

@@ -1,6 +1,6 @@
 """kubernetes_workload.py: the calls that the Kubernetes API server makes to etcd.
 
-    pytest Tests/Processes/API/test_differential.py -k kubernetes    makes these calls to two servers and compares the replies
+    pytest Tests/Processes/API/test_differential.py -k kubernetes    compares two servers' replies to these calls
 
 This is based on public information about the storage layer of Kubernetes. Each object is one value with the key
 /registry/KIND/NAMESPACE/NAME, and its `resourceVersion` is an etcd revision:

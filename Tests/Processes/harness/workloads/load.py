@@ -133,7 +133,9 @@ class Client(threading.Thread):
         return True
 
     def may_be_compacted(self, name, request):
-        """An earlier attempt of a compaction may have succeeded, or the members have lost revisions (test_planted_errors.py)."""
+        """An earlier attempt of a compaction may have succeeded, or the members have lost revisions
+        (test_planted_errors.py).
+        """
         return name == "Compact"
 
     def record_reply(self, name, request, reply, begin, end):
@@ -241,7 +243,10 @@ class Load:
                 count -= sum(call.exception() is None for call in calls)
 
     def current_watchers(self):
-        """Returns the watchers on all current members. Those on new members start at the first revision that is not compacted."""
+        """Returns the watchers on all current members.
+
+        Those on new members start at the first revision that is not compacted.
+        """
         members = self.cluster.voters
         for member in members:
             if member not in self.watchers:
@@ -295,7 +300,10 @@ class Load:
         check_histories(self.clients)
 
     def report(self):
-        """The numbers of requests and elections. An election takes from the last reply of a term to the first one of the next."""
+        """The numbers of requests and elections.
+
+        An election takes from the last reply of a term to the first one of the next.
+        """
         terms = {}
         for client in self.clients:
             for term, (first, last) in client.terms.items():

@@ -1,7 +1,7 @@
 """open_loop.py: sends requests at a fixed rate, without waiting for the responses.
 
-A client that waits for each response slows down with the server, and never sends a request while another is in flight. That hides
-both queueing delays and a follower that can't catch up under load.
+A client that waits for each response slows down with the server, and never sends a request while another is in flight.
+That hides both queueing delays and a follower that can't catch up under load.
 """
 
 import contextlib
@@ -24,12 +24,16 @@ class Call:
 
 @contextlib.contextmanager
 def open_loop(member, name, request, rate):
-    """Sends the request `rate` times per second, and yields the growing list of calls. Leaving the block cancels those in flight."""
+    """Sends the request `rate` times per second, and yields the growing list of calls.
+
+    Leaving the block cancels those in flight.
+    """
     due, message = time.monotonic(), request.SerializeToString()
 
     def send():
         nonlocal due
-        # The jitter keeps requests from falling into step with the round trips. After a stall, we make up for 100 ms at most.
+        # The jitter keeps requests from falling into step with the round trips. After a stall, we make up for 100 ms at
+        # most.
         due = max(due, time.monotonic() - 0.1) + random.uniform(0.5, 1.5) / rate
         time.sleep(max(0, due - time.monotonic()))
         call = Call(time.monotonic())

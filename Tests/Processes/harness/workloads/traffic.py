@@ -24,7 +24,9 @@ from harness.workloads.load import SOME, Client, Load, operation
 
 
 class Mix(NamedTuple):
-    """How often a client makes each request, by the name of its method; its longest pause in seconds; the replies between two faults."""
+    """How often a client makes each request, by the name of its method; its longest pause in seconds; the replies
+    between two faults.
+    """
 
     weights: dict
     pause: float
@@ -134,7 +136,8 @@ class TrafficClient(Client):
     def revoke(self, key):
         if not self.leased:
             return self.put_with_lease(key)
-        # For a single key, this is a deletion that happens only if the key still has the value, and whose result is unknown.
+        # For a single key, this is a deletion that happens only if the key still has the value, and whose result is
+        # unknown.
         self.history += [
             (key, operation("replace", None, value)._replace(begin=time.monotonic())) for key, value in self.leased
         ]
@@ -155,8 +158,10 @@ class TrafficClient(Client):
         return self.guarded(key, pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key)), None)
 
     def guarded(self, key, write, value):
-        """Writes if the key has not changed, and otherwise reads it. No value is written twice, so comparing the revision is the
-        same as comparing the value."""
+        """Writes if the key has not changed, and otherwise reads it.
+
+        No value is written twice, so comparing the revision is the same as comparing the value.
+        """
         old = self.known.get(key)
         request = pb.TxnRequest(success=[write], failure=[pb.RequestOp(request_range=pb.RangeRequest(key=key))])
         request.compare.add(key=key, target=pb.Compare.MOD, mod_revision=old.mod_revision if old else 0)
@@ -164,8 +169,11 @@ class TrafficClient(Client):
 
 
 class ResumingWatcher(threading.Thread):
-    """Watches the keys of the clients with random options, and asks for bookmarks. After some responses, it resumes at any member,
-    which may lag. Sometimes it goes back, so that the events come from the history, or are compacted."""
+    """Watches the keys of the clients with random options, and asks for bookmarks.
+
+    After some responses, it resumes at any member, which may lag. Sometimes it goes back, so that the events come from
+    the history, or are compacted.
+    """
 
     def __init__(self, load):
         super().__init__(daemon=True)
@@ -269,7 +277,8 @@ class Traffic(Load):
         watches = [watch for watcher in self.resuming for watch in watcher.watches if watch.responses]
         responses = [response for watch in watches for response, _ in watch.responses if not response.created]
         return (
-            f"{super().report()}; {len(ranges)} ranges, {sum(request.revision > 0 for request in ranges)} at old revisions; "
+            f"{super().report()}; {len(ranges)} ranges, {sum(request.revision > 0 for request in ranges)} at old "
+            "revisions; "
             f"{sum(len(client.revocations) for client in self.clients)} revocations; {len(watches)} watches with "
             f"{sum(len(response.events) for response in responses)} events and "
             f"{sum(not response.events and not response.canceled for response in responses)} bookmarks"

@@ -59,7 +59,10 @@ class Open:
 
 
 class Send:
-    """A message on a watch stream. `waits` is the expected response: "reply", "past" (a reply and old events) or "nothing"."""
+    """A message on a watch stream.
+
+    `waits` is the expected response: "reply", "past" (a reply and old events) or "nothing".
+    """
 
     def __init__(self, stream, request, waits):
         self.stream, self.request, self.waits = stream, request, waits
@@ -591,8 +594,11 @@ class Workload:
         )
 
     def recipe(self):
-        """Locks and elections. Each lease has a queue of its own, so no call waits. All requests name a lease, because the ID of a
-        new one would be random."""
+        """Locks and elections.
+
+        Each lease has a queue of its own, so no call waits. All requests name a lease, because the ID of a new one
+        would be random.
+        """
         lease = self.random.choice(LEASES)
         name = b"queue%d" % lease
         key = b"%s/%x" % (name, lease)
@@ -630,8 +636,11 @@ class Workload:
         return steps
 
     def users(self):
-        """Changes users and roles, or reads them. No user has a password, because its hash contains random bytes. The user root never
-        has the role root, so auth cannot be enabled."""
+        """Changes users and roles, or reads them.
+
+        No user has a password, because its hash contains random bytes. The user root never has the role root, so auth
+        cannot be enabled.
+        """
         user = self.pick("alice", "alice", "bob", "root", "größe", "")
         role = self.pick("web", "web", "backup", "root", "")
         key, end = self.pick(b"a", b"a", b"b", b"c", b"\0"), self.pick(b"", b"", b"c", b"d", b"\0")
