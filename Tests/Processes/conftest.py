@@ -1,4 +1,4 @@
-"""conftest.py: what pytest lacks for tests of processes. Tests/README.md explains how to run them.
+"""conftest.py: pytest hooks for tests that start processes. Tests/README.md explains how to run them.
 
 before each test    it's skipped if a prerequisite is missing, or fails in CI
 after each test     the servers that it started are killed, and its work directory is removed
@@ -66,7 +66,7 @@ def pytest_runtest_setup(item):
 
 
 def version_for(test_or_file):
-    """Our servers keep their newest version, unless they meet an older etcd."""
+    """The cluster version for our servers: their default, unless the test also involves an older etcd."""
     return "3.5" if any(mark.name in ("etcd", "releases") for mark in test_or_file.iter_markers()) else ""
 
 
@@ -104,7 +104,7 @@ def scope_of_file(request):
 
 
 def leftovers():
-    """The command lines of the processes that tests have started and that still run, by their IDs."""
+    """Maps the PID of each running process that the tests started to its command line."""
     found = {}
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
@@ -115,9 +115,9 @@ def leftovers():
 
 
 def command_and_environment(process):
-    """Looks several times, because both are empty for a moment while a process replaces its program.
+    """Reads a process's command line and environment from /proc.
 
-    Zombies and kernel threads have no program.
+    Both are briefly empty during an exec, so we retry, except for zombies and kernel threads, which have no executable.
     """
     for _ in range(100):
         command, environment = (process / "cmdline").read_bytes(), (process / "environ").read_bytes()

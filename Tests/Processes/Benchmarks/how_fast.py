@@ -1,11 +1,12 @@
-"""how_fast.py: measures this server beside etcd, and writes Tutorials/reference/how-fast.md, its plots, and the table
-in README.md.
+"""how_fast.py: benchmarks this server against etcd and publishes the results.
+
+It writes Tutorials/reference/how-fast.md, its plots and the README's table. It needs a quiet machine and 6 GB of disk.
 
     export ETCD_PROGRAMS=.build/release
     PYTHONPATH=Tests/Processes .venv/bin/python Tests/Processes/Benchmarks/how_fast.py kubernetes small
 
-The results are recorded in how_fast.json, and a part that is not named keeps its old ones. ETCD_NEWEST chooses another
-etcd.
+The results are recorded in how_fast.json. Parts that you don't name keep their previous results. ETCD_NEWEST selects
+another etcd binary.
 
     part         section     servers                              loads (crowd.go), for each point
     kubernetes   nodes       three members with TLS               the phases of large_cluster.py
@@ -52,7 +53,7 @@ RECORD = Path(__file__).with_suffix(".json")
 
 
 def nodes(kind, sizes):
-    """Like all sections, it yields the name of a plot, and the two coordinates of a point."""
+    """Like every section, yields a plot's name and the x and y coordinates of a point."""
     for count in sizes.nodes:
         with scope():
             for phase, figures in phases(kind, count):
@@ -103,7 +104,7 @@ PARTS = {"kubernetes": [nodes], "small": [one, three, store], "networks": [netwo
 
 
 def foreign_seconds():
-    """The CPU time of the whole machine, less that of this script and its ended children."""
+    """The whole machine's CPU time, minus that of this script and its finished children."""
     with open("/proc/stat") as file:
         user, nice, system, _, _, interrupts, soft, stolen = map(int, file.readline().split()[1:9])
     own = sum(sum(resource.getrusage(who)[:2]) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))

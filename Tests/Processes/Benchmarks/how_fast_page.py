@@ -1,8 +1,8 @@
 """how_fast_page.py: turns the results of how_fast.py into a page with plots, and into the table of the README.
 
-The numbers decide which sentences appear. Each plot has a reason for the points at which this server is better, and one
-for those at which etcd is. Where we know no reason, the page says so. Times of a clock mean nothing on a busy machine,
-so their plots are then left out. The prose is in how_fast_page.txt.
+The numbers decide which sentences appear. Each plot has one explanation for where this server wins and another for
+where etcd does. If we don't know the reason, the page says so. Wall-clock times are meaningless on a busy machine, so
+their plots are omitted in that case. The prose is in how_fast_page.txt.
 """
 
 import math
@@ -138,8 +138,7 @@ SECTIONS = [
     ),
 ]
 
-#: The figures of the cluster with 1,000 nodes: name, words, unit, our goal as a share of etcd's figure, and what limits
-#: it.
+#: Targets for the 1,000-node cluster: name, title, unit, our target as a fraction of etcd's result, and the bottleneck.
 GOALS = [
     (
         "day-cpu",
@@ -282,7 +281,7 @@ def svg(title, unit, counted, series):
         y = up(10**power)
         parts += [f'<path d="M70 {y:.0f}H470" stroke="#ddd"/>', text(64, y + 4, f"{10**power:,g}", "end")]
     parts += [text(across(x), 230, f"{x:,}") for x in xs]
-    # The names are at the ends of their lines, and are moved apart if these are close.
+    # Each label goes at the end of its line. Move them apart if they would overlap.
     ends = sorted((up(line[xs[-1]]), name) for name, line in series.items())
     apart = max(0, 14 - (ends[1][0] - ends[0][0])) / 2
     for (end, name), shift in zip(ends, (-apart, apart)):
@@ -369,7 +368,7 @@ def goals(results):
 
 
 def figures_of_kubernetes(results):
-    """What the prose of the first section refers to."""
+    """The values for the placeholders in the page's Kubernetes section."""
     nodes, (rows, misses) = usual_size(results), goals(results)
     largest = max(results["day-cpu"][OURS])
 

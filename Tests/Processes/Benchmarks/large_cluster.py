@@ -53,7 +53,7 @@ class LargeCluster:
         at_end(self.clients.kill)
 
     def written(self):
-        """The counters of bytes so far."""
+        """The cumulative bytes written, by counter name."""
         processes = [Path(f"/proc/{member.pid}") for member in self.side.members]
         counters = {"charged": sum(io_counter(process, "write_bytes") for process in processes)}
         threads = [
@@ -92,7 +92,7 @@ class LargeCluster:
         }
 
     def account(self):
-        """What the database file of a follower consists of."""
+        """Breaks down the space in a follower's database file, in MB."""
         member = self.side.cluster.followers()[0]
         member.pause()
         with (
@@ -105,7 +105,7 @@ class LargeCluster:
 
 
 def phases(kind, nodes, seconds=20, speed=1):
-    """Yields the name and the figures of each phase. Two of them include the account of the file."""
+    """Yields each phase's name and measurements. The first and last include a breakdown of the database file."""
     cluster, flood = LargeCluster(kind, nodes, speed), min(20 * nodes, 20_000)
     yield "create", cluster.run("create") | cluster.account()
     yield "day", cluster.run("day", seconds)

@@ -4,8 +4,8 @@
     pytest Tests/Processes/Benchmarks/test_beside_etcd.py -s -k range   a small smoke test, without limits
     ETCD_TEST_KIND=real ...                                             etcd against itself: every ratio should be 1
 
-The servers take turns for each load, three times at full size, and the median counts. Keys have 16 bytes and values
-256, and a load has 16 connections with 16 streams each, unless a test says otherwise.
+The servers take turns under each load. At full size there are three rounds, and we use the median. Unless a test says
+otherwise, keys are 16 bytes, values are 256 bytes, and a load uses 16 connections with 16 streams each.
 """
 
 import contextlib
@@ -41,7 +41,7 @@ def sides():
 
 
 def compare(what, figures, **limits):
-    """Judges the ratio of our figure to etcd's."""
+    """Checks the ratio of our result to etcd's against the limits."""
     theirs, ours = figures
     judge(
         f"{what}: etcd {theirs:,.2f}, this server {ours:,.2f}, ratio",
@@ -170,7 +170,7 @@ def test_three_members_need_a_fifth_of_the_cpu_time_and_serve_reads_as_fast_besi
     compare(f"99th percentile of reads while {writers} clients write", slowest_read, most=1)
 
 
-# ---- Memory and starts
+# ---- Memory and startup
 
 
 def idle_megabytes(sides):
@@ -179,10 +179,10 @@ def idle_megabytes(sides):
 
 
 def start_milliseconds(side):
-    """Starts the server, and stops it again.
+    """Measures the server's startup time, then stops it.
 
-    A start consists of many short steps in several threads, so we would mostly measure how long they wait for a
-    processor. The server therefore inherits real-time priority, if we may set that.
+    Startup is many short steps on several threads, so we would mostly measure scheduling delays. To avoid that, the
+    server inherits real-time priority if we're allowed to set it.
     """
     with contextlib.suppress(PermissionError):
         if JUDGES_TIMES:
@@ -307,10 +307,7 @@ def test_the_longest_request_during_a_defragmentation_takes_a_tenth_of_the_time(
 
 
 def lateness(side, leases, seconds=4):
-    """Lets new leases expire together while clients write.
-
-    Returns how many seconds after its time the last key was deleted.
-    """
+    """Lets new leases expire together under write load. Returns the longest delay in deleting a key, in seconds."""
     ends = {}
     with side.server.channel() as channel:
         grant, attach = (channel.unary_unary(METHODS[name].path).future for name in ("LeaseGrant", "Put"))

@@ -1,4 +1,4 @@
-"""test_how_fast.py: the page "Performance benchmarks" shows what was measured, and the script that measures it works."""
+"""test_how_fast.py: the benchmark script works, and the "Performance benchmarks" page matches its results."""
 
 import re
 import shutil

@@ -1,4 +1,4 @@
-"""test_large_cluster.py: the load of Kubernetes is what it claims to be, and a member that serves it does not grow."""
+"""test_large_cluster.py: the Kubernetes load sends the documented requests, and disk and memory use level off."""
 
 import pytest
 from large_cluster import LargeCluster, phases
@@ -15,8 +15,8 @@ def test_all_phases_make_their_requests_and_pods_leave_little_padding():
         phase: (figures["writes"], figures["watched"] // 3, figures["gets"], figures["listed"])
         for phase, figures in results.items()
     }
-    # A day of 30 s has 60 updates of leases, 2 of nodes, 36 writes of pods, and 30 events, which no client watches.
-    # The list may see new pods.
+    # 30 s of steady-state load ("day") has 60 lease updates, 2 node updates, 36 pod writes and 30 events, which no
+    # client watches. The list may also see new pods.
     assert counts["list"][3] >= 600
     assert counts == {
         "create": (640, 640, 0, 0),
@@ -33,9 +33,9 @@ def test_all_phases_make_their_requests_and_pods_leave_little_padding():
 
 @pytest.mark.night
 def test_file_and_memory_are_steady_after_an_hour():
-    """Like Kubernetes, it compacts every five minutes what is older than that.
+    """Like Kubernetes, compacts every five minutes and keeps five minutes of history.
 
-    Events last for an hour, so the second hour counts.
+    Events take an hour to expire, so we only check the second hour.
     """
     cluster = LargeCluster("ours", nodes=300, speed=30)
     cluster.run("create")

@@ -1,6 +1,4 @@
-"""test_message_cost.py: runs the program MessageBenchmarks, which counts allocations, and judges times with
-ETCD_BENCH=1.
-"""
+"""test_message_cost.py: runs MessageBenchmarks, which counts allocations and, with ETCD_BENCH=1, checks timings."""
 
 from harness.workloads.bench import MARKS
 

@@ -1,4 +1,4 @@
-"""test_tracing_cost.py: what trace events cost a server that executes many puts. The limits apply with ETCD_BENCH=1.
+"""test_tracing_cost.py: measures the overhead of tracing under write load. The limits apply with ETCD_BENCH=1.
 
     off        without --trace-dir: each trace point costs one branch
     on         with --trace-dir: the main thread writes compact records to a ring, and another thread formats them

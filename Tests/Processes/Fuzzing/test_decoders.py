@@ -1,6 +1,6 @@
-"""test_decoders.py: no golden byte string, intact or damaged, makes a decoder crash, hang or read beyond its input.
+"""test_decoders.py: no golden input, intact or corrupted, makes a decoder crash, hang or read out of bounds.
 
-This is a short version of fuzz.sh that uses the ordinary build. Replay.swift explains how it damages inputs and detects
+This is a short version of fuzz.sh that uses the regular build. Replay.swift explains how it corrupts inputs and detects
 errors.
 """
 
@@ -18,7 +18,7 @@ DECODERS = [
     if line and not line.startswith("#")
 ]
 PLANTED = ["planted-trap", "planted-overread", "planted-memory"]
-#: Damaged copies of each byte string.
+#: How many corrupted copies of each input to try.
 COPIES = 20 if IS_LONG else 10
 
 

@@ -1,5 +1,4 @@
-"""fresh_system.py: a newly bootstrapped Debian system with a copy of the last commit, to test what a new user would
-see.
+"""fresh_system.py: a freshly bootstrapped Debian with a copy of the last commit, to test what a new user sees.
 
 The system starts with little more than apt and sudo, so a package that our setup scripts forget will be missing. From
 the host it only borrows DNS, the CA certificates and the Swift toolchain, which is mounted where install.sh would have
@@ -66,9 +65,7 @@ class FreshSystem:
         self.path(f"{clone}/.toolchain/usr").mkdir(parents=True)
 
     def git_clone(self, *options):
-        """Fills the checkout with a shallow clone, by way of another directory because Git only clones into an empty
-        one.
-        """
+        """Fills the checkout with a shallow clone. Git only clones into an empty directory, so we copy from one."""
         with tempfile.TemporaryDirectory() as directory:
             subprocess.run(
                 ["git", "clone", "--quiet", "--depth=1", *options, Path(CHECKOUT).as_uri(), f"{directory}/clone"],
@@ -87,9 +84,7 @@ class FreshSystem:
         self.give_checkout_to_student()
 
     def give_checkout_to_student(self):
-        """This also applies to a privileged system, because GitHub's workspace doesn't belong to the container's root
-        either.
-        """
+        """Privileged systems need this too, since GitHub's workspace isn't owned by the container's root either."""
         subprocess.run(["chroot", self.root, "chown", "-R", "student:", "/home/student", self.clone], check=True)
 
     def path(self, inside):

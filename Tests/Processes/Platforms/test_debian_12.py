@@ -1,6 +1,4 @@
-"""test_debian_12.py: the dev container's setup and both README commands work on a fresh Debian 12, the container's
-base.
-"""
+"""test_debian_12.py: the dev container's setup and both README commands work on its base system, Debian 12."""
 
 import json
 import re

@@ -1,5 +1,6 @@
-"""test_debian_13.py: both README commands work from a source ZIP on a fresh Debian 13, and the tests also run without a
-Debian mirror.
+"""test_debian_13.py: both README commands work from a source ZIP on a fresh Debian 13.
+
+The tests must also run without a Debian mirror.
 """
 
 from fresh_system import FreshSystem

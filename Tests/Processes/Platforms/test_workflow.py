@@ -1,6 +1,4 @@
-"""test_workflow.py: the shell steps of GitHub's `ci` job pass in a fresh system that is set up like the job's
-container.
-"""
+"""test_workflow.py: the shell steps of GitHub's `ci` job pass on a fresh system set up like the job's container."""
 
 import shutil
 

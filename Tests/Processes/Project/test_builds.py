@@ -1,4 +1,4 @@
-"""test_builds.py: both builds give correct programs, and the quick one is never measured or shipped.
+"""test_builds.py: debug and release builds produce correct binaries, and we never benchmark or ship a debug build.
 
 The first tests compile three tiny modules with the real Package.swift, in which only the table of targets is replaced.
 """

@@ -1,7 +1,4 @@
-"""test_conftest.py: gives a second pytest tests that misbehave.
-
-If conftest.py overlooked one of them, it would hide real failures.
-"""
+"""test_conftest.py: runs misbehaving tests in a nested pytest, to check that conftest.py doesn't hide failures."""
 
 import os
 import re

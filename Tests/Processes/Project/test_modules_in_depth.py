@@ -1,6 +1,4 @@
-"""test_modules_in_depth.py: the Swift tests that test_modules.py leaves out, because they need other programs or many
-seeds.
-"""
+"""test_modules_in_depth.py: the Swift tests that test_modules.py omits, which need other programs or many seeds."""
 
 import os
 

@@ -1,4 +1,4 @@
-"""test_archive.py: the archive of Tutorials/project/archive.sh runs on a machine without any library.
+"""test_archive.py: the archive built by Tutorials/project/archive.sh runs without any installed libraries.
 
 We make a release with the scripts that GitHub's workflow calls, and then use its files as a user or a teacher would.
 Podman runs the `docker` commands from our docs. Four things have stand-ins: a bootstrapped Debian for the base image, a
@@ -37,7 +37,7 @@ def output(*command, **options):
 
 
 def with_scripts(**scripts):
-    """An environment in which these lines of shell are programs."""
+    """Returns an environment whose PATH has each of these shell snippets as a command."""
     folder = tempfile.mkdtemp(dir=work_directory())
     for name, line in scripts.items():
         with open(f"{folder}/{name}", "w") as file:
@@ -47,14 +47,14 @@ def with_scripts(**scripts):
 
 
 class GitHub:
-    """What the workflow of a release works with: buildah, a registry, and the files that `gh` has published."""
+    """A stand-in for what the release workflow uses: buildah, a registry and the files that `gh` has published."""
 
     def __init__(self, folder):
         self.tag = (
             "v" + re.search(r"(?m)^## (\d+\.\d+\.\d+)$", Path(CHECKOUT, "Tutorials/project/changes.md").read_text())[1]
         )
         assert (buildah := shutil.which("buildah")), "buildah is not installed"
-        # Without layers of the kernel's, buildah works on every file system.
+        # The vfs driver needs no overlay support from the kernel, so it works on any file system.
         self.buildah = [buildah, f"--root={folder}/images", f"--runroot={folder}/run", "--storage-driver=vfs"]
         self.files = Path(folder, "release")
         self.registry = Path(folder, "registry")
@@ -335,10 +335,7 @@ def test_the_class_archive_can_create_assignments_and_grade_challenges(class_arc
 
 
 def prepare_container(origin):
-    """Prepares a development container in a clone of this URL.
-
-    Its installation of Swift only ends with the status 77.
-    """
+    """Prepares a dev container in a clone of this URL. Installing Swift is stubbed out to exit with status 77."""
     clone = work_directory()
     for folder in "Tutorials", ".devcontainer":
         shutil.copytree(os.path.join(CHECKOUT, folder), os.path.join(clone, folder))
@@ -372,7 +369,7 @@ def test_bash_completes_a_command_of_etcdutl(unpacked):
     )
 
 
-#: A student's way through a lab. The solution comes from the checkout, which FOLDER names.
+#: A student's session in a lab. The solution comes from FOLDER, the lab's directory in the checkout.
 LAB_SESSION = """labs start mvcc-and-watch; cd mvcc-and-watch; source ./env; trap 'labs stop' EXIT
 labs solve 2>&1 | grep 'has no solutions'; source "$FOLDER/solution.sh"; labs check; labs submit anna .."""
 LAB_FOLDER = f"{CHECKOUT}/Tutorials/labs/mvcc-and-watch"

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""coverage.py: lists the code of the server that no simulated run reaches.
+"""coverage.py: lists the server code that no simulated run reaches.
 
     python3 Tests/Processes/WholeServer/coverage.py         300 seeds per simulator; about 10 minutes the first time
     python3 Tests/Processes/WholeServer/coverage.py 5000    more seeds
 
-A simulator finds no bug in code that it never runs. This script builds `whole-server` with counters, runs both
-simulators and nothing else, and prints a table. It counts REGIONS, the pieces of code between two branches, because a
-line such as `guard isLeader else { return }` can run a million times without ever returning.
+A simulator can't find bugs in code that it never runs. This script builds `whole-server` with coverage counters, runs
+only the two simulators, and prints a table. It counts regions (the code between two branches) rather than lines,
+because a line such as `guard isLeader else { return }` can run a million times without ever returning.
 
 The regions that no seed has reached are listed in .build/coverage/unreached.txt. Tests/robustness.md explains the
 largest groups of them.

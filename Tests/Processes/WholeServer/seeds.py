@@ -7,12 +7,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 CHECKOUT = str(Path(__file__).resolve().parents[3])
-# Without it, the package has no program whole-server.
+# Package.swift only defines the whole-server target when this is set.
 os.environ["ETCD_TEST_PROGRAMS"] = "1"
 
 
 def build(folder, *flags):
-    """Returns the path of the program whole-server."""
+    """Builds the whole-server binary and returns its path."""
     print(f"Building the simulators in {os.path.relpath(folder)} ...", flush=True)
     command = [
         "swift",

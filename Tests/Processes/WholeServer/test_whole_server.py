@@ -1,11 +1,11 @@
-"""test_whole_server.py: complete servers with clients, sockets, threads and files run on a simulated kernel, each run
-from one seed.
+"""test_whole_server.py: runs whole servers, with their clients, sockets, threads and files, on a simulated kernel.
 
     ETCD_TEST_SEEDS=10000 pytest Tests/Processes/WholeServer      a long search; ETCD_TEST_FIRST_SEED is the first seed
     .build/release/whole-server 17                      repeats one seed, and prints its faults and logs
 
-Each seed is a process of its own. A run without a violation proves little if its faults missed, so each point that
-Tests/robustness.md lists must have been reached: once in ten runs of a long search, and at least once in a short one.
+A seed determines the entire run, and each gets its own process. A clean run proves little if its faults missed, so
+every failpoint in Tests/robustness.md must be reached: once per ten runs in a long search, and at least once in a short
+one.
 """
 
 import collections
@@ -19,7 +19,7 @@ import pytest
 
 from harness.servers import CHECKOUT, IS_LONG, IS_QUICK_BUILD, program, wanted_seeds
 
-# Each run has a time limit of its own, because a search can take hours.
+# A search can take hours, so each run has its own timeout instead.
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(0)]
 
 COUNT, FIRST = wanted_seeds(300 if IS_LONG else 100, most=10_000)

@@ -1,7 +1,7 @@
 """api.py: the messages of etcd's API in Python, independent of our Swift code.
 
-protoc reads our .proto files, and Google's library encodes and decodes the messages. If our encoding had an error,
-using it on both sides would hide the error. Calls send and return bytes, which a test can decode.
+protoc reads our .proto files, and Google's library encodes and decodes the messages. Using our own encoder on both
+sides would hide its bugs. Calls send and return raw bytes, which a test can decode.
 
     from harness.api import pb, METHODS
     request = pb.RangeRequest(key=b"a", limit=3)
@@ -78,7 +78,7 @@ ENUMS = _pool.FindEnumTypeByName
 
 
 def prefix_end(key):
-    """The first key after all keys with this prefix. If there can be no such key, 00, which means no end."""
+    """The first key after all keys with this prefix. If there is none, returns a zero byte, which means unbounded."""
     key = bytearray(key)
     while key and key[-1] == 0xFF:
         key.pop()
@@ -89,7 +89,7 @@ def prefix_end(key):
 
 
 def shorten(message):
-    """Replaces long values in a message by their beginning and their length."""
+    """Replaces each long value in a message with its first bytes and its length."""
     for field, value in message.ListFields():
         if field.message_type:
             for part in value if field.is_repeated else [value]:

@@ -25,7 +25,7 @@ def cluster():
 
 @pytest.fixture
 def run():
-    """Runs one of our programs in the work directory: `run("etcdutl", "version")`. Its errors are in `stdout`, too."""
+    """Runs one of our binaries in the work directory: `run("etcdutl", "version")`. `stdout` includes stderr."""
 
     def run(name, *words, **options):
         return subprocess.run(
@@ -43,4 +43,4 @@ def run():
 
 @pytest.fixture(params=range(10) if IS_LONG else None)
 def repeated_at_night():
-    """Runs a test ten times with ETCD_TEST_LONG=1, because its faults hit other moments each time."""
+    """Runs a test ten times with ETCD_TEST_LONG=1, because the timing of its faults varies from run to run."""

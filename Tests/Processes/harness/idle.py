@@ -30,10 +30,7 @@ def is_busy(pid):
 
 
 def wait_idle(seconds, *pids, until=lambda: False):
-    """Waits until all these processes together have been idle for so long in total.
-
-    Returns true if `until` ended it earlier.
-    """
+    """Waits until the processes have all been idle for a total of `seconds`. Returns True if `until` held first."""
     deadline = time.monotonic() + MOST_SECONDS
     while seconds > 0 and not until() and time.monotonic() < deadline:
         time.sleep(STEP)

@@ -1,4 +1,4 @@
-"""members.py: starts clusters of several members, each with its own program.
+"""members.py: starts multi-member clusters, in which each member can run a different binary.
 
     cluster = Cluster(["ours", "real", "old"]).start()      the kinds are those of servers.py
     cluster.leader().kill()
@@ -17,10 +17,9 @@ import grpc
 from harness.api import METHODS, pb
 from harness.servers import GRPC_OPTIONS, PROGRAMS, Server, at_end
 
-#: Time limits are for a busy machine.
+#: The default timeout in seconds, long enough for a busy machine.
 PATIENCE = 60 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))
-#: Flags for tests whose result would be different after an election. On a busy machine, a leader can be silent for a
-#: second.
+#: Flags for tests that an election would disrupt. On a busy machine, a leader can stall for a second.
 STEADY = ["--election-timeout=5000"]
 
 
@@ -95,7 +94,7 @@ class Member(Server):
         return super().spawn()
 
     def become(self, kind):
-        """Kills the process, and another program continues with its directory. Does not wait until it serves."""
+        """Kills the member and starts another binary on its data directory, without waiting for it to be ready."""
         self.kill()
         self.kind, self.program = kind, PROGRAMS[kind]
         return self.spawn()
@@ -127,7 +126,7 @@ class Member(Server):
 
 
 class Cluster:
-    """Members that know each other. `network` is a Network (network.py) or None."""
+    """A cluster with one member for each entry in `kinds`. `network` is a Network (network.py) or None."""
 
     def __init__(self, kinds, flags=(), network=None, credentials=None, peer_scheme=None):
         self.flags, self.network, self.credentials = list(flags), network, credentials
@@ -172,10 +171,7 @@ class Cluster:
     # ---- Leadership
 
     def leader(self, among=None):
-        """Waits until one of the members (default: the running ones) is the leader, and a majority agrees.
-
-        Returns it.
-        """
+        """Waits for a leader that a majority agrees on, and returns it. `among` defaults to the running members."""
 
         def find():
             replies = {member: reply for member in among or self.running if (reply := member.status())}
@@ -195,7 +191,7 @@ class Cluster:
         return [member for member in self.running if member is not leader and not member.is_learner]
 
     def move_leader(self, to):
-        """Makes this member the leader. Returns when it is."""
+        """Transfers leadership to this member and waits for it to take over."""
         target = wait_for(to.status, f"the status of {to.name}").header.member_id
 
         def move():
@@ -209,10 +205,10 @@ class Cluster:
     # ---- Membership
 
     def ask(self, name, request=None, already=None):
-        """Calls the leader until it accepts the request.
+        """Retries a request at the leader until it's accepted.
 
-        It rejects membership changes until all members have been connected for five seconds. The error `already` means
-        that an earlier attempt succeeded, although its reply was lost.
+        The leader rejects membership changes until all members have been connected for five seconds. `already` is the
+        error that means an earlier attempt succeeded but its reply was lost.
         """
 
         def attempt():
@@ -248,7 +244,7 @@ class Cluster:
         return member
 
     def identity(self, member):
-        """The ID of a member, which can be stopped."""
+        """Looks up a member's ID, even if it's stopped."""
         return next(one.ID for one in self.ask("MemberList").members if list(one.peerURLs) == [member.peer_url])
 
     def promote(self, learner):
@@ -276,9 +272,9 @@ class Cluster:
 
 
 def wait_for(condition, what, patience=PATIENCE):
-    """Calls a function until its result is true, and returns the result.
+    """Polls a function until its result is truthy, and returns that result.
 
-    A call of a member in it can fail for some time, because a busy machine can cause an election at any moment.
+    gRPC errors are retried too, because a busy machine can cause an election at any moment.
     """
     deadline = time.monotonic() + patience
     while True:

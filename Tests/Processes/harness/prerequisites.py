@@ -1,4 +1,4 @@
-"""prerequisites.py: skips a test that this machine can't run, except in CI, where a skip would hide missing coverage."""
+"""prerequisites.py: skips tests that this machine can't run, except in CI, where that would hide lost coverage."""
 
 import functools
 import json
@@ -31,10 +31,7 @@ def succeeds(*command):
 
 
 def swift_toolchain():
-    """The toolchain's `usr` directory.
-
-    We ask the compiler, because the `swiftc` on PATH may only be swiftly's proxy.
-    """
+    """The toolchain's `usr` directory. We ask the compiler, since `swiftc` on PATH may only be swiftly's proxy."""
     return Path(
         json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["paths"]["runtimeResourcePath"]
     ).parents[1]

@@ -1,4 +1,4 @@
-"""servers.py: starts servers that clients cannot tell apart by their identity.
+"""servers.py: starts single-member servers for tests, ours or etcd, and cleans up after them.
 
 Tests that compare two servers should ignore as few fields as possible, because an ignored field is not tested. The IDs
 of a cluster and its members are hashes of names, peer URLs and a token, so all servers here get the same name, the same
@@ -12,13 +12,12 @@ advertised URLs and the same token. Only the ports on which they listen differ:
                                                                ETCD_NEWEST
     KIND!NAME   that server with a proxy in front of it        the proxy makes the mistake NAME (mutant.py)
 
-Then their IDs and terms are equal, and often even a hash over their whole database. The kinds 3.6 and 3.7 exist if
-ETCD_RELEASES names a folder with the folders 3.6 and 3.7, each with the programs of that etcd.
+As a result, their IDs and terms match, and often even the hash of their whole database. The kinds 3.6 and 3.7 are
+available if ETCD_RELEASES names a directory whose subdirectories 3.6 and 3.7 hold those releases' binaries.
 
-Our server runs at its newest version, as it does for users. Only in a test with Debian's older etcd, which has the mark
-`etcd` or `releases`, it gets `--cluster-version=3.5`. Put these marks only on the tests that need them, and use
-`etcd_tools` for a test that only runs its clients. A test can set `version` itself, and ETCD_TEST_VERSION names one for
-all tests.
+Our server runs at its newest version, as it does for users. It only gets `--cluster-version=3.5` in tests marked `etcd`
+or `releases`, which involve Debian's older etcd. Use those marks only where needed, and use `etcd_tools` for a test
+that only runs etcd's clients. A test can set `version` itself, and ETCD_TEST_VERSION sets it for all tests.
 
 A server belongs to the `scope` in which it was created: a test, or the file of a fixture. It is killed when that scope
 ends.
@@ -44,18 +43,18 @@ import grpc
 CHECKOUT = str(pathlib.Path(__file__).resolve().parents[3])
 CERTIFICATES_SCRIPT = os.path.join(CHECKOUT, "Tests/Processes/harness/certificates.sh")
 DEBIAN = os.environ.get("ETCD_DEBIAN", os.path.join(CHECKOUT, ".debian"))
-#: The folder with the programs that ours are compared with. To compare with another version of etcd, change this line,
-#: and the one in Tests/Modules/TestSupport/InstalledEtcd.swift.
+#: The directory with the reference binaries. To compare with another etcd version, change this line and the one in
+#: Tests/Modules/TestSupport/InstalledEtcd.swift.
 REFERENCE = os.path.join(DEBIAN, "trixie", "usr", "bin")
 ETCDCTL, ETCDUTL = os.path.join(REFERENCE, "etcdctl"), os.path.join(REFERENCE, "etcdutl")
 SANITIZE = os.environ.get("ETCD_TEST_SANITIZE", "")
 FIND_PROGRAMS = os.path.join(CHECKOUT, "Tutorials/scripts/programs.sh")
-#: The folder with our programs. ETCD_PROGRAMS chooses another one.
+#: The directory with our binaries. ETCD_PROGRAMS overrides it.
 BUILT = subprocess.check_output([FIND_PROGRAMS], text=True).strip()
 IS_QUICK_BUILD = os.path.basename(BUILT) == "debug"
-#: Whether times are judged. They mean little while other programs keep the machine busy.
+#: Whether timing limits are enforced. Timings mean little on a busy machine.
 JUDGES_TIMES = bool(os.environ.get("ETCD_BENCH"))
-#: Whether tests run at their full size, as in the night.
+#: Whether tests run at full size, as in the nightly run.
 IS_LONG = bool(os.environ.get("ETCD_TEST_LONG"))
 PROGRAMS = {
     "ours": os.path.join(BUILT, "etcd"),
@@ -80,7 +79,7 @@ def program(name):
 
 
 def objection_to_measuring():
-    """Why the programs under test must not be measured. Empty if they are optimized."""
+    """Explains why the binaries under test must not be benchmarked. Empty if they're optimized."""
     return subprocess.run(
         [FIND_PROGRAMS, "--optimized"], env=os.environ | {"ETCD_PROGRAMS": BUILT}, capture_output=True, text=True
     ).stderr.strip()
@@ -105,8 +104,9 @@ RANGE = "/etcdserverpb.KV/Range"
 
 
 def roomy_memory_directory():
-    """Tests run faster in memory, but a container's /dev/shm is often too small for even one WAL segment, or forbids
-    executables.
+    """Returns /dev/shm if the tests can use it, since they run faster in memory.
+
+    In a container, it's often too small for even one WAL segment, or forbids executables.
     """
     if (
         os.access("/dev/shm", os.W_OK)
@@ -147,10 +147,7 @@ def scope(version=""):
 
 
 def current_scope():
-    """That of the running test, or of its file while a fixture for the whole file is set up.
-
-    A script has one until it ends.
-    """
+    """The running test's scope, or its file's during a module fixture's setup. A script has one until it exits."""
     if not _scopes:
         _scopes.append(Scope())
         atexit.register(_scopes[0].close)
@@ -167,7 +164,7 @@ def work_directory():
 
 
 def free_ports(count):
-    """Free ports below 32768, because Linux gives the others to outgoing connections at any time."""
+    """Reserves free ports below 32768, since Linux can assign higher ones to outgoing connections at any time."""
     holders = []
     while len(holders) < count:
         port = random.SystemRandom().randrange(10_000, 32_768)
@@ -175,7 +172,7 @@ def free_ports(count):
             continue
         holder, mark = socket.socket(), socket.socket(socket.AF_UNIX)
         try:
-            # This name is not a file. It tells other tests that the port is taken, also while its server is stopped.
+            # This abstract socket tells other tests that the port is taken, even while its server is stopped.
             mark.bind(f"\0etcd-test-port-{port}")
             holder.bind(("127.0.0.1", port))
             holders.append(holder)
@@ -190,7 +187,7 @@ def free_ports(count):
 
 
 def certificates():
-    """Creates the certificates of certificates.sh, and list.crl, a revocation list that changes while a server uses it."""
+    """Runs certificates.sh and returns its directory. Adds list.crl, a revocation list for tests to change."""
     folder = tempfile.mkdtemp(prefix="certificates-", dir=work_directory())
     done = subprocess.run(
         ["bash", CERTIFICATES_SCRIPT, folder], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
@@ -259,10 +256,7 @@ class Server:
         return self
 
     def start(self, patience=120):
-        """Starts the process, and the proxy if there is one.
-
-        Returns when the server responds to a linearizable range.
-        """
+        """Starts the process and its proxy, if any. Returns once the server answers a linearizable read."""
         self.spawn()
         self.wait_until_ready(patience)
         if self.mistake:
@@ -331,7 +325,7 @@ class Server:
         return status
 
     def kill(self):
-        """Kills the process, like a crash of the process. (Unlike after a power failure, its writes to files are kept.)"""
+        """Simulates a process crash with SIGKILL. Unlike after a power failure, unsynced writes survive."""
         for process in (self.proxy, self.process):
             if process and process.poll() is None:
                 process.kill()

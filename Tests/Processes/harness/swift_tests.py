@@ -1,6 +1,6 @@
-"""swift_tests.py: runs some of the Swift tests.
+"""swift_tests.py: runs selected Swift tests.
 
-They are all in one program, which `swift test` would start only once at a time.
+We start the test binary directly, because only one `swift test` can run at a time.
 """
 
 import os

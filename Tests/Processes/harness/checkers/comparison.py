@@ -30,7 +30,7 @@ from harness.storage import boltfile
 from harness.workloads.workload import BARRIER, BARRIER_ID, Call, Check, Close, Open, Pause, Send, Settle, Workload
 
 PATIENCE = 60 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))
-#: etcd serves watchers that start in the past in a loop with this interval (100 ms, plus a margin).
+#: How often etcd serves watchers that are catching up on old revisions: 100 ms, plus a margin.
 PAST = 0.13
 
 
@@ -132,9 +132,9 @@ class Side:
         return reply if isinstance(reply, str) else METHODS[name].response.FromString(reply)
 
     def watch(self, *requests):
-        """Opens a watch stream, sends these requests, and returns all responses.
+        """Opens a watch stream, sends these requests and returns all the responses.
 
-        Some requests get none, so the server has time for three rounds of its slowest watchers after each one.
+        Some requests get no response, so after each one we give the server three catch-up intervals.
         """
         stream = WatchCall(self.channel, self.work.stream_metadata)
         for request in requests:
@@ -344,7 +344,11 @@ class Run:
         return reply
 
     def replies(self, call):
-        """A hash at the compacted revision changes when the compaction ends, so it is requested until both have ended."""
+        """Returns both servers' raw replies.
+
+        The hash at the compacted revision changes when compaction finishes, so we retry HashKV while only one server
+        has finished.
+        """
         deadline = time.monotonic() + PATIENCE
         while True:
             futures = [side.begin(call) for side in self.sides]
@@ -498,8 +502,7 @@ class Run:
     def close_stream(self, step):
         pair = [side.streams[step.stream] for side in self.sides]
         if step.half:
-            # A client that has finished sending still receives events. The server must not end the stream because of
-            # it.
+            # A client that has finished sending still receives events, so the server must keep the stream open.
             for stream in pair:
                 stream.outgoing.put(None)
             self.settle()
@@ -509,7 +512,7 @@ class Run:
             stream.call.cancel()
         del self.work.streams[step.stream]
 
-    # ---- Everything
+    # ---- The whole store
 
     def check(self, thorough=False):
         """Compares all keys and the hashes of their history, at the current and at older revisions."""

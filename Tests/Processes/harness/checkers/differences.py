@@ -99,10 +99,7 @@ def same_but_for_ties(request, a, b):
 
 
 def range_pairs(request, a, b):
-    """All ranges that a transaction executed, with both responses.
-
-    None if the two results have different structures.
-    """
+    """The ranges that a transaction executed, with both responses. None if the results differ in structure."""
     if a.succeeded != b.succeeded or len(a.responses) != len(b.responses):
         return None
     operations = request.success if a.succeeded else request.failure
@@ -122,10 +119,7 @@ def range_pairs(request, a, b):
 
 
 def forgive_ties(request, a, b):
-    """Removes lists that differ only in the order of equal elements from both responses.
-
-    Returns how many there were.
-    """
+    """Clears the lists that differ only in the order of ties from both responses. Returns how many there were."""
     name = request.DESCRIPTOR.name
     if name == "RangeRequest":
         pairs = [(request, a, b)]
@@ -154,7 +148,7 @@ MOST_CUTS = 20
 
 
 def joined(raws):
-    """Joins watch responses that were split between two revisions, and removes the store's revision from their headers."""
+    """Merges watch responses that were split between revisions, and clears the store's revision in their headers."""
     whole = []
     for raw in raws:
         response = pb.WatchResponse.FromString(raw)
@@ -251,8 +245,8 @@ CASES = [
 
 
 # ---- The JSON gateway -------------------------------------------------------------------------------------
-# Debian builds etcd with version 2 of the library for its gateway. etcd itself uses version 1, and so its users know
-# that one, which we follow. Tests/Modules/Wire/EtcdAPITests/Golden/gateway.json has its responses.
+# Debian builds etcd with version 2 of the gateway library. Upstream etcd uses version 1, so that's what users know and
+# what we follow. Tests/Modules/Wire/EtcdAPITests/Golden/gateway.json has its responses.
 # (pattern, replacement, what version 2 does)
 GATEWAY = [
     (r'(?<=[\]}"\w]), (?=["{\[])', ",", "writes a space after each comma"),
@@ -399,10 +393,10 @@ OWN_TOOLS = [
 
 
 def is_deliberate(command, text, worked):
-    """Whether our tools may differ in this command, and print this.
+    """Whether this output from our tools is a deliberate difference for this command.
 
-    They must not reject a format that worked in the original. (With --listen, the original is interrupted before it
-    finds out that it cannot print a table.)
+    They must not reject a format that worked in the original. The exception is --listen, where the original is
+    interrupted before it finds out that it can't print a table.
     """
     return not (worked and "not supported as output format" in text and "--listen" not in command) and any(
         re.search(line, command) and re.search(ours, text, re.MULTILINE) for line, ours, _ in OWN_TOOLS
@@ -419,10 +413,7 @@ def own_skips(command):
 
 
 def without_removals(text):
-    """Removes the warnings of our tools that a later etcd no longer has a command.
-
-    test_newer_releases.py checks them.
-    """
+    """Strips our tools' warnings about commands that newer etcds have removed. test_newer_releases.py checks those."""
     return re.sub(r"(?m)^Warning: etcd 3\.\d has removed .*\n", "", text)
 
 

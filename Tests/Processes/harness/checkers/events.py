@@ -21,9 +21,9 @@ from harness.api import METHODS, pb
 
 
 class Watcher(threading.Thread):
-    """Receives all events of a range, and reconnects after an error.
+    """Receives all events in a range and reconnects after an error.
 
-    `slip` adds a planted error to the revision at which it continues.
+    `slip` plants a bug by shifting the revision it resumes from.
     """
 
     def __init__(self, server, key, end, prev=False, slip=0):
@@ -96,9 +96,7 @@ def changes_by_revision(events, first, last):
 
 
 def check_acknowledged(at, acknowledged):
-    """K2: compares the changes at each revision with the acknowledged ones, which are pairs of a revision and its
-    changes.
-    """
+    """K2: compares the changes at each revision with the acknowledged (revision, changes) pairs."""
     for revision, changes in acknowledged:
         if at.get(revision) != changes:
             raise AssertionError(

@@ -1,14 +1,14 @@
 """history.py: compares what clients have read and watched with the history of the keys.
 
-consistency.py establishes one list of events, on which all members and all acknowledged writes agree. From that list
-follows what each key was at each revision, with its version and its creation. Each reply must agree:
+consistency.py establishes one list of events that all members and all acknowledged writes agree on. That list
+determines every key's value, version and create revision at each revision. Every reply must match it:
 
     H1  A range returns the keys as they were at its revision, which can be an old one.
     H2  A request that begins after the reply to another one does not get an earlier revision. With H1, lists are
         linearizable.
     H3  After the revocation of a lease, no key has this lease.
 
-A WATCH is one watcher on one stream, from its creation until the stream ends. The client then resumes with another one.
+Here, a watch is one watcher on one stream, from its creation until the stream ends and the client resumes with another.
 
     W1  Ordered, unique: no event follows one of a later revision, and none arrives twice.
     W2  Atomic: the events of one revision arrive in one response.
@@ -87,7 +87,7 @@ class History:
             )
 
     def check_revocation(self, lease, revision):
-        """H3."""
+        """H3: no key still has the lease at the revision of its revocation."""
         for key in self.changes:
             if (pair := self.at(key, revision)) and pair.lease == lease:
                 raise AssertionError(f"H3: {show(pair)} exists at revision {revision}, after its lease was revoked")
@@ -95,7 +95,7 @@ class History:
     # ---- Watches
 
     def check_watch(self, watch):
-        """W1 to W8."""
+        """W1 to W8: walks through the watch's responses alongside the events that it should have received."""
         request = watch.request
         first = bisect.bisect_left(self.events, request.start_revision, key=lambda event: event.kv.mod_revision)
         expected = (
@@ -136,7 +136,7 @@ class History:
 
 
 def check_order(watch):
-    """W1."""
+    """W1: events arrive in revision order, without duplicates."""
     events = [identity(event) for response, _ in watch.responses for event in response.events]
     revisions = [revision for revision, _ in events]
     if revisions != sorted(revisions) or len(set(events)) != len(events):
@@ -144,7 +144,7 @@ def check_order(watch):
 
 
 def check_event(request, event, expected, compacted):
-    """W3, W4, W6 and W7."""
+    """W3, W4, W6 and W7: a received event matches the next one in the history."""
 
     def wrong(rule):
         return AssertionError(
@@ -169,7 +169,7 @@ def check_event(request, event, expected, compacted):
 
 
 def check_revisions(replies):
-    """H2. Each reply is the time of its request, its own time, and its revision."""
+    """H2: revisions never go backward in real time. Each reply is (request time, reply time, revision)."""
     by_end = collections.deque(sorted(replies, key=lambda reply: reply[1]))
     highest = 0
     for begin, _, revision in sorted(replies):

@@ -63,6 +63,7 @@ def outcomes(operation, value):
 
 def next_operations(operations, finished):
     """The numbers of the operations that can happen next: no other remaining operation ended before they began."""
+    # The lowest zero bit is the first unfinished operation.
     first = (~finished & (finished + 1)).bit_length() - 1
     earliest_end = NEVER
     for number in range(first, len(operations)):
@@ -74,16 +75,13 @@ def next_operations(operations, finished):
 
 
 def without_unread_values(history):
-    """Gives all writes without a reply the same value, unless their value matters for the reply of another operation."""
+    """Gives all unacknowledged writes the same value, unless another operation's reply depends on their value."""
     read = {one.reply for one in history if one.kind == "get"} | {one.old for one in history}
     return [one if one.end < NEVER or one.value in read else one._replace(value="unread") for one in history]
 
 
 def contradiction(history):
-    """Returns None if the history is linearizable.
-
-    Otherwise, the first reply that no order of the operations explains.
-    """
+    """Returns the first reply that no order of the operations can explain, or None if the history is linearizable."""
     operations = sorted(without_unread_values(history), key=lambda operation: operation.begin)
     replied = sum(1 << number for number, operation in enumerate(operations) if operation.end < NEVER)
     # A state of the search: the set of finished operations, as bits, and the value after them.

@@ -14,7 +14,7 @@ from harness import servers
 
 @functools.cache
 def programs():
-    """The folder with the programs of Kubernetes. `Tests/run.sh all` installs them."""
+    """The directory with the Kubernetes binaries, which `Tests/run.sh all` installs."""
     return subprocess.check_output(
         ["bash", os.path.join(servers.CHECKOUT, "Tutorials/scripts/kubernetes.sh")], stdin=subprocess.DEVNULL, text=True
     ).strip()

@@ -1,4 +1,4 @@
-"""flags.py: requests that show how a server is set up: its pages, its metrics, and which clients it accepts."""
+"""flags.py: probes a server's configuration through its HTTP endpoints, its metrics and the clients it accepts."""
 
 import base64
 import json
@@ -10,7 +10,7 @@ import urllib.request
 
 
 def request(port, path, body=None, context=None, **headers):
-    """Returns the status, the text and the header fields of a page, or of a gRPC call in JSON."""
+    """Returns the status, body and headers of an HTTP response. A `body` is posted as JSON."""
     data = None if body is None else json.dumps(body).encode()
     scheme = "https" if context else "http"
     wanted = urllib.request.Request(
@@ -48,8 +48,9 @@ def is_accepted(port, *certificate, version=None, path="/version"):
 
 
 def read_frames(connection, patience):
-    """The kind, flags and payload of each HTTP/2 frame that arrives within `patience` seconds, and None if the server
-    closes the connection.
+    """Lists the type, flags and payload of each HTTP/2 frame that arrives within `patience` seconds.
+
+    The list ends with None if the server closes the connection.
     """
     found, rest, end = [], b"", time.monotonic() + patience
     while (left := end - time.monotonic()) > 0:

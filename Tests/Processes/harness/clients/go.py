@@ -1,4 +1,4 @@
-"""go.py: compiles Go programs with the compiler and the libraries of Debian 13, among them etcd's own client."""
+"""go.py: compiles Go programs with Debian 13's compiler and libraries, including etcd's own client."""
 
 import fcntl
 import os
@@ -13,10 +13,7 @@ QUICKLY = {"GOFLAGS": "-trimpath -gcflags=all=-dwarf=false", "GOGC": "400"}
 
 
 def go(*arguments, folder=None):
-    """Runs the command `go`.
-
-    Callers take turns, so that the second one finds gRPC in the cache instead of compiling it, too.
-    """
+    """Runs `go` under a lock, so that a concurrent caller finds gRPC in the cache instead of compiling it again."""
     program = f"{RELEASE}/usr/lib/go-1.24/bin/go"
     assert os.access(program, os.X_OK), f"There is no {program}. `bash Tests/run.sh all` fetches it."
     environment = {

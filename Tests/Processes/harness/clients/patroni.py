@@ -86,7 +86,7 @@ class Database:
             return False
 
     def run(self, statement):
-        """Returns what a statement prints. Nothing if it fails."""
+        """Returns a SQL statement's output, which is empty if it fails."""
         return subprocess.run(
             [
                 f"{self.programs}/psql",
@@ -117,9 +117,9 @@ class Database:
 
 
 def fail_over(cluster, api_name, check_primary=lambda name: None):
-    """The machine with the primary server and etcd's leader crashes, and the other server takes over.
+    """Kills the primary and etcd's leader together, and checks that the replica takes over.
 
-    Patroni calls the old API `etcd`.
+    `api_name` is Patroni's name for the API. It calls the v2 API `etcd`.
     """
     # The account may not be allowed to read the checkout or the work directory.
     folder = tempfile.mkdtemp(prefix="patroni-")

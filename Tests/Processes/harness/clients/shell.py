@@ -18,7 +18,7 @@ from harness.servers import ETCDCTL, ETCDUTL, PROGRAMS, work_directory
 #: The original etcdctl, by its version.
 ORIGINALS = {"3.5": ETCDCTL, "3.4": os.path.join(os.path.dirname(PROGRAMS["old"]), "etcdctl")}
 FORMATS = ["", " -w json", " -w fields", " -w table", " -w protobuf | hex"]
-#: Variables that give a server time, because a slow response on a busy machine is not a difference.
+#: Generous timeouts, so that a slow response on a busy machine doesn't show up as a difference.
 PATIENT = {"ETCDCTL_COMMAND_TIMEOUT": "60s", "ETCDCTL_DIAL_TIMEOUT": "60s"}
 #: Functions that all command lines can use.
 FUNCTIONS = r"""
@@ -69,7 +69,7 @@ class Result(NamedTuple):
     status: int
 
     def masked(self, command, address):
-        """Without the address of the server, and without what changes between two runs, such as times."""
+        """Masks the server's address and anything that varies between runs, such as timings."""
         output, errors = (
             differences.mask_output(command, text.replace(address, "ENDPOINT")) for text in (self.output, self.errors)
         )
@@ -85,10 +85,7 @@ class Result(NamedTuple):
 
 
 def fail_if_any(wrong):
-    """Takes pairs of a line and what was wrong with it.
-
-    Only the first are explained, because the others are often consequences.
-    """
+    """Fails if there are any (line, details) pairs. Only three get details, since the rest often follow from those."""
     if wrong:
         raise AssertionError(
             "".join(
@@ -99,12 +96,12 @@ def fail_if_any(wrong):
 
 
 def clean_environment():
-    """Our own variables would look like settings to etcd's programs."""
+    """The environment without our ETCD variables, which etcd's binaries would read as configuration."""
     return {key: value for key, value in os.environ.items() if not key.startswith("ETCD")}
 
 
 class Shell:
-    """An empty directory, the programs that its commands find first, and their variables."""
+    """Runs commands in an empty directory, with these programs first on PATH and these variables set."""
 
     def __init__(self, programs=(ETCDCTL, ETCDUTL), functions="", **variables):
         place = Path(tempfile.mkdtemp(dir=work_directory()))

@@ -1,4 +1,4 @@
-"""v2.py: requests of the old API, version 2, and the comparison of their responses with those of etcd 3.4."""
+"""v2.py: sends v2 API requests and compares our responses with etcd 3.4's."""
 
 import base64
 import http.client
@@ -14,10 +14,7 @@ OLD_ETCDCTL = os.path.join(os.path.dirname(PROGRAMS["old"]), "etcdctl")
 
 
 def send(server, method, path, body=None, user=None, fields=None):
-    """Returns the response as soon as its head has arrived.
-
-    A path without a slash at its beginning is below /v2/keys.
-    """
+    """Returns the response as soon as its headers arrive. A relative path starts at /v2/keys."""
     connection = http.client.HTTPConnection("127.0.0.1", server.port, timeout=PATIENCE)
     head = {
         "Connection": "close",
@@ -48,7 +45,7 @@ def ours(*flags):
 
 
 def pair():
-    """etcd 3.4 and our server, at the same index. etcd's also counts the changes of its member."""
+    """Starts etcd 3.4 and our server, and brings ours up to etcd's index, which also counts changes to its member."""
     old, new = Server("old", flags=["--enable-v2"]).start(), ours()
     wait_for(lambda: "3.4" in ask(old, "GET", "/version")["etcdcluster"], "the version of the cluster")
     for _ in range(int(send(old, "GET", "").headers["X-Etcd-Index"]) - 1):

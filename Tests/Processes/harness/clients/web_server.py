@@ -1,4 +1,4 @@
-"""web_server.py: web servers in a thread of the test. Each one ends with the current scope."""
+"""web_server.py: web servers that run on a background thread until the current scope ends."""
 
 import functools
 import http.server
@@ -13,7 +13,7 @@ class QuietFiles(http.server.SimpleHTTPRequestHandler):
 
 
 def serve(handler):
-    """Returns the URL of the server, without a slash at its end."""
+    """Starts a server and returns its URL, without a trailing slash."""
     server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler)
     threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
     at_end(server.server_close)

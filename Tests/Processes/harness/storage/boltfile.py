@@ -35,7 +35,7 @@ def hash_of_all(entries):
 
 
 def newest_meta(data):
-    """The size of a page, the page of the root, and the number of pages."""
+    """Returns the page size, the root's page number and the page count from the newer meta page."""
     size = struct.unpack_from("<I", data, 16 + 8)[0]
     metas = []
     for page in (0, 1):
@@ -46,9 +46,9 @@ def newest_meta(data):
 
 
 def account(data):
-    """What the bytes of a file are used for.
+    """Breaks down a file's bytes by what they're used for.
 
-    `padding` ends a leaf of several pages, and `gaps` are unused in a leaf of one page.
+    Unused space counts as `padding` in a multi-page leaf, and as `gaps` in a single-page leaf.
     """
     size, root, pages = newest_meta(data)
     parts, waiting = {"pairs": 0, "tree": 2 * size, "padding": 0, "gaps": 0}, [root]

@@ -1,4 +1,4 @@
-"""salvage.py: damages data directories, runs `etcdutl salvage`, and reads its report and its result."""
+"""salvage.py: corrupts data directories, runs `etcdutl salvage`, and reads its report and the recovered data."""
 
 import hashlib
 import re
@@ -13,6 +13,7 @@ from harness.members import PATIENCE
 from harness.servers import RELEASES, Server, program, work_directory
 from harness.storage import boltfile
 
+#: The exit code of a salvage that produced a result, but may have lost data.
 DOUBTS = 6
 PAGE = 4096
 #: The kinds of etcd whose directories are salvaged.
@@ -54,7 +55,7 @@ def etcdutl(*words):
 
 
 def restored(server, flags=(), token=None):
-    """A new server with the keys of this one, which are therefore not in its log."""
+    """Replaces the server with one restored from its snapshot, so the keys are in the database but not the WAL."""
     directory = str(Path(work_directory(), "restored.etcd"))
     assert etcdutl("snapshot", "restore", backup(server, "first.db", token), "--data-dir", directory).returncode == 0
     server.kill()
@@ -80,7 +81,7 @@ def fingerprints(*paths):
 
 
 class Salvaged:
-    """One run. It must not change a source, and must not crash."""
+    """Runs `etcdutl salvage`, and checks that it neither crashes nor modifies its sources."""
 
     def __init__(self, *sources, flags=()):
         self.directory = str(Path(tempfile.mkdtemp(dir=work_directory()), "salvaged.etcd"))
@@ -121,7 +122,7 @@ class Salvaged:
         )
 
     def keys(self):
-        """Read from the new database without a server."""
+        """The recovered key-value pairs, read directly from the new database."""
         content = boltfile.contents(Path(self.directory, "member/snap/db").read_bytes())
         pairs = [
             pb.KeyValue.FromString(value)

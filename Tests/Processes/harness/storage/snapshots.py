@@ -1,5 +1,4 @@
-"""snapshots.py: runs the tools for snapshots and data directories, and checks the members that start from their
-results.
+"""snapshots.py: runs the snapshot and data directory tools, and checks the members started from their output.
 
 The tool "ours" is our etcdutl, and "real" is etcd's.
 """
@@ -118,6 +117,6 @@ def check_start(server, state):
 
 
 def refusal(server):
-    """Starts a server that must end by itself, and returns its last lines."""
+    """Starts a server that must exit on its own, and returns its last log lines."""
     server.spawn().process.wait(PATIENCE)
     return server.tail(2)

@@ -60,7 +60,7 @@ class Browser:
             "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup",
             f"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE {host}",
         ]
-        # The browser expects the pipes as descriptors 3 and 4. A sanitizer's library is not meant for it.
+        # Chromium expects the pipes as descriptors 3 and 4, and must not inherit a preloaded sanitizer.
         self.process = subprocess.Popen(
             ["bash", "-c", 'exec chromium "$@" 3<&0 4>&1 </dev/null >/dev/null', "chromium", *flags, "about:blank"],
             stdin=commands,
@@ -137,7 +137,7 @@ class Browser:
         return value
 
     def load(self, address, condition):
-        """Loads a page anew, also if only the end of the address differs, and waits until a condition is true."""
+        """Loads a page from scratch, even if only the URL's fragment changed, and waits for a condition."""
         self.call("Page.navigate", url="about:blank")
         self.wait_for("location.href === 'about:blank'")
         self.call("Page.navigate", url=address)

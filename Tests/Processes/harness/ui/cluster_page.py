@@ -1,4 +1,4 @@
-"""cluster_page.py: builds the page with a cluster in a browser tab, and operates it.
+"""cluster_page.py: builds and drives the page that simulates a cluster in the browser.
 
 The copy in Visualizer/Pictures may be older than the sources, so it cannot show that they work. The tests therefore
 build their own page, without optimization. ETCD_PAGE names another one, such as the result of
@@ -26,7 +26,7 @@ def built_page():
     script = f"{CHECKOUT}/Visualizer/Page/Browser/build"
     with open(script) as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        # Other tests wait for this build, so it gives way only a little.
+        # Other tests wait for this build, so we only lower its priority a little.
         built = subprocess.run(["nice", "-n", "2", script, "--quick"], capture_output=True, text=True)
         assert built.returncode == 0, "\n".join(
             line for line in built.stderr.splitlines() if "error: " in line or "build: " in line
@@ -37,7 +37,7 @@ def built_page():
 
 class ClusterPage(Browser):
     def begin(self, page, address="stories"):
-        """Without motion, a step ends at once, and the sandbox begins paused."""
+        """Opens the page with reduced motion, so that steps finish instantly and the sandbox starts paused."""
         self.page = page
         self.reset()
         self.motion("reduce")

@@ -22,7 +22,7 @@ PLAYGROUND = program("playground")
 
 
 class Desk:
-    """A directory of clusters, and commands for them."""
+    """Runs playground commands with a private PLAYGROUND_DIR."""
 
     def __init__(self, name="clusters"):
         self.directory = os.path.join(work_directory(), name)
@@ -35,17 +35,14 @@ class Desk:
                 os.kill(number, signal.SIGKILL)
 
     def spawn(self, command, **options):
-        """Starts any program in the background, with the environment of this desk."""
+        """Starts any program in the background, with the playground's environment."""
         process = subprocess.Popen(command, env=self.environment, **options)
         at_end(process.wait)
         at_end(process.kill)
         return process
 
     def run(self, command, status=0, script=None):
-        """Runs `playground` with these arguments, and returns what it prints.
-
-        A `status` of None accepts any exit code.
-        """
+        """Runs `playground` with these arguments and returns its output. `status=None` accepts any exit code."""
         result = subprocess.run(
             [PLAYGROUND, *command.split()],
             env=self.environment,
@@ -138,7 +135,7 @@ class Terminal:
         os.write(self.descriptor, text.encode())
 
     def wait(self):
-        """The exit code, or the number of the signal with a minus sign."""
+        """Waits for the process to exit. Returns its exit code, or the negated signal number."""
 
         def ended():
             self.read(0.01)

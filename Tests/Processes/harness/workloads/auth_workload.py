@@ -19,10 +19,7 @@ SECRET = b"only for tests"
 
 
 def token(name, revision):
-    """The metadata with a token, as etcd signs it.
-
-    It contains the auth revision at the login, and is outdated after a change.
-    """
+    """Call metadata with a JWT, signed as etcd would. It goes stale once the auth revision passes `revision`."""
     parts = [{"alg": "HS256", "typ": "JWT"}, {"username": name, "revision": revision, "exp": int(time.time()) + 3600}]
     text = b".".join(base64.urlsafe_b64encode(json.dumps(part).encode()).rstrip(b"=") for part in parts)
     signature = base64.urlsafe_b64encode(hmac.digest(SECRET, text, hashlib.sha256)).rstrip(b"=")
@@ -45,7 +42,7 @@ def permit(kind, key, end=b""):
 
 
 class Secured(Workload):
-    #: Our server checks the permissions for a transaction also before it proposes it.
+    #: Unlike etcd, our server also checks a transaction's permissions before proposing it.
     logs_differ = True
 
     def __init__(self, *arguments):
@@ -54,7 +51,7 @@ class Secured(Workload):
         with open(secret, "wb") as file:
             file.write(SECRET)
         self.flags = [f"--auth-token=jwt,sign-method=HS256,priv-key={secret},pub-key={secret},ttl=10m"]
-        #: A token of the future is valid for everything except reads.
+        #: A token with a future auth revision is valid for everything except reads.
         self.stream_metadata = token("root", 1 << 40)
         self.authorize(1)
         self.plan = [

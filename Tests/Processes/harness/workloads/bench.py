@@ -1,15 +1,13 @@
-"""bench.py: the harness of all benchmarks.
-
-It starts a side of a comparison, applies a load, and measures what that costs.
+"""bench.py: the benchmark harness. It starts one side of a comparison, applies a load and measures the cost.
 
     side = Side("ours", members=3).start()
     cost = side.h2load(pb.PutRequest(key=b"a"), 10_000)      equal requests, from the load generator of nghttp2
     cost = side.crowd("gets", 16, 2_000, 10_000)             etcd's Go client; Benchmarks/crowd.go lists its loads
     cost.cpu_per_request, cost.megabytes, cost.percentile(99)
 
-Requests per second depend on how much of the machine the load generator uses. The CPU time of the servers does not, so
-most limits are about that. It includes threads that write to disk or collect garbage. All sides use the same real disk,
-and sync every write.
+Throughput depends on how much of the machine the load generator takes. The servers' CPU time doesn't, so most limits
+apply to that. It includes the threads that write to disk or collect garbage. All sides use the same real disk and fsync
+every write.
 """
 
 import contextlib
@@ -75,7 +73,7 @@ def folder_on_disk():
 
 @functools.cache
 def crowd_program():
-    """It stays beside Go's cache, so that `go` links it only after a change."""
+    """Builds the Go load generator. It's kept next to Go's cache, so it's only relinked after a change."""
     path = os.path.join(RELEASE, "crowd")
     go("build", "-o", path, *sorted(Path(CHECKOUT, "Tests/Processes/Benchmarks").glob("*.go")))
     return path
@@ -90,9 +88,9 @@ class Cost:
     cpu: float = 0
     #: The part of `cpu` that the main threads have used.
     main_cpu: float = 0
-    #: The peak of the memory that belongs to no file.
+    #: Peak anonymous memory.
     megabytes: float = 0
-    #: The time of each request, if the load reports them.
+    #: Each request's latency, if the load reports it.
     times: list = dataclasses.field(default_factory=list, repr=False)
 
     @property
@@ -105,12 +103,12 @@ class Cost:
         return self.requests / self.seconds
 
     def percentile(self, percent):
-        """Of the times of the requests, in milliseconds."""
+        """A latency percentile, in milliseconds."""
         return 1000 * sorted(self.times)[len(self.times) * percent // 100]
 
 
 class H2load:
-    """A process of h2load, which sends one put or range again and again."""
+    """An h2load process that sends the same put or range repeatedly."""
 
     def __init__(self, server, request, count, connections, streams, *flags):
         folder = Path(tempfile.mkdtemp(dir=work_directory()))
@@ -182,7 +180,7 @@ class Side:
     # ---- Measurements
 
     def cpu_seconds(self):
-        """Of all threads, also those that have ended. The number is Linux's clock for a process."""
+        """The members' CPU time, including exited threads. The bits encode Linux's CPU clock ID for a PID."""
         return sum(time.clock_gettime(~member.pid << 3 | 2) for member in self.members)
 
     def megabytes(self):
@@ -193,7 +191,7 @@ class Side:
 
     @contextlib.contextmanager
     def measuring(self):
-        """Yields the cost of the block, which is complete after it."""
+        """Yields a Cost, whose measurements are filled in when the block exits."""
 
         def clocks():
             return time.monotonic(), self.cpu_seconds(), sum(map(main_thread_seconds, self.members))
@@ -266,7 +264,7 @@ class Side:
 
     @contextlib.contextmanager
     def disturbed(self, request, connections=16, streams=16, *flags):
-        """Sends the request without an end while the block runs."""
+        """Sends the request continuously while the block runs."""
         load = H2load(self.server, request, 100_000_000, connections, streams, *flags)
         yield load
         assert load.process.poll() is None, "h2load has ended early"
@@ -295,7 +293,7 @@ class Side:
 
 
 def receives_response(client):
-    """Whether a DATA frame with a message arrives before an error: RST_STREAM, GOAWAY, or HEADERS that end the stream."""
+    """Whether a DATA frame with a message arrives before RST_STREAM, GOAWAY or HEADERS that end the stream."""
     with client.makefile("rb") as frames:
         while len(head := frames.read(9)) == 9:
             kind, flags, payload = head[3], head[4], frames.read(int.from_bytes(head[:3], "big"))
@@ -307,9 +305,9 @@ def receives_response(client):
 
 
 def in_turn(sides, measure, rounds=sized(3, 1)):
-    """Measures the sides in turn, for some rounds.
+    """Measures the sides in turn for several rounds.
 
-    `measure` returns a tuple of figures. For each of them, the result has the median of each side.
+    `measure` returns a tuple of measurements. For each of them, the result has every side's median.
     """
     results = [[measure(side) for side in sides] for _ in range(rounds)]
     medians = [map(statistics.median, zip(*of_side)) for of_side in zip(*results)]
@@ -317,10 +315,10 @@ def in_turn(sides, measure, rounds=sized(3, 1)):
 
 
 def instructions(make_side, request):
-    """Counts the instructions of a request in user mode with callgrind, which cannot run Go programs.
+    """Counts the user-mode instructions per request, for the main thread and for all threads.
 
-    Returns those of the main thread, and of all threads. Subtracting a short run from a longer one removes the start
-    and the stop.
+    This uses callgrind, which can't run Go programs. Subtracting a short run from a longer one cancels out startup and
+    shutdown.
     """
 
     def count(requests):

@@ -1,4 +1,4 @@
-"""expensive.py: large stores and large requests, and what they cost a server."""
+"""expensive.py: builds large stores and large requests, and measures a server's memory and CPU use."""
 
 import base64
 import contextlib
@@ -46,9 +46,7 @@ def everything(prefix, **fields):
 
 
 def put_all(member, pairs, count, batch=100, lease=0, at_once=32):
-    """Puts the keys and values `pairs(0)` to `pairs(count - 1)`, `batch` in each transaction, and `at_once`
-    transactions at a time.
-    """
+    """Puts `pairs(0)` to `pairs(count - 1)`, with `batch` per transaction and `at_once` transactions in flight."""
     with member.direct_channel() as channel:
         send, running = channel.unary_unary(METHODS["Txn"].path), []
         for start in range(0, count, batch):
@@ -68,7 +66,7 @@ def value_of(number):
 
 
 def fill(member, prefix, count, batch=100, lease=0):
-    """Puts numbered keys, whose values are in another order."""
+    """Puts numbered keys whose values sort in a different order."""
     put_all(member, lambda number: (prefix + b"%08d" % number, value_of(number)), count, batch, lease)
 
 
@@ -122,7 +120,7 @@ def repeating(function, pause=0):
 
 
 def milliseconds(duration):
-    """Reads `1.2s` or `31.5ms`."""
+    """Parses a duration such as `1.2s` or `31.5ms`. Microseconds and nanoseconds count as 0."""
     return (
         float(duration[:-2])
         if duration.endswith("ms")
@@ -133,7 +131,7 @@ def milliseconds(duration):
 
 
 def anonymous_memory(server):
-    """The bytes in memory that belong to no file."""
+    """The server's resident memory that isn't backed by a file, in bytes."""
     return int(Path(f"/proc/{server.pid}/status").read_text().partition("RssAnon:")[2].split()[0]) << 10
 
 

@@ -4,9 +4,9 @@
     ...                                  crash, partition and replace members
     load.finish()                        stops the clients, checks everything (consistency.py), and prints a report
 
-Each client sends one request at a time: puts, deletes, linearizable reads, and transactions. After an error, it RETRIES
-the request at another member. A request FAILS only if no attempt succeeds in time. A watcher on each member receives
-the events of all keys. The first client also compacts the revisions that all watchers have received.
+Each client sends one request at a time: puts, deletes, linearizable reads and transactions. After an error, it retries
+at another member, and the request only counts as failed if no attempt succeeds in time. A watcher on each member
+receives the events for all keys. The first client also compacts the revisions that every watcher has seen.
 """
 
 import contextlib
@@ -24,7 +24,7 @@ from harness.checkers.linearizable import NEVER, Operation
 from harness.members import PATIENCE, Cluster, wait_for
 from harness.servers import IS_LONG, at_end
 
-#: Replies between two faults, so that each state of the cluster is used.
+#: How many replies to wait for between faults, so that clients exercise every state of the cluster.
 SOME = 60
 CLIENTS = 6
 #: The clients use this many keys at the same time, and new ones after this many requests, so histories stay short.
@@ -85,7 +85,7 @@ class Client(threading.Thread):
         return {self.get: 35, self.put: 35, self.replace: 10, self.put_two: 12, self.delete: 8}
 
     def send_until_it_succeeds(self, create, key):
-        """Each attempt writes a new value, because an earlier one may have been executed although its reply was lost."""
+        """Each attempt writes a new value, since an earlier one may have been applied even without a reply."""
         deadline = time.monotonic() + TIME_LIMIT
         while not self.error and not self.load.is_abandoned:
             if not self.member or random.random() < 0.02:
@@ -133,13 +133,14 @@ class Client(threading.Thread):
         return True
 
     def may_be_compacted(self, name, request):
-        """An earlier attempt of a compaction may have succeeded, or the members have lost revisions
-        (test_planted_errors.py).
+        """Whether an OUT_OF_RANGE error is acceptable for this request.
+
+        An earlier attempt to compact may have succeeded, or the members have lost revisions (test_planted_errors.py).
         """
         return name == "Compact"
 
     def record_reply(self, name, request, reply, begin, end):
-        """For the clients of traffic.py, which keep more."""
+        """A hook for the clients in traffic.py, which record more."""
 
     def record_error(self, error, begin, operations):
         if error.code() not in AMBIGUOUS:
@@ -193,8 +194,7 @@ class Client(threading.Thread):
 
 
 class Load:
-    """All clients and watchers of a cluster. `stale` plants an error: any member replies to reads without asking the
-    leader."""
+    """All of a cluster's clients and watchers. `stale` plants a bug: serializable reads at random members."""
 
     def __init__(self, cluster, stale=False, client=Client):
         self.cluster, self.stale = cluster, stale
@@ -300,10 +300,7 @@ class Load:
         check_histories(self.clients)
 
     def report(self):
-        """The numbers of requests and elections.
-
-        An election takes from the last reply of a term to the first one of the next.
-        """
+        """Summarizes the run. An election lasts from one term's last reply to the next term's first."""
         terms = {}
         for client in self.clients:
             for term, (first, last) in client.terms.items():

@@ -4,9 +4,9 @@
     ...
     traffic.finish()                     the checks of consistency.py, and then those of history.py
 
-Besides the requests of load.py, the clients list keys in pages, read old revisions, use leases, and write as Kubernetes
-does (kubernetes_workload.py). They use all members. RESUMING WATCHERS use only those that run this server, because
-etcd 3.4.23 and 3.5.16 have some of the bugs that the rules for watches look for.
+In addition to load.py's requests, the clients paginate lists, read old revisions, use leases and write like Kubernetes
+(kubernetes_workload.py). They use all members. A ResumingWatcher only uses those that run this server, because etcd
+3.4.23 and 3.5.16 have some of the bugs that the watch rules look for.
 """
 
 import random
@@ -24,9 +24,7 @@ from harness.workloads.load import SOME, Client, Load, operation
 
 
 class Mix(NamedTuple):
-    """How often a client makes each request, by the name of its method; its longest pause in seconds; the replies
-    between two faults.
-    """
+    """Request weights by method name, a client's longest pause in seconds, and the replies between two faults."""
 
     weights: dict
     pause: float
@@ -169,10 +167,10 @@ class TrafficClient(Client):
 
 
 class ResumingWatcher(threading.Thread):
-    """Watches the keys of the clients with random options, and asks for bookmarks.
+    """Watches the clients' keys with random options and requests progress notifications.
 
-    After some responses, it resumes at any member, which may lag. Sometimes it goes back, so that the events come from
-    the history, or are compacted.
+    After a few responses, it resumes at a random member, which may be lagging. Sometimes it rewinds, so that the events
+    come from history or have been compacted.
     """
 
     def __init__(self, load):

@@ -1,6 +1,6 @@
 """versions.py: the steps of an upgrade or a downgrade, as an operator takes them.
 
-A PROGRAM is a kind of servers.py. `ours` runs without --cluster-version here, and `ours@3.6` with that value.
+A `program` is one of the kinds in servers.py. `ours` runs without --cluster-version, and `ours@3.6` sets it to 3.6.
 """
 
 import contextlib
@@ -11,7 +11,7 @@ from harness.api import pb
 from harness.members import PATIENCE, Cluster, wait_for
 from harness.workloads.load import SOME
 
-#: Our leader then ends a downgrade without delay.
+#: Makes the leader notice quickly that a downgrade is complete.
 QUICK = "--downgrade-check-time=200ms"
 
 
@@ -31,7 +31,7 @@ def set_up(programs, flags=(), starts=True):
 
 
 def replace(cluster, load, program, members=None):
-    """Another program continues with the directory of each member, one after the other."""
+    """Does a rolling restart, in which each member switches to this binary and keeps its data directory."""
     for member in members or cluster.members:
         # etcd 3.5 needs seconds to stop while it has watchers.
         if member.kind != "newest":

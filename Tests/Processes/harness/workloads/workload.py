@@ -1,9 +1,8 @@
 """workload.py: generates random calls, including those that a developer would not think of.
 
-A workload is an endless sequence of steps that depends only on a seed. It knows about the store only what the replies
-contain (the current revision, the compacted revision), so the same seed and the same first
-server produce the same calls. There are few keys, so that operations affect each other, and many equal values, so that
-sort orders have ties. One request in twenty has an error that a server must detect.
+A workload is an endless, seeded sequence of steps. All it knows about the store comes from replies (the current and
+compacted revisions), so the same seed and the same first server produce the same calls. It uses few keys so that
+operations interact, and many equal values so that sorting has ties. One request in twenty is deliberately invalid.
 """
 
 import random
