@@ -26,8 +26,8 @@ from harness.prerequisites import UNSHARE, require_marks  # noqa: E402
 
 
 def pytest_configure():
-    if servers.JUDGES_TIMES and (objection := servers.objection_to_measuring()):
-        raise pytest.UsageError(objection)
+    if servers.JUDGES_TIMES and (problem := servers.unoptimized_build_error()):
+        raise pytest.UsageError(problem)
     os.environ.update(
         ETCD_PROGRAMS=servers.BUILT,
         LC_ALL="C.UTF-8",
@@ -120,7 +120,8 @@ def command_and_environment(process):
     Both are briefly empty during an exec, so we retry, except for zombies and kernel threads, which have no executable.
     """
     for _ in range(100):
-        command, environment = (process / "cmdline").read_bytes(), (process / "environ").read_bytes()
+        command = (process / "cmdline").read_bytes()
+        environment = (process / "environ").read_bytes()
         if environment or not (process / "exe").exists():
             break
         if not command:
@@ -130,20 +131,8 @@ def command_and_environment(process):
 
 def move_to_own_network(item):
     name = f"{item.path}::{item.nodeid.partition('::')[2]}"
-    command = [
-        *UNSHARE,
-        "sh",
-        "-c",
-        'ip link set lo up && exec "$@"',
-        "sh",
-        sys.executable,
-        "-m",
-        "pytest",
-        "-q",
-        "-p",
-        "no:cacheprovider",
-        name,
-    ]
+    own_network = [*UNSHARE, "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+    command = [*own_network, sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", name]
 
     def run():
         done = subprocess.run(
@@ -157,4 +146,5 @@ def move_to_own_network(item):
             pytest.fail(done.stdout, pytrace=False)
 
     # The second pytest sets up the fixtures.
-    item.setup, item.runtest = lambda: None, run
+    item.setup = lambda: None
+    item.runtest = run

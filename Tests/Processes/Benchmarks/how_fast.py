@@ -60,7 +60,7 @@ def nodes(kind, sizes):
                 yield from ((f"{phase}-{name}", count, figure) for name, figure in figures.items())
 
 
-def crowds(side, sizes):
+def client_scaling(side, sizes):
     side.crowd("fill", 0, sizes.keys[0], 100)
     for clients in sizes.clients:
         costs = {load: side.crowd(load, clients, sizes.milliseconds, sizes.keys[0]) for load in ("puts", "gets")}
@@ -71,12 +71,12 @@ def crowds(side, sizes):
 
 
 def one(kind, sizes):
-    return crowds(Side(kind, flags=FLAGS).start(), sizes)
+    return client_scaling(Side(kind, flags=FLAGS).start(), sizes)
 
 
 def three(kind, sizes):
     # On a busy machine, an election would make requests fail.
-    return crowds(Side(kind, members=3, flags=[*FLAGS, "--election-timeout=3000"], tls=True).start(), sizes)
+    return client_scaling(Side(kind, members=3, flags=[*FLAGS, "--election-timeout=3000"], tls=True).start(), sizes)
 
 
 def store(kind, sizes):
@@ -94,16 +94,14 @@ def store(kind, sizes):
 def network(kind, sizes):
     for round_trip in sizes.network.round_trips:
         with scope():
-            yield from (
-                (name, round_trip, figure)
-                for name, figure in measure_cluster(kind, round_trip, sizes.network, sizes.milliseconds)
-            )
+            for name, figure in measure_cluster(kind, round_trip, sizes.network, sizes.milliseconds):
+                yield name, round_trip, figure
 
 
 PARTS = {"kubernetes": [nodes], "small": [one, three, store], "networks": [network]}
 
 
-def foreign_seconds():
+def background_cpu_seconds():
     """The whole machine's CPU time, minus that of this script and its finished children."""
     with open("/proc/stat") as file:
         user, nice, system, _, _, interrupts, soft, stolen = map(int, file.readline().split()[1:9])
@@ -113,15 +111,18 @@ def foreign_seconds():
 
 def measure(part, sizes):
     """Returns the conditions, and the result for each plot, server, and number of nodes, clients or keys."""
-    points, busiest, began = collections.defaultdict(lambda: collections.defaultdict(dict)), 0, time.monotonic()
+    points = collections.defaultdict(lambda: collections.defaultdict(dict))
+    busiest = 0
+    began = time.monotonic()
     for section in PARTS[part]:
         for name, kind in KINDS.items():
-            since, foreign = time.monotonic(), foreign_seconds()
+            since = time.monotonic()
+            foreign = background_cpu_seconds()
             with scope():
                 for plot, x, y in section(kind, sizes):
                     points[plot if section is nodes else f"{section.__name__}-{plot}"][name][x] = float(f"{y:.4g}")
             seconds = time.monotonic() - since
-            busy = (foreign_seconds() - foreign) / seconds / os.cpu_count()
+            busy = (background_cpu_seconds() - foreign) / seconds / os.cpu_count()
             busiest = max(busiest, busy)
             print(
                 f"{section.__name__}, {name}: {seconds:.0f} s, while others used {busy:.0%} of the machine", flush=True

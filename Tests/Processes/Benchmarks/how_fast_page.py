@@ -11,13 +11,19 @@ import shutil
 import textwrap
 from pathlib import Path
 
-OURS, THEIRS = "this server", "etcd"
+OURS = "this server"
+THEIRS = "etcd"
 LABELS = {OURS: "This server", THEIRS: "Go etcd"}
 COLORS = {OURS: "#d9480f", THEIRS: "#1c63b7"}
 #: Results that differ by less than this factor count as equal.
 NOISE = 1.2
 #: The share of the machine that other programs and the kernel may use.
 QUIET = 0.15
+#: One Kubernetes node's load per second: its small requests, and its large ones expressed as pod updates.
+SMALL_REQUESTS_PER_NODE = 0.17
+POD_UPDATES_PER_NODE = 0.065
+#: The quota that the benchmarks run with.
+QUOTA_MEGABYTES = 8000
 
 GOROUTINES = (
     "Go etcd hands each request between several goroutines and pays for garbage collection later. This server handles "
@@ -254,12 +260,14 @@ BUSY = (
 
 
 def short(number):
-    return f"{number:,.0f}" if number >= 100 else f"{number:.2g}" if number < 10 else f"{number:.0f}"
+    return f"{number:.2g}" if number < 10 else f"{number:,.0f}"
 
 
 def svg(title, unit, counted, series):
-    xs, ys = sorted(series[OURS]), [y for line in series.values() for y in line.values()]
-    low, high = math.floor(math.log10(min(ys))), math.floor(math.log10(max(ys))) + 1
+    xs = sorted(series[OURS])
+    ys = [y for line in series.values() for y in line.values()]
+    low = math.floor(math.log10(min(ys)))
+    high = math.floor(math.log10(max(ys))) + 1
 
     def across(x):
         return 80 + 380 * math.log(x / xs[0]) / math.log(xs[-1] / xs[0])
@@ -309,7 +317,8 @@ def table(head, rows):
 
 def verdicts(counted, series, why_ours, why_theirs):
     """Says at which points each server is better, and why."""
-    xs, sentences = sorted(series[OURS]), []
+    xs = sorted(series[OURS])
+    sentences = []
     for winner, loser, why in ((OURS, THEIRS, why_ours), (THEIRS, OURS, why_theirs)):
         if won := [x for x in xs if series[loser][x] > NOISE * series[winner][x]]:
             where = (
@@ -329,7 +338,8 @@ def plots(folder, results, part, counted, rows):
     """Draws the plots, and yields their paragraphs."""
     for name, title, unit, why_ours, why_theirs in rows:
         if is_shown(name, results[part]):
-            series, xs = results[name], sorted(results[name][OURS])
+            series = results[name]
+            xs = sorted(results[name][OURS])
             Path(folder, name + ".svg").write_text(svg(title, unit, counted, series), "utf-8")
             yield f"![{title}](how-fast/{name}.svg)"
             yield table(
@@ -339,13 +349,15 @@ def plots(folder, results, part, counted, rows):
             yield from verdicts(counted, series, why_ours, why_theirs)
 
 
-def usual_size(results):
+def headline_node_count(results):
     return min(results["day-cpu"][OURS], key=lambda nodes: abs(nodes - 1000))
 
 
 def goals(results):
     """The row of each goal that was measured, and the sentences about those that this server misses."""
-    nodes, rows, misses = usual_size(results), {}, []
+    nodes = headline_node_count(results)
+    rows = {}
+    misses = []
     for name, words, unit, share, limit in GOALS:
         if name in results and is_shown(name, results["kubernetes"]):
             theirs, ours = (results[name][who][nodes] for who in (THEIRS, OURS))
@@ -369,7 +381,8 @@ def goals(results):
 
 def figures_of_kubernetes(results):
     """The values for the placeholders in the page's Kubernetes section."""
-    nodes, (rows, misses) = usual_size(results), goals(results)
+    nodes = headline_node_count(results)
+    rows, misses = goals(results)
     largest = max(results["day-cpu"][OURS])
 
     def figure(name, who=OURS, nodes=nodes):
@@ -379,8 +392,8 @@ def figures_of_kubernetes(results):
         return short(figure(f"{phase}-{name}", who)) if f"{phase}-{name}" in results else "?"
 
     lease, pod = (
-        figure(f"{flood}-loop", nodes=largest) / figure(f"{flood}-writes", nodes=largest)
-        for flood in ("leases", "pods")
+        figure(f"{burst}-loop", nodes=largest) / figure(f"{burst}-writes", nodes=largest)
+        for burst in ("leases", "pods")
     )
     share = figure("day-loop", nodes=largest) / figure("day-seconds", nodes=largest)
     files = [(phase, who) for phase in ("create", "compaction") for who in (THEIRS, OURS)]
@@ -391,8 +404,8 @@ def figures_of_kubernetes(results):
         "lease": 1e6 * lease,
         "pod": 1e6 * pod,
         "at_least": float(f"{largest / share:.2g}"),
-        "at_most": float(f"{1 / (0.17 * lease + 0.065 * pod):.2g}"),
-        "quota": float(f"{8000 * largest / figure('create-database', nodes=largest):.2g}"),
+        "at_most": float(f"{1 / (SMALL_REQUESTS_PER_NODE * lease + POD_UPDATES_PER_NODE * pod):.2g}"),
+        "quota": float(f"{QUOTA_MEGABYTES * largest / figure('create-database', nodes=largest):.2g}"),
         "goals": "\n\n".join(
             [
                 table(["Measurement", LABELS[THEIRS], LABELS[OURS], "Ratio", "Target"], rows.values()),
@@ -442,7 +455,8 @@ def real_networks(results):
     """Yields the paragraphs of the section on real networks, if they have been measured."""
     if not (scenario := results.get("networks")):
         return
-    rows, losses = [], []
+    rows = []
+    losses = []
     for name, title, round_trips, why_theirs in NETWORK_ROWS:
         lost = []
         for index, rtt in enumerate(scenario["round_trips"]):
@@ -494,7 +508,7 @@ def write_page(folder, results):
 def with_table(readme, results):
     """The text of the README, with new figures in its table."""
     head = [
-        f"Kubernetes with {usual_size(results):,} nodes",
+        f"Kubernetes with {headline_node_count(results):,} nodes",
         f"Go etcd {results['kubernetes']['version']}",
         LABELS[OURS],
     ]

@@ -68,12 +68,14 @@ class LargeCluster:
             )
         device = os.stat(self.side.server.directory).st_dev
         if (statistics := Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")).exists():
-            counters["disk"] = 512 * int(statistics.read_text().split()[6])
+            sectors_written = int(statistics.read_text().split()[6])
+            counters["disk"] = 512 * sectors_written
         return counters
 
     def run(self, *phase):
         """Returns the figures of one phase."""
-        before, loops = self.written(), list(map(main_thread_seconds, self.side.members))
+        before = self.written()
+        loops = list(map(main_thread_seconds, self.side.members))
         with self.side.measuring() as cost:
             print(*phase, file=self.clients.stdin, flush=True)
             line = self.clients.stdout.readline()
@@ -91,7 +93,7 @@ class LargeCluster:
             "database": database / 1e6,
         }
 
-    def account(self):
+    def space_usage(self):
         """Breaks down the space in a follower's database file, in MB."""
         member = self.side.cluster.followers()[0]
         member.pause()
@@ -99,20 +101,21 @@ class LargeCluster:
             open(Path(member.directory, "member/snap/db"), "rb") as file,
             mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as data,
         ):
-            parts = boltfile.account(data)
+            parts = boltfile.space_usage(data)
         member.resume()
         return {name: count / 1e6 for name, count in parts.items()}
 
 
 def phases(kind, nodes, seconds=20, speed=1):
     """Yields each phase's name and measurements. The first and last include a breakdown of the database file."""
-    cluster, flood = LargeCluster(kind, nodes, speed), min(20 * nodes, 20_000)
-    yield "create", cluster.run("create") | cluster.account()
+    cluster = LargeCluster(kind, nodes, speed)
+    burst = min(20 * nodes, 20_000)
+    yield "create", cluster.run("create") | cluster.space_usage()
     yield "day", cluster.run("day", seconds)
     yield "list", cluster.run("list", seconds // 2)
-    yield "leases", cluster.run("leases", flood)
-    yield "pods", cluster.run("pods", flood)
-    yield "compaction", cluster.run("compaction", seconds // 2, cluster.side.revision()) | cluster.account()
+    yield "leases", cluster.run("leases", burst)
+    yield "pods", cluster.run("pods", burst)
+    yield "compaction", cluster.run("compaction", seconds // 2, cluster.side.revision()) | cluster.space_usage()
 
 
 if __name__ == "__main__":

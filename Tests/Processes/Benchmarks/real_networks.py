@@ -37,25 +37,18 @@ def measure_cluster(kind, round_trip, scenario, milliseconds):
     restore_links(cluster, round_trip)
     for role, member in ("leader", cluster.leader()), ("follower", cluster.followers()[0]):
         for name, method, request in ("write", "Put", put(0)), ("read", "Range", pb.RangeRequest(key=key(0))):
-            yield (
-                f"{name}-{role}",
-                1000 * median_latency(member, method, request, scenario.rate, scenario.rate * milliseconds // 1000),
-            )
+            count = scenario.rate * milliseconds // 1000
+            yield f"{name}-{role}", 1000 * median_latency(member, method, request, scenario.rate, count)
 
     for name, is_silent in ("killed", False), ("silent", True):
-        yield (
-            name,
-            1000 * statistics.median(failover(cluster, round_trip, is_silent) for _ in range(scenario.failovers)),
-        )
+        seconds = [failover(cluster, round_trip, is_silent) for _ in range(scenario.failovers)]
+        yield name, 1000 * statistics.median(seconds)
     yield "catch-up", 1000 * catch_up(cluster, scenario)
 
     # Little's law gives the throughput without counting the time that the clients need to start.
     restore_links(cluster, round_trip)
-    yield (
-        "throughput",
-        scenario.clients
-        / statistics.mean(side.crowd("puts", scenario.clients, milliseconds, 10_000, at=[cluster.leader()]).times),
-    )
+    cost = side.crowd("puts", scenario.clients, milliseconds, 10_000, at=[cluster.leader()])
+    yield "throughput", scenario.clients / statistics.mean(cost.times)
 
 
 def restore_links(cluster, round_trip):
@@ -65,7 +58,8 @@ def restore_links(cluster, round_trip):
 
 def failover(cluster, round_trip, is_silent):
     """The seconds from the leader's death until a follower acknowledges a write that was sent after it."""
-    leader, followers = cluster.leader(), cluster.followers()
+    leader = cluster.leader()
+    followers = cluster.followers()
     with open_loop(followers[0], "Put", put(0), 100) as puts:
         wait_for(lambda: sum(bool(one.end) for one in puts) >= 30, "steady load")
         if is_silent:
@@ -83,7 +77,9 @@ def failover(cluster, round_trip, is_silent):
 
 def catch_up(cluster, scenario):
     """The seconds from the end of a partition until the follower has applied the entries that it missed."""
-    network, leader, (follower, other) = cluster.network, cluster.leader(), cluster.followers()
+    network = cluster.network
+    leader = cluster.leader()
+    follower, other = cluster.followers()
     network.close_links([follower], [leader, other])
     put_all(leader, lambda number: (key(number), bytes(10_000)), 100 * scenario.megabytes, batch=10)
     target = leader.ask("Status").header.revision

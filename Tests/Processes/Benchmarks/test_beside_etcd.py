@@ -29,7 +29,8 @@ from harness.workloads.expensive import KIND, call, everything
 pytestmark = [pytest.mark.prerelease, *MARKS, pytest.mark.etcd, pytest.mark.programs, pytest.mark.slow]
 
 KINDS = "real", KIND
-KEYS, MANY = sized(100_000, 1_600), sized(1_000_000, 10_000)
+KEYS = sized(100_000, 1_600)
+MANY = sized(1_000_000, 10_000)
 #: Seconds without requests before memory is measured.
 QUIET = sized(10, 0.1)
 
@@ -123,7 +124,8 @@ def test_a_go_client_that_waits_for_each_response_costs_little_cpu_time(sides):
 @pytest.mark.compilers
 def test_a_put_of_a_go_client_needs_two_writes():
     """One wakes the event loop, and one is the response. A third one would be the reply to a PING."""
-    side, report = Side("ours").start(), Path(work_directory(), "calls")
+    side = Side("ours").start()
+    report = Path(work_directory(), "calls")
     tracer = subprocess.Popen(
         ["strace", "-f", "-c", "-U", "calls,name", "-o", report, "-p", str(side.server.pid)], stderr=subprocess.PIPE
     )
@@ -152,8 +154,9 @@ def test_three_members_need_a_fifth_of_the_cpu_time_and_serve_reads_as_fast_besi
     puts, reads, writers = sized((60_000, 2_000, 1_000), (1_000, 100, 100))
 
     def measure(side):
-        shared, alone = side.h2load(put(1), puts), side.h2load(put(1), puts, connections=100, streams=1)
-        with side.disturbed(put(1), writers, 1):
+        shared = side.h2load(put(1), puts)
+        alone = side.h2load(put(1), puts, connections=100, streams=1)
+        with side.background_load(put(1), writers, 1):
             # h2load needs some time to connect all clients.
             goal = side.revision() + 5 * writers
             wait_for(lambda: side.revision() > goal, "the first puts")
@@ -222,7 +225,8 @@ def test_an_idle_watcher_needs_a_quarter_of_the_memory(sides):
         pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"watched/%08d" % number)).SerializeToString()
         for number in range(100 * per_stream)
     ]
-    before, streams = idle_megabytes(sides), []
+    before = idle_megabytes(sides)
+    streams = []
     for side in sides:
         channels = [side.server.channel() for _ in range(10)]
         for channel in channels:
@@ -255,7 +259,8 @@ def test_etcdctl_runs_in_a_third_of_the_time(sides, words):
 
 def test_a_compaction_of_a_million_revisions_costs_a_tenth_of_the_puts(sides):
     def rate_during(side, work):
-        before, since = side.revision(), time.monotonic()
+        before = side.revision()
+        since = time.monotonic()
         work()
         return (side.revision() - before) / (time.monotonic() - since)
 
@@ -265,7 +270,7 @@ def test_a_compaction_of_a_million_revisions_costs_a_tenth_of_the_puts(sides):
     def measure(side):
         side.fill(MANY, lambda number: b"%08d" % (number % (MANY // 10)), b"v" * 64)
         filled = side.revision()
-        with side.disturbed(put(1)):
+        with side.background_load(put(1)):
             wait_for(lambda: side.revision() > filled, "the first put")
             time.sleep(sized(1, 0))
             before, during, after = (rate_during(side, work) for work in (pause, side.compact, pause))
@@ -281,17 +286,23 @@ def test_the_longest_request_during_a_defragmentation_takes_a_tenth_of_the_time(
 
     def measure(side):
         # Each key is written twice, and the compaction deletes the first version.
-        keys, file = sized(1_000_000_000, 5_000_000) // 2750, Path(side.server.directory, "member/snap/db")
+        keys = sized(1_000_000_000, 5_000_000) // 2750
+        file = Path(side.server.directory, "member/snap/db")
         side.fill(2 * keys, lambda number: key(number % keys), b"v" * 1000).compact()
         options = 10, 1, "--rps=100", "--log-file=log"
-        with side.disturbed(put(1), *options) as puts, side.disturbed(pb.RangeRequest(key=key(1)), *options) as ranges:
+        with (
+            side.background_load(put(1), *options) as puts,
+            side.background_load(pb.RangeRequest(key=key(1)), *options) as ranges,
+        ):
             wait_for(
                 lambda: all(load.log.exists() and len(load.requests()) >= 100 for load in (puts, ranges)),
                 "the first requests",
             )
-            before, since = file.stat().st_size, time.time()
+            before = file.stat().st_size
+            since = time.time()
             call(side.server, "Defragment")
-            until, after = time.time(), file.stat().st_size
+            until = time.time()
+            after = file.stat().st_size
             # The log contains only requests that have ended.
             time.sleep(sized(1, 0.2))
         meanwhile = [
@@ -322,8 +333,9 @@ def lateness(side, leases, seconds=4):
             attach(pb.PutRequest(key=b"leased/%d" % lease, lease=lease).SerializeToString()) for lease in leases
         ]:
             running.result()
-    late, deadline = [], time.monotonic() + PATIENCE
-    with side.disturbed(put(1), *sized((16, 16), (1, 1, "--rps=100"))):
+    late = []
+    deadline = time.monotonic() + PATIENCE
+    with side.background_load(put(1), *sized((16, 16), (1, 1, "--rps=100"))):
         while ends:
             reply = side.server.ask("Range", pb.RangeRequest(**everything(b"leased/", keys_only=True)), PATIENCE)
             now = time.monotonic()

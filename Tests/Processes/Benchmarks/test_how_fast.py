@@ -44,10 +44,9 @@ def test_a_small_run_writes_the_page_with_all_its_plots(tmp_path):
     files = publish_copy(tmp_path, recorded() | points | {"small": conditions})
     assert "| Keys | 1,000 | 3,000 |" in files["how-fast.md"]
     assert {f"{name}.svg" for name in points} < set(files)
-    links, folders = (
-        re.findall(r"\]\(([^#)]+)", files["how-fast.md"]),
-        [Path(top, "Tutorials/reference") for top in (tmp_path, CHECKOUT)],
-    )
+    links = re.findall(r"\]\(([^#)]+)", files["how-fast.md"])
+    assert links
+    folders = [Path(top, "Tutorials/reference") for top in (tmp_path, CHECKOUT)]
     assert not [link for link in links if not any((folder / link).exists() for folder in folders)]
 
 

@@ -39,7 +39,8 @@ def test_file_and_memory_are_steady_after_an_hour():
     """
     cluster = LargeCluster("ours", nodes=300, speed=30)
     cluster.run("create")
-    revisions, periods = [cluster.side.revision()], [cluster.run("day", 300)]
+    revisions = [cluster.side.revision()]
+    periods = [cluster.run("day", 300)]
     while len(periods) < 26:
         revisions.append(cluster.side.revision())
         periods.append(cluster.run("compaction", 300, revisions[-2]))

@@ -41,11 +41,9 @@ class FreshSystem:
 
     def __init__(self, release, clone, privileged=False):
         require(os.geteuid() == 0 and shutil.which("mmdebstrap"), "root and mmdebstrap to bootstrap a system")
-        self.root, self.clone, self.privileged = (
-            Path(tempfile.mkdtemp(prefix=f"etcd-{release}-", dir="/var/tmp")),
-            clone,
-            privileged,
-        )
+        self.root = Path(tempfile.mkdtemp(prefix=f"etcd-{release}-", dir="/var/tmp"))
+        self.clone = clone
+        self.privileged = privileged
         if not os.environ.get("ETCD_TEST_KEEP"):
             at_end(shutil.rmtree, self.root)
         subprocess.run(
@@ -93,39 +91,26 @@ class FreshSystem:
     def run(self, command, **variables):
         """Runs a shell command in the clone and returns its output. The command must succeed."""
         if self.privileged:
-            user, home, enter = "root", "/root", ["sh", "-ec", 'pivot_root . mnt; umount --lazy /mnt; exec "$@"', "-"]
+            user = "root"
+            home = "/root"
+            enter = ["sh", "-ec", 'pivot_root . mnt; umount --lazy /mnt; exec "$@"', "-"]
         else:
             # Linux doesn't allow user namespaces inside a chroot, which has the same effect as Docker's seccomp
             # profile.
-            user, home, enter = "student", "/home/student", ["chroot", "--userspec=student:student", "."]
+            user = "student"
+            home = "/home/student"
+            enter = ["chroot", "--userspec=student:student", "."]
         variables |= {
             "USER": user,
             "HOME": home,
             "PATH": "/usr/local/bin:/usr/bin" + ":/usr/sbin" * self.privileged,
             "PIP_CERT": "/etc/ssl/certs/ca-certificates.crt",
         }
+        unshare = ["unshare", "--mount", "--pid", "--kill-child"]
+        mount = ["bash", "-ec", ENTER, "-", self.root, swift_toolchain(), self.clone]
+        env = ["env", "-i", f"--chdir={self.clone}", *(f"{name}={value}" for name, value in variables.items())]
         done = subprocess.run(
-            [
-                "unshare",
-                "--mount",
-                "--pid",
-                "--kill-child",
-                "bash",
-                "-ec",
-                ENTER,
-                "-",
-                self.root,
-                swift_toolchain(),
-                self.clone,
-                *enter,
-                "env",
-                "-i",
-                f"--chdir={self.clone}",
-                *(f"{name}={value}" for name, value in variables.items()),
-                "bash",
-                "-ec",
-                command,
-            ],
+            [*unshare, *mount, *enter, *env, "bash", "-ec", command],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,

@@ -14,6 +14,5 @@ def test_the_functions_on_the_debugging_page_have_line_numbers():
     symbols = subprocess.check_output(["nm", program("visualizer")], text=True)
     for mangled_name, file in [("4RaftAAV10grantsVote", "Safety.swift"), ("4MVCC5StoreV3put", "PutAndDelete.swift")]:
         address = re.search(rf"(?m)^(\w+) [tT] \$s{mangled_name}\w*F$", symbols)[1]
-        assert re.search(
-            rf"/{file}:[1-9]", subprocess.check_output(["addr2line", "-e", program("visualizer"), address], text=True)
-        )
+        location = subprocess.check_output(["addr2line", "-e", program("visualizer"), address], text=True)
+        assert re.search(rf"/{file}:[1-9]", location)

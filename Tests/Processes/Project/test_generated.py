@@ -32,20 +32,13 @@ def output(*command):
 
 @pytest.mark.parametrize("module", ["Wire/RaftMessages", "Wire/EtcdAPI", "Base/Trace"])
 def test_swift_code_matches_the_proto_files(module, tmp_path):
-    source, descriptors, generated = Path(CHECKOUT, "Sources", module), tmp_path / "descriptors", tmp_path / "Generated"
+    source = Path(CHECKOUT, "Sources", module)
+    descriptors = tmp_path / "descriptors"
+    generated = tmp_path / "Generated"
     protos = sorted(file.name for file in source.glob("Protos/*.proto"))
     generated.mkdir()
-    output(
-        "protoc",
-        "-I",
-        "Sources/Wire/Protobuf/Protos",
-        "-I",
-        source / "Protos",
-        "--include_source_info",
-        "-o",
-        descriptors,
-        *protos,
-    )
+    includes = ["-I", "Sources/Wire/Protobuf/Protos", "-I", source / "Protos"]
+    output("protoc", *includes, "--include_source_info", "-o", descriptors, *protos)
     output(program("MessageGenerator"), source.name, descriptors, generated)
     check_generated_directory(source / "Generated", texts_in(generated))
 
@@ -57,9 +50,8 @@ def test_a_file_matches_the_visualizers_output(path):
 
 @pytest.mark.parametrize("script", ["api-reference", "book/excerpts.py"])
 def test_the_book_matches_the_source(script):
-    assert subprocess.call([f"{CHECKOUT}/Tutorials/scripts/{script}", *([] if IS_REFRESHING else ["--check"])]) == 0, (
-        ADVICE
-    )
+    flags = [] if IS_REFRESHING else ["--check"]
+    assert subprocess.call([f"{CHECKOUT}/Tutorials/scripts/{script}", *flags]) == 0, ADVICE
 
 
 def test_the_playground_page_ends_with_the_command_list():

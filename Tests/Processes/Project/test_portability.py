@@ -29,7 +29,8 @@ def run(*command, status=0, **variables):
 
 def test_scripts_run_in_a_clone_made_with_the_windows_defaults(tmp_path):
     """Commits the files to a new repository, because the checkout may have come without its history."""
-    original, clone = tmp_path / "original", tmp_path / "clone"
+    original = tmp_path / "original"
+    clone = tmp_path / "clone"
     for directory in "Tutorials", ".devcontainer":
         shutil.copytree(f"{CHECKOUT}/{directory}", original / directory)
     shutil.copy(f"{CHECKOUT}/.gitattributes", original)
@@ -106,12 +107,12 @@ def test_the_server_uses_the_systems_shared_libraries():
 
 
 def test_the_playground_prints_a_command_that_can_be_pasted_from_any_path(tmp_path):
-    binaries, home = tmp_path / "Ann's $files", {"PLAYGROUND_DIR": str(tmp_path / "my clusters")}
+    binaries = tmp_path / "Ann's $files"
+    home = {"PLAYGROUND_DIR": str(tmp_path / "my clusters")}
     binaries.symlink_to(BUILT)
     at_end(run, binaries / "playground", "clean", "--tag", "spaces", **home)
-    command = re.search(r".*--endpoints=.*", run(binaries / "playground", "start", "--tls", "--tag", "spaces", **home))[
-        0
-    ]
+    printed = run(binaries / "playground", "start", "--tls", "--tag", "spaces", **home)
+    command = re.search(r".*--endpoints=.*", printed)[0]
     assert shlex.split(command)[0] == str(binaries / "etcdctl")
     run("bash", "-c", f"{command} --command-timeout=60s")
 

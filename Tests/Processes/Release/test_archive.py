@@ -50,9 +50,8 @@ class GitHub:
     """A stand-in for what the release workflow uses: buildah, a registry and the files that `gh` has published."""
 
     def __init__(self, folder):
-        self.tag = (
-            "v" + re.search(r"(?m)^## (\d+\.\d+\.\d+)$", Path(CHECKOUT, "Tutorials/project/changes.md").read_text())[1]
-        )
+        changelog = Path(CHECKOUT, "Tutorials/project/changes.md").read_text()
+        self.tag = "v" + re.search(r"(?m)^## (\d+\.\d+\.\d+)$", changelog)[1]
         assert (buildah := shutil.which("buildah")), "buildah is not installed"
         # The vfs driver needs no overlay support from the kernel, so it works on any file system.
         self.buildah = [buildah, f"--root={folder}/images", f"--runroot={folder}/run", "--storage-driver=vfs"]
@@ -255,11 +254,8 @@ def test_the_compose_containers_find_each_other_by_name_after_their_addresses_ch
 
     shell(f"{compose} kill; {compose} down; {up}")
     for number in 1, 2, 3:
-        assert shell(f"retry etcdctl --endpoints=127.0.0.1:2379{number} get --prefix key --keys-only").split() == [
-            "key1",
-            "key2",
-            "key3",
-        ]
+        keys = shell(f"retry etcdctl --endpoints=127.0.0.1:2379{number} get --prefix key --keys-only")
+        assert keys.split() == ["key1", "key2", "key3"]
 
 
 def test_a_release_is_complete_with_one_architecture_and_can_gain_another(github):
@@ -347,7 +343,8 @@ def prepare_container(origin):
 
 
 def test_a_development_container_and_its_lessons_use_the_programs_of_the_release(github):
-    prepared, clone = prepare_container(f"{serve_folder(github.host)}/owner/repository.git"), work_directory()
+    prepared = prepare_container(f"{serve_folder(github.host)}/owner/repository.git")
+    clone = work_directory()
     assert prepared.returncode == 0, prepared
     script = "unset ETCD_PROGRAMS; source Tutorials/scripts/begin.sh; command -v etcd"
     assert (
@@ -389,34 +386,12 @@ def test_a_lab_works_with_the_programs_of_the_archive_which_has_no_solutions(unp
 def test_tutorials_and_a_lab_run_in_the_image_for_the_classroom(github, class_archive, tmp_path):
     buildah = github.buildah
     dockerfile = unpack(class_archive, tmp_path) / "Tutorials/labs/Dockerfile"
-    output(
-        *buildah,
-        "build",
-        "--isolation=chroot",
-        "--pull-never",
-        "-f",
-        dockerfile,
-        "-t",
-        "etcd-class",
-        class_archive.parent,
-    )
-    inside = [
-        "unshare",
-        "--net",
-        "sh",
-        "-c",
-        'ip link set lo up && exec "$@"',
-        "sh",
-        *buildah,
-        "run",
-        "--isolation=chroot",
-        f"--volume={LAB_FOLDER}:/mnt:ro",
-        "--env=FOLDER=/mnt",
-        output(*buildah, "from", "--pull-never", "etcd-class"),
-        "--",
-        "bash",
-        "-ec",
-    ]
+    build = [*buildah, "build", "--isolation=chroot", "--pull-never"]
+    output(*build, "-f", dockerfile, "-t", "etcd-class", class_archive.parent)
+    container = output(*buildah, "from", "--pull-never", "etcd-class")
+    own_network = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+    run = [*buildah, "run", "--isolation=chroot", f"--volume={LAB_FOLDER}:/mnt:ro", "--env=FOLDER=/mnt"]
+    inside = [*own_network, *run, container, "--", "bash", "-ec"]
     assert output(*inside, "whoami; find /opt -name 'solution*'") == "student"
     assert "/package/nano/" in output(*inside, "cat /THIRD-PARTY.txt")
     assert "etcdctl version" in output(*inside, "source Tutorials/scripts/begin.sh; etcdctl version")

@@ -34,7 +34,8 @@ def llvm(name, *arguments):
 def measure(count):
     """Returns the regions of each file, as {path: [(line, column, was reached)]}."""
     program = seeds.build(FOLDER, "--enable-code-coverage")
-    counters, profile = os.path.join(FOLDER, "counters"), os.path.join(FOLDER, "all.profdata")
+    counters = os.path.join(FOLDER, "counters")
+    profile = os.path.join(FOLDER, "all.profdata")
     # Each run writes 2 MB of counters. If runs shared a file, the counters of inlined functions would overflow.
     for first in range(1, count + 1, 50):
         shutil.rmtree(counters, ignore_errors=True)
@@ -56,7 +57,8 @@ def measure(count):
 
 
 def report(regions):
-    reached, total = collections.Counter(), collections.Counter()
+    reached = collections.Counter()
+    total = collections.Counter()
     with open(os.path.join(FOLDER, "unreached.txt"), "w", encoding="utf-8") as listing:
         for layer in LAYERS:
             for path in sorted(path for path in regions if path.startswith(f"Sources/{layer}/")):

@@ -14,18 +14,8 @@ os.environ["ETCD_TEST_PROGRAMS"] = "1"
 def build(folder, *flags):
     """Builds the whole-server binary and returns its path."""
     print(f"Building the simulators in {os.path.relpath(folder)} ...", flush=True)
-    command = [
-        "swift",
-        "build",
-        "-c",
-        "release",
-        "--product",
-        "whole-server",
-        "--package-path",
-        CHECKOUT,
-        "--scratch-path",
-        folder,
-    ]
+    paths = ["--package-path", CHECKOUT, "--scratch-path", folder]
+    command = ["swift", "build", "-c", "release", "--product", "whole-server", *paths]
     done = subprocess.run([*command, *flags], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode != 0:
         sys.exit(done.stdout)
@@ -53,8 +43,7 @@ def failures(program, seeds, **environment):
 
     pool = ThreadPoolExecutor(len(os.sched_getaffinity(0)))
     try:
-        yield from filter(
-            None, pool.map(run, [[str(seed), *more] for seed in seeds for more in ([], ["--only-members"])])
-        )
+        runs = [[str(seed), *flags] for seed in seeds for flags in ([], ["--only-members"])]
+        yield from filter(None, pool.map(run, runs))
     finally:
         pool.shutdown(cancel_futures=True)

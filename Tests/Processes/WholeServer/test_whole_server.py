@@ -75,7 +75,8 @@ def test_a_seed_makes_the_same_system_calls_at_the_same_times_again(first_run):
 @pytest.fixture(scope="module")
 def search(first_run):
     """How often each event happened in all seeds together, and the first violations."""
-    counts, violations = collections.Counter(), []
+    counts = collections.Counter()
+    violations = []
 
     def attempt(seed):
         try:

@@ -74,7 +74,6 @@ for _name in (
     _service = _pool.FindServiceByName(_name)
     for _method in _service.methods:
         METHODS[_method.name] = Method(_service, _method)
-ENUMS = _pool.FindEnumTypeByName
 
 
 def prefix_end(key):

@@ -31,11 +31,8 @@ def check_generated(path, text):
         file.write_text(text)
         return
     diff = difflib.unified_diff(old.splitlines(), text.splitlines(), "checked in", "generated", lineterm="", n=0)
-    pytest.fail(
-        "\n".join(
-            [f"{file.relative_to(CHECKOUT)} is stale. {ADVICE}", *(line[:200] for line in itertools.islice(diff, 12))]
-        )
-    )
+    excerpt = [line[:200] for line in itertools.islice(diff, 12)]
+    pytest.fail("\n".join([f"{file.relative_to(CHECKOUT)} is stale. {ADVICE}", *excerpt]))
 
 
 def check_generated_directory(path, texts):

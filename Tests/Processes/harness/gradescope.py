@@ -39,31 +39,12 @@ def run_in_container(top, script, *options):
         for path in Path("/").iterdir()
         if path.is_dir() and path.name not in ("proc", "dev", "tmp", "root", "autograder")
     ]
-    command = [
-        "bwrap",
-        "--unshare-pid",
-        "--cap-add",
-        "ALL",
-        *(word for path in system for word in ("--ro-bind", path, path)),
-        "--proc",
-        "/proc",
-        "--dev",
-        "/dev",
-        "--perms",
-        "1777",
-        "--tmpfs",
-        "/tmp",
-        *options,
-        "--die-with-parent",
-        "--bind",
-        top,
-        "/autograder",
-        "--chdir",
-        "/autograder",
-        "bash",
-        "-ec",
-        f"bash source/setup.sh; {script}",
-    ]
+    command = ["bwrap", "--unshare-pid", "--cap-add", "ALL"]
+    for path in system:
+        command += ["--ro-bind", path, path]
+    command += ["--proc", "/proc", "--dev", "/dev", "--perms", "1777", "--tmpfs", "/tmp", *options]
+    command += ["--die-with-parent", "--bind", top, "/autograder", "--chdir", "/autograder"]
+    command += ["bash", "-ec", f"bash source/setup.sh; {script}"]
     variables = {
         "PATH": "/usr/bin:/bin",
         "ETCD_PROGRAMS": "",

@@ -14,7 +14,7 @@ import time
 
 STEP = 0.01
 #: A process that is never idle must not make its test hang.
-MOST_SECONDS = 60
+TIMEOUT_SECONDS = 60
 
 
 def is_busy(pid):
@@ -31,7 +31,7 @@ def is_busy(pid):
 
 def wait_idle(seconds, *pids, until=lambda: False):
     """Waits until the processes have all been idle for a total of `seconds`. Returns True if `until` held first."""
-    deadline = time.monotonic() + MOST_SECONDS
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while seconds > 0 and not until() and time.monotonic() < deadline:
         time.sleep(STEP)
         if not any(map(is_busy, pids)):

@@ -45,21 +45,19 @@ class Member(Server):
 
     def command(self):
         scheme = self.cluster.scheme
-        return (
-            self.under
-            + [
-                self.program,
-                f"--name={self.name}",
-                f"--data-dir={self.directory}",
-                f"--listen-client-urls={scheme}://127.0.0.1:{self.client_port}",
-                f"--advertise-client-urls={scheme}://127.0.0.1:{self.client_port}",
-                f"--listen-peer-urls={self.cluster.peer_scheme}://127.0.0.1:{self.peer_port}",
-                f"--initial-advertise-peer-urls={self.peer_url}",
-            ]
-            + self.initial
-            + self.cluster.flags
-            + self.flags
-        )
+        return [
+            *self.under,
+            self.program,
+            f"--name={self.name}",
+            f"--data-dir={self.directory}",
+            f"--listen-client-urls={scheme}://127.0.0.1:{self.client_port}",
+            f"--advertise-client-urls={scheme}://127.0.0.1:{self.client_port}",
+            f"--listen-peer-urls={self.cluster.peer_scheme}://127.0.0.1:{self.peer_port}",
+            f"--initial-advertise-peer-urls={self.peer_url}",
+            *self.initial,
+            *self.cluster.flags,
+            *self.flags,
+        ]
 
     def direct_channel(self):
         if self.cluster.credentials:
@@ -96,7 +94,8 @@ class Member(Server):
     def become(self, kind):
         """Kills the member and starts another binary on its data directory, without waiting for it to be ready."""
         self.kill()
-        self.kind, self.program = kind, PROGRAMS[kind]
+        self.kind = kind
+        self.program = PROGRAMS[kind]
         return self.spawn()
 
     def close(self):
@@ -129,7 +128,9 @@ class Cluster:
     """A cluster with one member for each entry in `kinds`. `network` is a Network (network.py) or None."""
 
     def __init__(self, kinds, flags=(), network=None, credentials=None, peer_scheme=None):
-        self.flags, self.network, self.credentials = list(flags), network, credentials
+        self.flags = list(flags)
+        self.network = network
+        self.credentials = credentials
         self.scheme = "https" if credentials else "http"
         self.peer_scheme = peer_scheme or self.scheme
         self.created = 0

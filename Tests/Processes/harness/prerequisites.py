@@ -32,9 +32,8 @@ def succeeds(*command):
 
 def swift_toolchain():
     """The toolchain's `usr` directory. We ask the compiler, since `swiftc` on PATH may only be swiftly's proxy."""
-    return Path(
-        json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["paths"]["runtimeResourcePath"]
-    ).parents[1]
+    target = json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))
+    return Path(target["paths"]["runtimeResourcePath"]).parents[1]
 
 
 def require_marks(marks):
@@ -63,6 +62,5 @@ def require_marks(marks):
 
 @functools.cache
 def has_etcd_3_4():
-    return succeeds(PROGRAMS["old"], "--version") and b" 3.4." in subprocess.check_output(
-        [PROGRAMS["old"], "--version"]
-    )
+    command = [PROGRAMS["old"], "--version"]
+    return succeeds(*command) and b" 3.4." in subprocess.check_output(command)

@@ -46,7 +46,8 @@ DEBIAN = os.environ.get("ETCD_DEBIAN", os.path.join(CHECKOUT, ".debian"))
 #: The directory with the reference binaries. To compare with another etcd version, change this line and the one in
 #: Tests/Modules/TestSupport/InstalledEtcd.swift.
 REFERENCE = os.path.join(DEBIAN, "trixie", "usr", "bin")
-ETCDCTL, ETCDUTL = os.path.join(REFERENCE, "etcdctl"), os.path.join(REFERENCE, "etcdutl")
+ETCDCTL = os.path.join(REFERENCE, "etcdctl")
+ETCDUTL = os.path.join(REFERENCE, "etcdutl")
 SANITIZE = os.environ.get("ETCD_TEST_SANITIZE", "")
 FIND_PROGRAMS = os.path.join(CHECKOUT, "Tutorials/scripts/programs.sh")
 #: The directory with our binaries. ETCD_PROGRAMS overrides it.
@@ -78,7 +79,7 @@ def program(name):
     return os.path.join(BUILT, name)
 
 
-def objection_to_measuring():
+def unoptimized_build_error():
     """Explains why the binaries under test must not be benchmarked. Empty if they're optimized."""
     return subprocess.run(
         [FIND_PROGRAMS, "--optimized"], env=os.environ | {"ETCD_PROGRAMS": BUILT}, capture_output=True, text=True
@@ -103,7 +104,7 @@ GRPC_OPTIONS = [
 RANGE = "/etcdserverpb.KV/Range"
 
 
-def roomy_memory_directory():
+def usable_shared_memory():
     """Returns /dev/shm if the tests can use it, since they run faster in memory.
 
     In a container, it's often too small for even one WAL segment, or forbids executables.
@@ -118,9 +119,9 @@ def roomy_memory_directory():
 
 
 #: Where the work directories go.
-SCRATCH = os.environ.get("ETCD_TEST_DIR") or roomy_memory_directory() or tempfile.gettempdir()
+SCRATCH = os.environ.get("ETCD_TEST_DIR") or usable_shared_memory() or tempfile.gettempdir()
 #: The tutorials use these ports. Without namespaces, they share the network with the other tests.
-LESSON_PORTS = {12379, 12380, 22379, 22380, 32379, 32380, *range(23790, 23794)}
+TUTORIAL_PORTS = {12379, 12380, 22379, 22380, 32379, 32380, *range(23790, 23794)}
 
 
 class Scope(contextlib.ExitStack):
@@ -130,7 +131,8 @@ class Scope(contextlib.ExitStack):
         super().__init__()
         #: The version of our servers. Empty for their default.
         self.version = os.environ.get("ETCD_TEST_VERSION", version)
-        self.directory, self.servers = tempfile.mkdtemp(prefix="etcd-test-", dir=SCRATCH), []
+        self.directory = tempfile.mkdtemp(prefix="etcd-test-", dir=SCRATCH)
+        self.servers = []
         if not os.environ.get("ETCD_TEST_KEEP"):
             self.callback(shutil.rmtree, self.directory, ignore_errors=True)
 
@@ -168,9 +170,10 @@ def free_ports(count):
     holders = []
     while len(holders) < count:
         port = random.SystemRandom().randrange(10_000, 32_768)
-        if port in LESSON_PORTS:
+        if port in TUTORIAL_PORTS:
             continue
-        holder, mark = socket.socket(), socket.socket(socket.AF_UNIX)
+        holder = socket.socket()
+        mark = socket.socket(socket.AF_UNIX)
         try:
             # This abstract socket tells other tests that the port is taken, even while its server is stopped.
             mark.bind(f"\0etcd-test-port-{port}")
@@ -228,17 +231,15 @@ class Server:
         current_scope().servers.append(self)
 
     def command(self):
-        return (
-            self.under
-            + [self.program]
-            + IDENTITY
-            + [
-                f"--data-dir={self.directory}",
-                f"--listen-client-urls=http://127.0.0.1:{self.client_port}",
-                f"--listen-peer-urls=http://127.0.0.1:{self.peer_port}",
-            ]
-            + self.flags
-        )
+        return [
+            *self.under,
+            self.program,
+            *IDENTITY,
+            f"--data-dir={self.directory}",
+            f"--listen-client-urls=http://127.0.0.1:{self.client_port}",
+            f"--listen-peer-urls=http://127.0.0.1:{self.peer_port}",
+            *self.flags,
+        ]
 
     def spawn(self):
         """Starts the process without waiting for it."""

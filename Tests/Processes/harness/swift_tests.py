@@ -17,6 +17,7 @@ MODULES = {
         r'(?s)\.testTarget\(\s*name: "(\w+)".*?path: "(.*?)"', Path(CHECKOUT, "Package.swift").read_text()
     )
 }
+assert MODULES, "found no test targets in Package.swift"
 
 
 def files_that_mention(pattern, module):

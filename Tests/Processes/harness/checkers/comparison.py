@@ -31,7 +31,7 @@ from harness.workloads.workload import BARRIER, BARRIER_ID, Call, Check, Close, 
 
 PATIENCE = 60 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))
 #: How often etcd serves watchers that are catching up on old revisions: 100 ms, plus a margin.
-PAST = 0.13
+CATCH_UP_INTERVAL = 0.13
 
 
 class Difference(Exception):
@@ -81,7 +81,8 @@ class WatchCall:
         A watcher that lags may receive newer events in the same response, which is then split in two.
         """
         with self.condition:
-            responses, start = self.by_watcher[watch_id], self.compared[watch_id]
+            responses = self.by_watcher[watch_id]
+            start = self.compared[watch_id]
             for index in range(start, len(responses)):
                 response = pb.WatchResponse.FromString(responses[index])
                 count = sum(event.kv.mod_revision <= newest for event in response.events)
@@ -139,7 +140,7 @@ class Side:
         stream = WatchCall(self.channel, self.work.stream_metadata)
         for request in requests:
             stream.outgoing.put(pb.WatchRequest(**request).SerializeToString())
-            wait_idle(3 * PAST, self.server.pid, os.getpid())
+            wait_idle(3 * CATCH_UP_INTERVAL, self.server.pid, os.getpid())
         stream.call.cancel()
         return [pb.WatchResponse.FromString(raw) for responses in stream.by_watcher.values() for raw in responses]
 
@@ -236,7 +237,7 @@ class Coverage:
         self.compares = collections.Counter()
         self.errors = collections.Counter()
         self.events = collections.Counter()
-        self.identical = self.cuts = self.lists = 0
+        self.identical = self.regrouped = self.lists = 0
 
     def request(self, message):
         name = message.DESCRIPTOR.name
@@ -280,9 +281,9 @@ class Coverage:
         ):
             missing += [f"{what}: {one}" for one in wanted if not met[one]]
         missing += [f"errors: {text}" for text in self.ERRORS if not any(seen.startswith(text) for seen in self.errors)]
-        if self.cuts > 3 + self.lists // differences.MOST_CUTS:
+        if self.regrouped > 3 + self.lists // differences.LISTS_PER_REGROUPING:
             missing.append(
-                f"watch responses: old events are grouped differently in {self.cuts} lists, "
+                f"watch responses: old events are grouped differently in {self.regrouped} lists, "
                 f"and in the same way in {self.lists}"
             )
         return missing
@@ -330,7 +331,8 @@ class Run:
         if isinstance(a, str):
             self.coverage.errors[a] += 1
         if isinstance(a, str) and isinstance(b, str):
-            a, b = differences.mask_text(a), differences.mask_text(b)
+            a = differences.mask_text(a)
+            b = differences.mask_text(b)
         if a == b:
             self.coverage.identical += 1
         elif isinstance(a, str) or isinstance(b, str):
@@ -371,7 +373,7 @@ class Run:
             differences.mask(message)
             if self.work.logs_differ and call.name == "Status":
                 message.raftIndex = message.raftAppliedIndex = 0
-        differences.forgive_ties(call.request, one, other)
+        differences.mask_ties(call.request, one, other)
         if one != other:
             self.differ(call, a, b)
 
@@ -421,9 +423,9 @@ class Run:
             deadline = time.monotonic() + PATIENCE
             while time.monotonic() < deadline:
                 still = min(time.monotonic() - stream.changed for stream in pair)
-                if still > PAST and pair[0].total == pair[1].total:
+                if still > CATCH_UP_INTERVAL and pair[0].total == pair[1].total:
                     break
-                time.sleep(max(0.005, PAST - still))
+                time.sleep(max(0.005, CATCH_UP_INTERVAL - still))
         if step.request.WhichOneof("request_union") != "create_request":
             return
         # The watcher got the ID for which there is now one more creation than we have recorded.
@@ -484,20 +486,20 @@ class Run:
                 self.coverage.identical += len(a)
                 self.coverage.lists += len(a) > 0
             else:
-                self.compare_pasts(
+                self.compare_regrouped(
                     f"watch stream {name}, watcher {watch_id}", differences.joined(a), differences.joined(b)
                 )
             for stream, part in zip(pair, (a, b)):
                 stream.compared[watch_id] += len(part)
 
-    def compare_pasts(self, what, a, b):
+    def compare_regrouped(self, what, a, b):
         """Compares two lists of responses with different bytes. They may only differ in how old events are grouped."""
         for index in range(max(len(a), len(b))):
             one, other = (part[index] if index < len(part) else None for part in (a, b))
             if one != other:
                 one, other = ("no response" if part is None else show(part) for part in (one, other))
                 return self.found_one(f"{what}, response {index}", one, other)
-        self.coverage.cuts += 1
+        self.coverage.regrouped += 1
 
     def close_stream(self, step):
         pair = [side.streams[step.stream] for side in self.sides]
@@ -564,7 +566,8 @@ class Run:
             files.append(boltfile.contents(data[:-32]))
             # The hashes of two servers may differ (see differences.py), but each must match the server's own file.
             self.coverage.calls["Hash"] += 1
-            reply, wanted = side.ask("Hash", pb.HashRequest()), boltfile.hash_of_all(files[-1])
+            reply = side.ask("Hash", pb.HashRequest())
+            wanted = boltfile.hash_of_all(files[-1])
             if isinstance(reply, str) or reply.hash != wanted:
                 self.found_one(
                     "Hash",

@@ -37,7 +37,8 @@ def check_hashes(cluster, revision):
 
 def check_events(load, last):
     """C2: compares the events of all watchers with each other and with the replies."""
-    current, watchers = load.current_watchers(), load.watchers
+    current = load.current_watchers()
+    watchers = load.watchers
     try:
         wait_for(
             lambda: all(watcher.seen >= last or watcher.error for watcher in current),

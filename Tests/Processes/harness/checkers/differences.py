@@ -77,7 +77,7 @@ def mask_entry(path, value, differs, restarted=False):
 SORT_FIELD = {1: "version", 2: "create_revision", 3: "mod_revision", 4: "value"}
 
 
-def same_but_for_ties(request, a, b):
+def equal_except_for_ties(request, a, b):
     """Whether two RangeResponses contain the same list, apart from the order of equal elements."""
     if request.sort_target not in SORT_FIELD or len(a.kvs) != len(b.kvs) or not a.kvs:
         return False
@@ -118,7 +118,7 @@ def range_pairs(request, a, b):
     return pairs
 
 
-def forgive_ties(request, a, b):
+def mask_ties(request, a, b):
     """Clears the lists that differ only in the order of ties from both responses. Returns how many there were."""
     name = request.DESCRIPTOR.name
     if name == "RangeRequest":
@@ -129,7 +129,7 @@ def forgive_ties(request, a, b):
         return 0
     forgiven = 0
     for request_part, one, other in pairs:
-        if one != other and same_but_for_ties(request_part, one, other):
+        if one != other and equal_except_for_ties(request_part, one, other):
             del one.kvs[:], other.kvs[:]
             forgiven += 1
     return forgiven
@@ -141,10 +141,10 @@ def forgive_ties(request, a, b):
 # the current revision may start in the past. etcd also puts up to 1,000 revisions into one response, whatever its size.
 # We limit the size, so that a single watcher cannot use all memory. Both effects only change where responses are split
 # between revisions, and a client cannot distinguish this from different timing, so if two lists of responses are not
-# equal, we compare only their events. If this happens for more than one list in MOST_CUTS, there must be another
-# reason. Fragments of a single revision must be equal.
+# equal, we compare only their events. If this happens for more than one list in LISTS_PER_REGROUPING, there must be
+# another reason. Fragments of a single revision must be equal.
 
-MOST_CUTS = 20
+LISTS_PER_REGROUPING = 20
 
 
 def joined(raws):
@@ -183,7 +183,11 @@ class Case:
     """A call with the replies of etcd and of our server, and the reason for the difference."""
 
     def __init__(self, name, ask, real, ours, why):
-        self.name, self.ask, self.real, self.ours, self.why = name, ask, real, ours, why
+        self.name = name
+        self.ask = ask
+        self.real = real
+        self.ours = ours
+        self.why = why
 
 
 def responses(messages):
@@ -398,9 +402,9 @@ def is_deliberate(command, text, worked):
     They must not reject a format that worked in the original. The exception is --listen, where the original is
     interrupted before it finds out that it can't print a table.
     """
-    return not (worked and "not supported as output format" in text and "--listen" not in command) and any(
-        re.search(line, command) and re.search(ours, text, re.MULTILINE) for line, ours, _ in OWN_TOOLS
-    )
+    if worked and "not supported as output format" in text and "--listen" not in command:
+        return False
+    return any(re.search(line, command) and re.search(ours, text, re.MULTILINE) for line, ours, _ in OWN_TOOLS)
 
 
 def own_skips(command):

@@ -28,7 +28,11 @@ class Watcher(threading.Thread):
 
     def __init__(self, server, key, end, prev=False, slip=0):
         super().__init__(daemon=True)
-        self.server, self.key, self.end, self.prev, self.slip = server, key, end, prev, slip
+        self.server = server
+        self.key = key
+        self.end = end
+        self.prev = prev
+        self.slip = slip
         self.events = []  # (revision, key, value or None, previous value or None)
         self.seen = 0
         self.resumed = 0

@@ -29,7 +29,8 @@ from typing import NamedTuple
 from harness.api import pb, show
 
 #: The filter that excludes the events of a type: NOPUT and PUT are both 0, NODELETE and DELETE are both 1.
-PUT, DELETE = 0, 1
+PUT = 0
+DELETE = 1
 
 
 class Watch(NamedTuple):
@@ -54,16 +55,18 @@ class History:
     """
 
     def __init__(self, events, last, leases):
-        self.last, self.events = last, []
+        self.last = last
+        self.events = []
         self.changes = collections.defaultdict(list)  # key: its events
         for revision, key, value, _ in events:
             before = self.at(key, revision - 1)
             event = pb.Event(type=DELETE, kv=pb.KeyValue(key=key, mod_revision=revision), prev_kv=before)
             if value is not None:
-                event.type, event.kv.value, event.kv.lease = PUT, value, leases.get(value, 0)
-                event.kv.create_revision, event.kv.version = (
-                    (before.create_revision, before.version + 1) if before else (revision, 1)
-                )
+                event.type = PUT
+                event.kv.value = value
+                event.kv.lease = leases.get(value, 0)
+                event.kv.create_revision = before.create_revision if before else revision
+                event.kv.version = before.version + 1 if before else 1
             self.events.append(event)
             self.changes[key].append(event)
 
@@ -104,7 +107,8 @@ class History:
             if contains(request, event.kv.key) and event.type not in request.filters
         )
         check_order(watch)
-        upcoming, reached = next(expected, None), request.start_revision - 1
+        upcoming = next(expected, None)
+        reached = request.start_revision - 1
         for response, compacted in watch.responses:
             if response.canceled:
                 if not reached + 1 < response.compact_revision <= compacted:
@@ -122,11 +126,8 @@ class History:
                         f"W2: {show(request)} received a part of revision {reached}, without {show(upcoming)}"
                     )
             elif not response.created:
-                if (
-                    response.header.revision < reached
-                    or upcoming
-                    and upcoming.kv.mod_revision <= response.header.revision
-                ):
+                skips_event = upcoming and upcoming.kv.mod_revision <= response.header.revision
+                if response.header.revision < reached or skips_event:
                     raise AssertionError(
                         f"W5: {show(request)} has all events up to revision {reached}, "
                         f"the next is {upcoming and show(upcoming)}, "
@@ -153,11 +154,9 @@ def check_event(request, event, expected, compacted):
 
     if not contains(request, event.kv.key) or event.type in request.filters:
         raise wrong("W3")
-    if not expected or (identity(event), event.type, event.kv.value) != (
-        identity(expected),
-        expected.type,
-        expected.kv.value,
-    ):
+    if not expected or identity(event) != identity(expected):
+        raise wrong("W4")
+    if event.type != expected.type or event.kv.value != expected.kv.value:
         raise wrong("W4")
     if event.kv != expected.kv:
         raise wrong("W6")

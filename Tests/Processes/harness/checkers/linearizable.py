@@ -85,7 +85,8 @@ def contradiction(history):
     operations = sorted(without_unread_values(history), key=lambda operation: operation.begin)
     replied = sum(1 << number for number, operation in enumerate(operations) if operation.end < NEVER)
     # A state of the search: the set of finished operations, as bits, and the value after them.
-    states, tried = [(0, None)], {(0, None)}
+    states = [(0, None)]
+    tried = {(0, None)}
     furthest = 0
     while states:
         finished, value = states.pop()

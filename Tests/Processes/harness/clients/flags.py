@@ -52,7 +52,9 @@ def read_frames(connection, patience):
 
     The list ends with None if the server closes the connection.
     """
-    found, rest, end = [], b"", time.monotonic() + patience
+    found = []
+    rest = b""
+    end = time.monotonic() + patience
     while (left := end - time.monotonic()) > 0:
         connection.settimeout(left)
         try:

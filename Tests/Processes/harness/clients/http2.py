@@ -1,5 +1,14 @@
 """http2.py: HTTP/2 by hand, for tests that send what no client library would."""
 
+#: Frame types.
+DATA = 0
+HEADERS = 1
+RST_STREAM = 3
+GOAWAY = 7
+#: Frame flags.
+END_STREAM = 1
+END_HEADERS = 4
+
 
 def frame(kind, flags, stream, payload=b""):
     """A frame header of nine bytes (RFC 9113, 4.1), and the payload."""
@@ -12,6 +21,6 @@ SETTINGS = frame(4, 0, 0)
 START = PREFACE + SETTINGS
 
 
-def get(stream, path, flags=5):
-    """The HEADERS frame of a GET request. The flags 5 end the request, and 4 leave it open."""
-    return frame(1, flags, stream, b"\x82\x86\x04" + bytes([len(path)]) + path + b"\x01\x01x")
+def get(stream, path, flags=END_HEADERS | END_STREAM):
+    """The HEADERS frame of a GET request. Without END_STREAM, the request stays open."""
+    return frame(HEADERS, flags, stream, b"\x82\x86\x04" + bytes([len(path)]) + path + b"\x01\x01x")

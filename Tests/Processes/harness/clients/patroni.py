@@ -87,22 +87,8 @@ class Database:
 
     def run(self, statement):
         """Returns a SQL statement's output, which is empty if it fails."""
-        return subprocess.run(
-            [
-                f"{self.programs}/psql",
-                "-qtA",
-                "-h",
-                "127.0.0.1",
-                "-p",
-                str(self.port),
-                "-U",
-                "postgres",
-                "-c",
-                statement,
-            ],
-            capture_output=True,
-            text=True,
-        ).stdout.strip()
+        psql = [f"{self.programs}/psql", "-qtA", "-h", "127.0.0.1", "-p", str(self.port), "-U", "postgres"]
+        return subprocess.run([*psql, "-c", statement], capture_output=True, text=True).stdout.strip()
 
     def kill(self):
         """Kills Patroni and its server, like a crash of the machine."""

@@ -49,7 +49,8 @@ class Line(NamedTuple):
 
 def script(path, version=None, formats=FORMATS):
     """The command lines of a script for this version of etcdctl."""
-    lines, part = [], ""
+    lines = []
+    part = ""
     for number, text in enumerate(Path(path).read_text().splitlines(), 1):
         if text.startswith("### "):
             part = text[4:]
@@ -105,7 +106,8 @@ class Shell:
 
     def __init__(self, programs=(ETCDCTL, ETCDUTL), functions="", **variables):
         place = Path(tempfile.mkdtemp(dir=work_directory()))
-        self.directory, self.functions = place / "here", FUNCTIONS + functions
+        self.directory = place / "here"
+        self.functions = FUNCTIONS + functions
         self.directory.mkdir()
         (place / "bin").mkdir()
         for path in map(Path, programs):

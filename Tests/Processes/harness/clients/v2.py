@@ -46,7 +46,8 @@ def ours(*flags):
 
 def pair():
     """Starts etcd 3.4 and our server, and brings ours up to etcd's index, which also counts changes to its member."""
-    old, new = Server("old", flags=["--enable-v2"]).start(), ours()
+    old = Server("old", flags=["--enable-v2"]).start()
+    new = ours()
     wait_for(lambda: "3.4" in ask(old, "GET", "/version")["etcdcluster"], "the version of the cluster")
     for _ in range(int(send(old, "GET", "").headers["X-Etcd-Index"]) - 1):
         v3(new, "kv/put", key=b"other")

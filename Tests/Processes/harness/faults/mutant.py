@@ -36,7 +36,7 @@ def counts_a_transaction_twice(method, request, reply):
 
 def sorts_values_by_length(method, request, reply):
     """sorts values by length first"""
-    if reply and method == "Range" and request.sort_target == 4 and request.sort_order == 2:
+    if reply and method == "Range" and request.sort_target == request.VALUE and request.sort_order == request.DESCEND:
         reply.kvs.sort(key=lambda kv: (len(kv.value), kv.value), reverse=True)
 
 
@@ -103,7 +103,7 @@ class Proxy(grpc.GenericRpcHandler):
     def __init__(self, port, mistake):
         self.channel = grpc.insecure_channel(f"127.0.0.1:{port}", GRPC_OPTIONS)
         self.name = mistake
-        self.spoil = MISTAKES[mistake]
+        self.mutate = MISTAKES[mistake]
 
     def service(self, details):
         method = BY_PATH.get(details.method)
@@ -115,11 +115,11 @@ class Proxy(grpc.GenericRpcHandler):
             lambda request, context: self.unary(details.method, method, request, context)
         )
 
-    def spoiled(self, method, request, raw):
+    def mutated_reply(self, method, request, raw):
         if not method:
             return raw
         reply = method.response.FromString(raw)
-        self.spoil(method.name, request, reply)
+        self.mutate(method.name, request, reply)
         return reply.SerializeToString()
 
     def unary(self, path, method, raw, context):
@@ -130,7 +130,7 @@ class Proxy(grpc.GenericRpcHandler):
             except DecodeError:
                 method = None  # Malformed: let the server report it.
         if method:
-            self.spoil(method.name, request, None)
+            self.mutate(method.name, request, None)
             if request != before:
                 raw = request.SerializeToString()
         metadata = [(key, value) for key, value in context.invocation_metadata() if key in ("hasleader", "token")]
@@ -138,7 +138,7 @@ class Proxy(grpc.GenericRpcHandler):
             reply = self.channel.unary_unary(path)(raw, metadata=metadata)
         except grpc.RpcError as error:
             context.abort(error.code(), error.details())
-        return self.spoiled(method, request, reply)
+        return self.mutated_reply(method, request, reply)
 
     def stream(self, method, requests, context):
         # A separate thread forwards the requests, so that neither direction waits for the other.
@@ -157,7 +157,7 @@ class Proxy(grpc.GenericRpcHandler):
         threading.Thread(target=forward, daemon=True).start()
         try:
             for raw in call:
-                yield self.spoiled(method, None, raw)
+                yield self.mutated_reply(method, None, raw)
         except grpc.RpcError as error:
             context.abort(error.code(), error.details())
 

@@ -84,7 +84,9 @@ class Connection:
     """A connection through a proxy. `dialer` is None if no member opened it."""
 
     def __init__(self, network, dialer, target):
-        self.network, self.dialer, self.target = network, dialer, target
+        self.network = network
+        self.dialer = dialer
+        self.target = target
         #: The link that carries each direction, by whether it's the direction of requests.
         self.links = {True: network.link(dialer, target), False: network.link(target, dialer)}
         self.task = asyncio.current_task()
@@ -136,7 +138,9 @@ class DelayLine:
     """
 
     def __init__(self):
-        self.chunks, self.size, self.has_shrunk = asyncio.Queue(), 0, asyncio.Event()
+        self.chunks = asyncio.Queue()
+        self.size = 0
+        self.has_shrunk = asyncio.Event()
 
     async def put(self, data, capacity):
         self.chunks.put_nowait((time.monotonic(), data))
@@ -272,7 +276,9 @@ class Network:
 
     def heal(self):
         for link in list(self.links.values()):
-            link.delay, link.bandwidth, link.is_closed = 0, math.inf, False
+            link.delay = 0
+            link.bandwidth = math.inf
+            link.is_closed = False
 
     def close(self):
         async def end_connections():
@@ -333,7 +339,10 @@ def socket_inode(local, remote):
 
     We try sock_diag(7) first, because /proc/net/tcp takes milliseconds.
     """
-    sock_diag, by_family, is_request, anything = 4, 20, 1, 0xFFFF_FFFF
+    sock_diag = 4
+    by_family = 20
+    is_request = 1
+    anything = 0xFFFF_FFFF
     query = struct.pack("=BBxxI", socket.AF_INET, socket.IPPROTO_TCP, anything) + struct.pack(
         "!HH16s16s4xII",
         local[1],
@@ -349,11 +358,7 @@ def socket_inode(local, remote):
         if kind == by_family:
             return inode
     with open("/proc/net/tcp") as table:
-        return next(
-            (
-                int(row[9])
-                for row in map(str.split, table)
-                if row[1].endswith(f":{local[1]:04X}") and row[2].endswith(f":{remote[1]:04X}")
-            ),
-            0,
-        )
+        for row in map(str.split, table):
+            if row[1].endswith(f":{local[1]:04X}") and row[2].endswith(f":{remote[1]:04X}"):
+                return int(row[9])
+    return 0

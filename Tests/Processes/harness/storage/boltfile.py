@@ -10,10 +10,19 @@ import struct
 
 #: Entries that etcd excludes from the hash over all buckets, because they depend on the log and differ between members.
 UNHASHED = {(b"meta", b"consistent_index"), (b"meta", b"term")}
+MAGIC = 0xED0CDAED
+#: Sizes in bytes.
+PAGE_HEADER = 16
+ELEMENT = 16
+BUCKET_HEADER = 16
+BRANCH_PAGE_FLAG = 1
+BUCKET_ELEMENT_FLAG = 1
+CRC32C_POLYNOMIAL = 0x82F63B78
+
 _remainders = []
 for _byte in range(256):
     for _ in range(8):
-        _byte = _byte >> 1 ^ (0x82F63B78 if _byte & 1 else 0)
+        _byte = _byte >> 1 ^ (CRC32C_POLYNOMIAL if _byte & 1 else 0)
     _remainders.append(_byte)
 
 
@@ -36,27 +45,31 @@ def hash_of_all(entries):
 
 def newest_meta(data):
     """Returns the page size, the root's page number and the page count from the newer meta page."""
-    size = struct.unpack_from("<I", data, 16 + 8)[0]
+    _magic, _version, size = struct.unpack_from("<III", data, PAGE_HEADER)
     metas = []
     for page in (0, 1):
-        magic, _, _, _, root, _, _, pages, transaction, _ = struct.unpack_from("<IIIIQQQQQQ", data, page * size + 16)
-        if magic == 0xED0CDAED:
+        start = page * size + PAGE_HEADER
+        magic, _, _, _, root, _, _, pages, transaction, _ = struct.unpack_from("<IIIIQQQQQQ", data, start)
+        if magic == MAGIC:
             metas.append((transaction, root, pages))
     return size, *max(metas)[1:]
 
 
-def account(data):
+def space_usage(data):
     """Breaks down a file's bytes by what they're used for.
 
     Unused space counts as `padding` in a multi-page leaf, and as `gaps` in a single-page leaf.
     """
     size, root, pages = newest_meta(data)
-    parts, waiting = {"pairs": 0, "tree": 2 * size, "padding": 0, "gaps": 0}, [root]
+    parts = {"pairs": 0, "tree": 2 * size, "padding": 0, "gaps": 0}
+    waiting = [root]
     while waiting:
         start = waiting.pop() * size
         _, flags, count, overflow = struct.unpack_from("<QHHI", data, start)
-        elements, unused = range(start + 16, start + 16 + 16 * count, 16), (overflow + 1) * size
-        if flags & 1:
+        headers = PAGE_HEADER + ELEMENT * count
+        elements = range(start + PAGE_HEADER, start + headers, ELEMENT)
+        unused = (overflow + 1) * size
+        if flags & BRANCH_PAGE_FLAG:
             waiting += [struct.unpack_from("<IIQ", data, element)[2] for element in elements]
             parts["tree"] += unused
             continue
@@ -64,10 +77,11 @@ def account(data):
             kind, position, key_size, value_size = struct.unpack_from("<IIII", data, element)
             parts["pairs"] += key_size + value_size
             unused -= key_size + value_size
-            if kind & 1 and (bucket := struct.unpack_from("<Q", data, element + position + key_size)[0]):
+            value_start = element + position + key_size
+            if kind & BUCKET_ELEMENT_FLAG and (bucket := struct.unpack_from("<Q", data, value_start)[0]):
                 waiting.append(bucket)
-        parts["tree"] += 16 + 16 * count
-        parts["padding" if overflow else "gaps"] += unused - 16 - 16 * count
+        parts["tree"] += headers
+        parts["padding" if overflow else "gaps"] += unused - headers
     return parts | {"free": pages * size - sum(parts.values()), "reserved": len(data) - pages * size}
 
 
@@ -79,22 +93,20 @@ def contents(data):
     def walk(page, path):
         _, flags, count, _ = struct.unpack_from("<QHHI", page, 0)
         for index in range(count):
-            element = 16 + 16 * index
-            if flags & 1:
+            element = PAGE_HEADER + ELEMENT * index
+            if flags & BRANCH_PAGE_FLAG:
                 walk(data[struct.unpack_from("<IIQ", page, element)[2] * size :], path)
                 continue
             kind, position, key_size, value_size = struct.unpack_from("<IIII", page, element)
             start = element + position
-            key, value = (
-                bytes(page[start : start + key_size]),
-                bytes(page[start + key_size : start + key_size + value_size]),
-            )
-            if not kind & 1:
+            key = bytes(page[start : start + key_size])
+            value = bytes(page[start + key_size : start + key_size + value_size])
+            if not kind & BUCKET_ELEMENT_FLAG:
                 found[path + (key,)] = value
                 continue
             found[path + (key,)] = b"(a bucket)"
             root = struct.unpack_from("<Q", value, 0)[0]
-            walk(memoryview(value)[16:] if root == 0 else data[root * size :], path + (key,))
+            walk(memoryview(value)[BUCKET_HEADER:] if root == 0 else data[root * size :], path + (key,))
 
     data = memoryview(data)
     walk(data[root * size :], ())

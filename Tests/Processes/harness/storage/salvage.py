@@ -87,12 +87,14 @@ class Salvaged:
         self.directory = str(Path(tempfile.mkdtemp(dir=work_directory()), "salvaged.etcd"))
         before = fingerprints(*sources)
         done = etcdutl("salvage", *sources, "--data-dir", self.directory, "--list-all", *flags)
-        self.code, self.report, self.errors = done.returncode, done.stdout, done.stderr
+        self.code = done.returncode
+        self.report = done.stdout
+        self.errors = done.stderr
         assert self.code in (0, 1, DOUBTS), f"salvage ended with {self.code}: {self.errors[-2000:]}"
         assert fingerprints(*sources) == before, "a source has changed"
-        assert (
-            bool(re.match("Everything up to|.* no known loss", self.report)) == (self.code == 0) or "--history" in flags
-        ), self.report
+        if "--history" not in flags:
+            reports_no_loss = bool(re.match("Everything up to|.* no known loss", self.report))
+            assert reports_no_loss == (self.code == 0), self.report
 
     def __repr__(self):
         return f"exit code {self.code}\n{self.report[:3000]}{self.errors}"

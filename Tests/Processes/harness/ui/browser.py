@@ -22,7 +22,7 @@ import time
 
 PATIENCE = 120
 #: The key codes that the browser needs for the default action of a key.
-CODES = {
+KEY_CODES = {
     "Enter": 13,
     "Tab": 9,
     "Escape": 27,
@@ -43,7 +43,8 @@ class Browser:
     def __init__(self, width=1440, height=900, host="localhost"):
         """The browser can only reach 127.0.0.1 and `host`."""
         self.profile = tempfile.mkdtemp(prefix="browser-")
-        (commands, self.to_browser), (self.from_browser, replies) = os.pipe(), os.pipe()
+        commands, self.to_browser = os.pipe()
+        self.from_browser, replies = os.pipe()
         flags = [
             "--headless",
             "--remote-debugging-pipe",
@@ -71,7 +72,11 @@ class Browser:
         )
         os.close(commands)
         os.close(replies)
-        self.number, self.unread, self.session, self.errors, self.requests = 0, b"", None, [], []
+        self.number = 0
+        self.unread = b""
+        self.session = None
+        self.errors = []
+        self.requests = []
         target = self.call("Target.createTarget", url="about:blank")["targetId"]
         self.session = self.call("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]
         for domain in ("Runtime", "Page", "Network"):
@@ -107,15 +112,16 @@ class Browser:
             elif reply.get("method") == "Network.requestWillBeSent":
                 self.requests.append(reply["params"]["request"]["url"])
         if "error" in reply or self.errors:
-            errors, self.errors = self.errors, []
+            errors = self.errors
+            self.errors = []
             raise PageError(f"{method}: {reply.get('error') or errors[0][:300]}")
         return reply["result"]
 
     def receive(self):
         while b"\0" not in self.unread:
-            if not select.select([self.from_browser], [], [], PATIENCE)[0] or not (
-                more := os.read(self.from_browser, 1 << 20)
-            ):
+            readable, _, _ = select.select([self.from_browser], [], [], PATIENCE)
+            more = os.read(self.from_browser, 1 << 20) if readable else b""
+            if not more:
                 raise PageError("Chromium does not reply. Is the package `chromium` installed?")
             self.unread += more
         message, self.unread = self.unread.split(b"\0", 1)
@@ -169,7 +175,7 @@ class Browser:
 
     def press(self, key, shift=False):
         text = {"text": "\r" if key == "Enter" else key} if len(key) == 1 or key == "Enter" else {}
-        common = {"key": key, "modifiers": 8 * shift, "windowsVirtualKeyCode": CODES.get(key, 0)}
+        common = {"key": key, "modifiers": 8 * shift, "windowsVirtualKeyCode": KEY_CODES.get(key, 0)}
         self.call("Input.dispatchKeyEvent", type="keyDown", **common, **text)
         self.call("Input.dispatchKeyEvent", type="keyUp", **common)
 
@@ -197,5 +203,6 @@ class Browser:
         """Leaves the page, and forgets its errors and requests, so that the next test can use the same browser."""
         with contextlib.suppress(PageError):
             self.load("about:blank", "true")
-        self.errors, self.requests = [], []
+        self.errors = []
+        self.requests = []
         self.call("Emulation.setEmulatedMedia", media="", features=[])

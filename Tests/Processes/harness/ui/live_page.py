@@ -16,7 +16,8 @@ class LiveCluster:
 
     def __init__(self, *options, host="127.0.0.1", launcher=()):
         """`host` is what the printed URL must name, and `launcher` is a command that wraps the playground."""
-        self.address, self.introduction = "127.0.0.1", ""
+        self.address = "127.0.0.1"
+        self.introduction = ""
         self.desk = Desk()
         self.directory = self.desk.directory + "-cwd"
         os.mkdir(self.directory)

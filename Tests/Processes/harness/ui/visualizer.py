@@ -23,7 +23,9 @@ def printed(*words):
 
 
 def demos():
-    return [line.split()[0] for line in printed("demo", "--list").splitlines()]
+    names = [line.split()[0] for line in printed("demo", "--list").splitlines()]
+    assert names, "the visualizer lists no demos"
+    return names
 
 
 def pictures_folder():

@@ -61,10 +61,10 @@ class Secured(Workload):
             Call("RoleAdd", pb.AuthRoleAddRequest(name="web")),
             grant("root", "root"),
             grant("alice", "web"),
-            permit(2, b"a", b"b"),
-            permit(0, b"b"),
-            permit(1, b"c"),
-            permit(2, b"n/", b"n0"),
+            permit(pb.Permission.READWRITE, b"a", b"b"),
+            permit(pb.Permission.READ, b"b"),
+            permit(pb.Permission.WRITE, b"c"),
+            permit(pb.Permission.READWRITE, b"n/", b"n0"),
             Call("AuthEnable", pb.AuthEnableRequest()),
             self.ask_revision(),
         ]
@@ -101,10 +101,9 @@ class Secured(Workload):
 
     def txn(self):
         call = super().txn()
-        # It is a known difference whether these are checked.
-        if any(one.HasField("request_txn") for one in operations(call.request)) or any(
-            put.prev_kv or put.lease for put in puts(call.request)
-        ):
+        is_nested = any(one.HasField("request_txn") for one in operations(call.request))
+        # The servers are known to differ in whether they check permissions for these, so root sends them.
+        if is_nested or any(put.prev_kv or put.lease for put in puts(call.request)):
             call.metadata = self.call_metadata
         return call
 

@@ -28,7 +28,7 @@ import pytest
 
 from harness.api import METHODS, pb
 from harness.clients.go import RELEASE, go
-from harness.clients.http2 import START, frame
+from harness.clients.http2 import DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, RST_STREAM, START, frame
 from harness.members import STEADY, Cluster
 from harness.servers import (
     CHECKOUT,
@@ -36,7 +36,7 @@ from harness.servers import (
     SANITIZE,
     at_end,
     certificates,
-    objection_to_measuring,
+    unoptimized_build_error,
     work_directory,
 )
 from harness.workloads.expensive import anonymous_memory, call, framed, main_thread_seconds, put_all, repeating
@@ -112,7 +112,8 @@ class H2load:
 
     def __init__(self, server, request, count, connections, streams, *flags):
         folder = Path(tempfile.mkdtemp(dir=work_directory()))
-        body, self.log = folder / "body", folder / "log"
+        body = folder / "body"
+        self.log = folder / "log"
         body.write_bytes(framed(request))
         path = METHODS[request.DESCRIPTOR.name.removesuffix("Request")].path
         self.process = subprocess.Popen(
@@ -151,9 +152,10 @@ class Side:
     """One or more members of one kind."""
 
     def __init__(self, kind, members=1, flags=None, tls=False, network=None):
-        if kind == "ours" and (objection := objection_to_measuring()):
-            raise SystemExit(objection)
-        self.authority, credentials = "", None
+        if kind == "ours" and (problem := unoptimized_build_error()):
+            raise SystemExit(problem)
+        self.authority = ""
+        credentials = None
         if flags is None:
             flags = STEADY if members > 1 else []
         if tls:
@@ -196,7 +198,8 @@ class Side:
         def clocks():
             return time.monotonic(), self.cpu_seconds(), sum(map(main_thread_seconds, self.members))
 
-        cost, before = Cost(), clocks()
+        cost = Cost()
+        before = clocks()
         with repeating(self.megabytes, pause=0.02) as samples:
             yield cost
         cost.seconds, cost.cpu, cost.main_cpu = (end - start for start, end in zip(before, clocks()))
@@ -215,7 +218,8 @@ class Side:
         head = b"\x83\x86" + b"".join(
             bytes([0, len(name)]) + name + bytes([len(value)]) + value for name, value in fields.items()
         )
-        request = START + frame(1, 4, 1, head) + frame(0, 1, 1, framed(pb.RangeRequest(key=b"x")))
+        body = framed(pb.RangeRequest(key=b"x"))
+        request = START + frame(HEADERS, END_HEADERS, 1, head) + frame(DATA, END_STREAM, 1, body)
         since = time.perf_counter()
         self.server.spawn()
         while True:
@@ -263,7 +267,7 @@ class Side:
         return cost
 
     @contextlib.contextmanager
-    def disturbed(self, request, connections=16, streams=16, *flags):
+    def background_load(self, request, connections=16, streams=16, *flags):
         """Sends the request continuously while the block runs."""
         load = H2load(self.server, request, 100_000_000, connections, streams, *flags)
         yield load
@@ -296,10 +300,12 @@ def receives_response(client):
     """Whether a DATA frame with a message arrives before RST_STREAM, GOAWAY or HEADERS that end the stream."""
     with client.makefile("rb") as frames:
         while len(head := frames.read(9)) == 9:
-            kind, flags, payload = head[3], head[4], frames.read(int.from_bytes(head[:3], "big"))
-            if kind == 0 and len(payload) > 5:
+            kind = head[3]
+            flags = head[4]
+            payload = frames.read(int.from_bytes(head[:3], "big"))
+            if kind == DATA and len(payload) > 5:
                 return True
-            if kind in (3, 7) or kind == 1 and flags & 1:
+            if kind in (RST_STREAM, GOAWAY) or (kind == HEADERS and flags & END_STREAM):
                 break
     return False
 
@@ -322,7 +328,8 @@ def instructions(make_side, request):
     """
 
     def count(requests):
-        side, folder = make_side(), Path(folder_on_disk())
+        side = make_side()
+        folder = Path(folder_on_disk())
         # valgrind cannot read the debug information of recent compilers.
         subprocess.run(["strip", "--strip-debug", "-o", folder / "etcd", side.server.program], check=True)
         side.server.program = str(folder / "etcd")

@@ -48,12 +48,15 @@ def everything(prefix, **fields):
 def put_all(member, pairs, count, batch=100, lease=0, at_once=32):
     """Puts `pairs(0)` to `pairs(count - 1)`, with `batch` per transaction and `at_once` transactions in flight."""
     with member.direct_channel() as channel:
-        send, running = channel.unary_unary(METHODS["Txn"].path), []
+        send = channel.unary_unary(METHODS["Txn"].path)
+        running = []
         for start in range(0, count, batch):
             request = pb.TxnRequest()
             for key, value in map(pairs, range(start, min(start + batch, count))):
                 put = request.success.add().request_put
-                put.key, put.value, put.lease = key, value, lease
+                put.key = key
+                put.value = value
+                put.lease = lease
             running.append(send.future(request.SerializeToString(), timeout=120))
             if len(running) == at_once:
                 running.pop(0).result()
@@ -103,7 +106,8 @@ def nested(size, depth=140):
 def repeating(function, pause=0):
     """Calls a function again and again in another thread, at least once. Yields the growing list of its results.
     If the function raises an exception, the end of the block raises it, too."""
-    found, over = [], threading.Event()
+    found = []
+    over = threading.Event()
 
     def repeat():
         found.append(function())
@@ -121,13 +125,11 @@ def repeating(function, pause=0):
 
 def milliseconds(duration):
     """Parses a duration such as `1.2s` or `31.5ms`. Microseconds and nanoseconds count as 0."""
-    return (
-        float(duration[:-2])
-        if duration.endswith("ms")
-        else 1000 * float(duration[:-1])
-        if duration[-2] not in "nµ"
-        else 0
-    )
+    if duration.endswith("ms"):
+        return float(duration[:-2])
+    if duration.endswith(("ns", "µs")):
+        return 0
+    return 1000 * float(duration[:-1])
 
 
 def anonymous_memory(server):

@@ -31,9 +31,9 @@ class Kubernetes(Workload):
 
     def __init__(self, seed, compacts=True):
         super().__init__(seed, compacts)
-        self.mods = {}  # key: the last mod_revision that a client knows, which may be old
+        self.mod_revisions = {}  # key: the last mod_revision that a client knows, which may be old
         self.compact_version = 0
-        self.compact_memory = 0
+        self.recorded_revision = 0
         self.continued = []
         self.kinds = [
             (14, self.create),
@@ -62,21 +62,21 @@ class Kubernetes(Workload):
             if reply.succeeded:
                 removed = call.request.success[0].HasField("request_delete_range")
                 if removed:
-                    self.mods.pop(key, None)
+                    self.mod_revisions.pop(key, None)
                 else:
-                    self.mods[key] = reply.header.revision
+                    self.mod_revisions[key] = reply.header.revision
             elif reply.responses:
                 kvs = reply.responses[0].response_range.kvs
-                self.mods[key] = kvs[0].mod_revision if kvs else 0
+                self.mod_revisions[key] = kvs[0].mod_revision if kvs else 0
         elif call.name == "Txn":
             kvs = reply.responses[0].response_range.kvs if not reply.succeeded else []
             self.compact_version = kvs[0].version if kvs else self.compact_version + 1
             if reply.succeeded and self.compacts:
                 # The server whose txn succeeded compacts up to the revision that it recorded in its previous turn.
                 # In its first turn, it has not recorded one.
-                if self.compact_memory > max(0, self.compacted):
-                    self.plan.append(Call("Compact", pb.CompactionRequest(revision=self.compact_memory)))
-            self.compact_memory = self.revision
+                if self.recorded_revision > max(0, self.compacted):
+                    self.plan.append(Call("Compact", pb.CompactionRequest(revision=self.recorded_revision)))
+            self.recorded_revision = self.revision
         elif call.name == "Range" and call.request.limit > 1 and reply.more:
             # The next page starts after the last key, at the revision of the first page.
             self.continued.append(
@@ -108,7 +108,7 @@ class Kubernetes(Workload):
         return Call(
             "Txn",
             pb.TxnRequest(
-                compare=[pb.Compare(key=key, target=2, result=0, mod_revision=revision)],
+                compare=[pb.Compare(key=key, target=pb.Compare.MOD, result=pb.Compare.EQUAL, mod_revision=revision)],
                 success=[operation],
                 failure=get,
             ),
@@ -121,11 +121,11 @@ class Kubernetes(Workload):
         )
 
     def known(self):
-        return self.random.choice(sorted(self.mods)) if self.mods else self.name()
+        return self.random.choice(sorted(self.mod_revisions)) if self.mod_revisions else self.name()
 
     def remembered(self, key):
         """The revision that a client has read, sometimes an outdated one."""
-        revision = self.mods.get(key, 0)
+        revision = self.mod_revisions.get(key, 0)
         return max(0, revision - self.random.randrange(1, 9)) if self.chance(12) else revision
 
     def update(self):
@@ -183,7 +183,9 @@ class Kubernetes(Workload):
         return Call(
             "Txn",
             pb.TxnRequest(
-                compare=[pb.Compare(key=COMPACT_KEY, target=0, result=0, version=version)],
+                compare=[
+                    pb.Compare(key=COMPACT_KEY, target=pb.Compare.VERSION, result=pb.Compare.EQUAL, version=version)
+                ],
                 success=[pb.RequestOp(request_put=pb.PutRequest(key=COMPACT_KEY, value=b"%d" % self.revision))],
                 failure=[pb.RequestOp(request_range=pb.RangeRequest(key=COMPACT_KEY))],
             ),

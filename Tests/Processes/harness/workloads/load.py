@@ -28,7 +28,8 @@ from harness.servers import IS_LONG, at_end
 SOME = 60
 CLIENTS = 6
 #: The clients use this many keys at the same time, and new ones after this many requests, so histories stay short.
-KEYS, REQUESTS_PER_KEY = 4, 50
+KEYS = 4
+REQUESTS_PER_KEY = 50
 #: Seconds after which a client tries another member. An election takes one to two seconds.
 TIMEOUT = 2.5
 #: Seconds after which a request has failed, if no attempt succeeded.
@@ -65,9 +66,11 @@ class Client(threading.Thread):
 
     def __init__(self, number, load):
         super().__init__(daemon=True)
-        self.number, self.load = number, load
+        self.number = number
+        self.load = load
         self.sequence = itertools.count(1)
-        self.member, self.pause = None, PAUSE
+        self.member = None
+        self.pause = PAUSE
         self.history = []  # (key, Operation)
         self.acknowledged = []  # (revision, {key: value or None})
         self.terms = {}  # term: the times of its first and last reply
@@ -169,7 +172,8 @@ class Client(threading.Thread):
         return "DeleteRange", pb.DeleteRangeRequest(key=key), {key: operation("delete")}
 
     def put_two(self, key):
-        keys, value = {key, self.key()}, self.value()
+        keys = {key, self.key()}
+        value = self.value()
         request = pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=key, value=value)) for key in keys])
         return "Txn", request, {key: operation("put", value) for key in keys}
 
@@ -197,8 +201,10 @@ class Load:
     """All of a cluster's clients and watchers. `stale` plants a bug: serializable reads at random members."""
 
     def __init__(self, cluster, stale=False, client=Client):
-        self.cluster, self.stale = cluster, stale
-        self.requests, self.markers = itertools.count(), itertools.count()
+        self.cluster = cluster
+        self.stale = stale
+        self.requests = itertools.count()
+        self.markers = itertools.count()
         self.stopping = self.is_abandoned = False
         self.compactions = 0
         self.clients = [client(number, self) for number in range(CLIENTS)]

@@ -28,7 +28,8 @@ def open_loop(member, name, request, rate):
 
     Leaving the block cancels those in flight.
     """
-    due, message = time.monotonic(), request.SerializeToString()
+    due = time.monotonic()
+    message = request.SerializeToString()
 
     def send():
         nonlocal due

@@ -32,7 +32,8 @@ class Mix(NamedTuple):
 
 
 #: With these pauses, six clients make at most 1,000 or 200 requests per second.
-HIGH, LOW = (0.012, 3 * SOME), (0.06, SOME)
+HIGH = (0.012, 3 * SOME)
+LOW = (0.06, SOME)
 KUBERNETES = {"list_keys": 20, "next_page": 15, "update": 55, "remove": 10}
 ETCD_HIGH = Mix({"get": 15, "list_keys": 15, "next_page": 5, "old_list": 15, "put": 40, "put_two": 10}, *HIGH)
 ETCD_DELETE_LEASES = Mix(
@@ -49,7 +50,8 @@ ETCD_DELETE_LEASES = Mix(
     },
     *LOW,
 )
-KUBERNETES_HIGH, KUBERNETES_LOW = Mix(KUBERNETES, *HIGH), Mix(KUBERNETES, *LOW)
+KUBERNETES_HIGH = Mix(KUBERNETES, *HIGH)
+KUBERNETES_LOW = Mix(KUBERNETES, *LOW)
 
 
 class TrafficClient(Client):
@@ -58,11 +60,14 @@ class TrafficClient(Client):
     def __init__(self, number, load):
         super().__init__(number, load)
         self.pause = load.mix.pause
-        self.revisions, self.ranges, self.revocations = [], [], []
+        self.revisions = []
+        self.ranges = []
+        self.revocations = []
         self.newest = 0  # the highest revision in a reply
         self.known = {}  # key: the KeyValue that this client has seen last
         self.rest = None  # the request for the next page of a list
-        self.lease, self.leased = 0, []  # its lease, and the keys and values that it has put with it
+        self.lease = 0
+        self.leased = []  # the keys and values that it has put with its lease
 
     def weights(self):
         return {getattr(self, name): weight for name, weight in self.load.mix.weights.items()}
@@ -107,14 +112,14 @@ class TrafficClient(Client):
 
     def list_keys(self, key, revision=0):
         prefix = key[: key.rindex(b"/") + 1]
-        return (
-            "Range",
-            pb.RangeRequest(key=prefix, range_end=prefix_end(prefix), limit=random.randrange(3), revision=revision),
-            {},
+        request = pb.RangeRequest(
+            key=prefix, range_end=prefix_end(prefix), limit=random.randrange(3), revision=revision
         )
+        return "Range", request, {}
 
     def next_page(self, key):
-        request, self.rest = self.rest, None
+        request = self.rest
+        self.rest = None
         return ("Range", request, {}) if request else self.list_keys(key)
 
     def old_list(self, key):
@@ -140,7 +145,8 @@ class TrafficClient(Client):
             (key, operation("replace", None, value)._replace(begin=time.monotonic())) for key, value in self.leased
         ]
         request = pb.LeaseRevokeRequest(ID=self.lease)
-        self.lease, self.leased = 0, []
+        self.lease = 0
+        self.leased = []
         return "LeaseRevoke", request, {}
 
     # ---- Kubernetes
@@ -175,9 +181,11 @@ class ResumingWatcher(threading.Thread):
 
     def __init__(self, load):
         super().__init__(daemon=True)
-        self.load, self.watches = load, []
+        self.load = load
+        self.watches = []
         self.reached = load.before
-        self.call, self.stopping = None, False
+        self.call = None
+        self.stopping = False
 
     def run(self):
         start = self.reached + 1
@@ -207,7 +215,8 @@ class ResumingWatcher(threading.Thread):
 
     def follow(self, watch, member):
         """Records some responses. Returns the revision at which to resume."""
-        start, ended = watch.request.start_revision, threading.Event()
+        start = watch.request.start_revision
+        ended = threading.Event()
 
         def requests():
             yield pb.WatchRequest(create_request=watch.request).SerializeToString()
@@ -239,7 +248,9 @@ class Traffic(Load):
     """Clients with this mix of requests, and watchers."""
 
     def __init__(self, cluster, mix):
-        self.mix, self.leases, self.resuming = mix, {}, []
+        self.mix = mix
+        self.leases = {}
+        self.resuming = []
         super().__init__(cluster, client=TrafficClient)
 
     def start(self):

@@ -12,13 +12,13 @@ from harness.members import PATIENCE, Cluster, wait_for
 from harness.workloads.load import SOME
 
 #: Makes the leader notice quickly that a downgrade is complete.
-QUICK = "--downgrade-check-time=200ms"
+FAST_DOWNGRADE_CHECK = "--downgrade-check-time=200ms"
 
 
 def choose(member, program):
     """Sets the version for the next start, and returns the kind."""
     kind, _, member.version = program.partition("@")
-    member.flags = [QUICK] if kind in ("ours", "3.6", "3.7") else []
+    member.flags = [FAST_DOWNGRADE_CHECK] if kind in ("ours", "3.6", "3.7") else []
     return kind
 
 

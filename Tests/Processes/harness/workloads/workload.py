@@ -64,14 +64,17 @@ class Send:
     """
 
     def __init__(self, stream, request, waits):
-        self.stream, self.request, self.waits = stream, request, waits
+        self.stream = stream
+        self.request = request
+        self.waits = waits
 
 
 class Close:
     """The client closes a stream. If `half`, it first closes only its sending side and continues to receive."""
 
     def __init__(self, stream, half):
-        self.stream, self.half = stream, half
+        self.stream = stream
+        self.half = half
 
 
 class Settle:
@@ -250,11 +253,15 @@ class Workload:
                 request.lease = self.pick(UNKNOWN_LEASE, -5)
                 request.ignore_lease = False
             elif kind == 2:
-                request.value, request.ignore_value = b"both", True
+                request.value = b"both"
+                request.ignore_value = True
             elif kind == 3:
-                request.lease, request.ignore_lease = UNKNOWN_LEASE, True
+                request.lease = UNKNOWN_LEASE
+                request.ignore_lease = True
             else:
-                request.key, request.ignore_value, request.value = b"never written", self.chance(50), b""
+                request.key = b"never written"
+                request.ignore_value = self.chance(50)
+                request.value = b""
                 request.ignore_lease = not request.ignore_value
         return request
 
@@ -269,7 +276,8 @@ class Workload:
         request = pb.RangeRequest(key=self.key())
         request.range_end = self.end(request.key)
         if self.chance(15):
-            request.key, request.range_end = b"\0", b"\0"
+            request.key = b"\0"
+            request.range_end = b"\0"
         if self.chance(35):
             request.limit = self.pick(1, 2, 3, 5, 20, 1000, -1)
         if self.chance(35):
@@ -306,13 +314,13 @@ class Workload:
         compare = pb.Compare(result=self.random.randrange(4), target=target, key=self.key())
         near = self.random.randint(max(0, self.revision - 40), self.revision)
         if self.chance(92):
-            if target == 0:
+            if target == pb.Compare.VERSION:
                 compare.version = self.random.randrange(4)
-            elif target == 1:
+            elif target == pb.Compare.CREATE:
                 compare.create_revision = self.pick(0, near)
-            elif target == 2:
+            elif target == pb.Compare.MOD:
                 compare.mod_revision = self.pick(0, near)
-            elif target == 3:
+            elif target == pb.Compare.VALUE:
                 compare.value = self.value()[:200]
             else:
                 compare.lease = self.pick(0, 0, UNKNOWN_LEASE, *LEASES)
@@ -523,18 +531,13 @@ class Workload:
         ]
         first = self.revision + 1
         name = self.opened
-        watches = [
-            lambda fragment=fragment: Send(
-                name,
-                pb.WatchRequest(
-                    create_request=pb.WatchCreateRequest(
-                        key=b"piece/", range_end=b"piece0", start_revision=first, fragment=fragment
-                    )
-                ),
-                "past",
-            )
-            for fragment in (True, False)
-        ]
+
+        def watches(waits, **options):
+            creates = [
+                pb.WatchCreateRequest(key=b"piece/", range_end=b"piece0", fragment=fragment, **options)
+                for fragment in (True, False)
+            ]
+            return [Send(name, pb.WatchRequest(create_request=create), waits) for create in creates]
 
         def every(value):
             """A single revision that is too large for one response if previous values are included."""
@@ -548,19 +551,9 @@ class Workload:
                 ),
             )
 
-        live = [
-            lambda fragment=fragment: Send(
-                name,
-                pb.WatchRequest(
-                    create_request=pb.WatchCreateRequest(
-                        key=b"piece/", range_end=b"piece0", prev_kv=True, fragment=fragment
-                    )
-                ),
-                "reply",
-            )
-            for fragment in (True, False)
-        ]
-        return puts + self.open() + watches + live + [every(b"1"), Pause(), every(b"2"), Pause()]
+        historical = watches("past", start_revision=first)
+        live = watches("reply", prev_kv=True)
+        return puts + self.open() + historical + live + [every(b"1"), Pause(), every(b"2"), Pause()]
 
     # ---- Other calls
 
@@ -642,7 +635,8 @@ class Workload:
         """
         user = self.pick("alice", "alice", "bob", "root", "größe", "")
         role = self.pick("web", "web", "backup", "root", "")
-        key, end = self.pick(b"a", b"a", b"b", b"c", b"\0"), self.pick(b"", b"", b"c", b"d", b"\0")
+        key = self.pick(b"a", b"a", b"b", b"c", b"\0")
+        end = self.pick(b"", b"", b"c", b"d", b"\0")
         valid = end in (b"", b"\0") or key < end  # Our server rejects the others before it writes them to its log.
         permission = pb.Permission(permType=self.pick(0, 1, 2), key=key, range_end=end if valid else b"")
         return self.pick(
