@@ -34,8 +34,9 @@ struct Opened: ~Copyable {
     @inline(never) init(_ flag: Flag) { contents = Contents(flag) }
     @inline(never) consuming func takeLog() -> Log { log }
 }
-@inline(never) func state(of contents: Contents, _ flag: \
-Flag) -> String { flag.isFreed || contents.flag !== flag ? "freed" : "alive" }
+@inline(never) func state(of contents: Contents, _ flag: Flag) -> String {
+    flag.isFreed || contents.flag !== flag ? "freed" : "alive"
+}
 @inline(never) func trial() -> String {
     let flag = Flag()
     let opened = Opened(flag)

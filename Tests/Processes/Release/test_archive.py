@@ -64,8 +64,8 @@ class GitHub:
         """Runs a step of release.sh."""
         gh = f"""case "$1 $2 $3" in
             "release view {self.tag}") test -d {self.released} ;;
-            "release create {self.tag}") ! test -d {self.released} && mkdir -p {self.released} && cp "${{@:8}}" \
-{self.released} ;;
+            "release create {self.tag}") ! test -d {self.released} && mkdir -p {self.released} && \
+                cp "${{@:8}}" {self.released} ;;
             "release upload {self.tag}") cp "${{@:5}}" {self.released} ;;
             *) exit 1 ;;
         esac"""
@@ -143,9 +143,9 @@ read
 #: The real Docker Compose talks to Podman's Docker-compatible socket.
 SHELL_FUNCTIONS = f"""
 docker() {{ if [[ $1 == compose ]]; then {DEBIAN}/forky/usr/libexec/docker/cli-plugins/docker-compose "${{@:2}}"; \
-else podman "$@"; fi; }}
-retry() {{ local end=$((SECONDS + 30)); until "$@"; do ((SECONDS < end)) || {{ podman logs --tail=5 $(podman ps -aq); \
-exit 1; }}; sleep 0.2; done; }}
+    else podman "$@"; fi; }}
+retry() {{ local end=$((SECONDS + 30)); until "$@"; do ((SECONDS < end)) || \
+    {{ podman logs --tail=5 $(podman ps -aq); exit 1; }}; sleep 0.2; done; }}
 """
 
 
@@ -186,10 +186,10 @@ def documented_commands():
 def test_the_server_and_the_tools_run_in_the_image(shell):
     # These are the arguments in etcd's release notes.
     shell("""docker run --detach --name etcd etcd /usr/local/bin/etcd --name s1 --data-dir /etcd-data \
-        --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://0.0.0.0:2379 --listen-peer-urls \
-http://0.0.0.0:2380 \
+        --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://0.0.0.0:2379 \
+        --listen-peer-urls http://0.0.0.0:2380 \
         --initial-advertise-peer-urls http://0.0.0.0:2380 --initial-cluster s1=http://0.0.0.0:2380 \
---initial-cluster-token tkn \
+        --initial-cluster-token tkn \
         --initial-cluster-state new --log-level info --logger zap --log-outputs stderr
         retry docker exec etcd etcdctl endpoint health""")
     assert shell("pidof etcd") == shell("pgrep -x etcd") == shell("docker inspect --format '{{.State.Pid}}' etcd")
@@ -245,8 +245,8 @@ def test_the_compose_containers_find_each_other_by_name_after_their_addresses_ch
         address = f"docker exec etcd-n{number}-1 hostname -i"
         before = shell(address)
         shell(
-            f"{compose} rm --stop --force n{number}; retry etcdctl --endpoints=127.0.0.1:2379{number % 3 + 1} put "
-            f"key{number} value; {up}"
+            f"{compose} rm --stop --force n{number}; "
+            f"retry etcdctl --endpoints=127.0.0.1:2379{number % 3 + 1} put key{number} value; {up}"
         )
         assert shell(address) != before
         assert shell(f"retry etcdctl --endpoints=127.0.0.1:2379{number} get key{number} --print-value-only") == "value"

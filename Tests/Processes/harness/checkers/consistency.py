@@ -90,6 +90,6 @@ def check_histories(clients):
             near = [one for one in history if one.end > reply.begin - 0.5 and one.begin < reply.end]
             lines = "".join(f"\n      {one}" for one in sorted(near, key=lambda one: one.begin)[-20:])
             raise AssertionError(
-                f"C3: {key} is not linearizable: nothing explains the reply of {reply}\n   among these "
-                f"operations:{lines}"
+                f"C3: {key} is not linearizable: nothing explains the reply of {reply}\n"
+                f"   among these operations:{lines}"
             )

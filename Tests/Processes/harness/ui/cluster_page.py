@@ -73,8 +73,8 @@ class ClusterPage(Browser):
         """
         actions = [[0, "timeout n1"]] + [[700 + gap * number, line] for number, line in enumerate(lines)]
         wanted = {"setup": {"members": 3, "seed": 1, "style": "etcd", **setup}, "actions": actions}
-        return self.evaluate(f"""site.player.simulator.film({json.dumps(wanted)}, {actions[-1][0]}, \
-{rest}).then((film) => ({{
+        return self.evaluate(f"""site.player.simulator.film({json.dumps(wanted)}, {actions[-1][0]}, {rest})
+            .then((film) => ({{
             ...film.sandbox, replay: null, isPrinted: !JSON.stringify(film.sandbox).includes("cannot print") }}))""")
 
     def tell(self, name, count):
@@ -101,8 +101,8 @@ class ClusterPage(Browser):
     def wait(self, milliseconds):
         """Moves the slider forward, which is faster than watching."""
         self.evaluate(f"""{{ const slider = document.getElementById("time");
-            slider.max = 1e9; slider.value = site.sandbox.time + {milliseconds}; \
-slider.dispatchEvent(new Event("input")); }}""")
+            slider.max = 1e9; slider.value = site.sandbox.time + {milliseconds};
+            slider.dispatchEvent(new Event("input")); }}""")
         self.settle()
         self.wait_for("site.sandbox.shown === site.sandbox.time")
 

@@ -286,8 +286,8 @@ class Traffic(Load):
         watches = [watch for watcher in self.resuming for watch in watcher.watches if watch.responses]
         responses = [response for watch in watches for response, _ in watch.responses if not response.created]
         return (
-            f"{super().report()}; {len(ranges)} ranges, {sum(request.revision > 0 for request in ranges)} at old "
-            "revisions; "
+            f"{super().report()}; {len(ranges)} ranges, "
+            f"{sum(request.revision > 0 for request in ranges)} at old revisions; "
             f"{sum(len(client.revocations) for client in self.clients)} revocations; {len(watches)} watches with "
             f"{sum(len(response.events) for response in responses)} events and "
             f"{sum(not response.events and not response.canceled for response in responses)} bookmarks"
