@@ -118,7 +118,8 @@ def test_the_playground_prints_a_command_that_can_be_pasted_from_any_path(tmp_pa
 
 
 def test_a_lab_works_in_any_path(tmp_path):
-    labs, directory = f"{CHECKOUT}/Tutorials/labs/labs", tmp_path / "Ann's $labs/mvcc-and-watch"
+    labs = f"{CHECKOUT}/Tutorials/labs/labs"
+    directory = tmp_path / "Ann's $labs/mvcc-and-watch"
     directory.parent.mkdir()
     at_end(run, labs, "stop", directory)
     run("env", "-C", directory.parent, labs, "start", directory.name)

@@ -544,7 +544,7 @@ class Run:
             self.compare_files()
         self.both(Call("Status", pb.StatusRequest()))
         for step in self.work.fragments():
-            self.take(step() if callable(step) else step)
+            self.take(step)
         self.settle()
         self.known_differences()
 

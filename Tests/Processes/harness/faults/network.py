@@ -339,7 +339,7 @@ def socket_inode(local, remote):
 
     We try sock_diag(7) first, because /proc/net/tcp takes milliseconds.
     """
-    sock_diag = 4
+    netlink_sock_diag = 4
     by_family = 20
     is_request = 1
     anything = 0xFFFF_FFFF
@@ -352,7 +352,7 @@ def socket_inode(local, remote):
         anything,
         anything,
     )
-    with contextlib.suppress(OSError), socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, sock_diag) as kernel:
+    with contextlib.suppress(OSError), socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, netlink_sock_diag) as kernel:
         kernel.send(struct.pack("=IHH8x", 16 + len(query), by_family, is_request) + query)
         kind, inode = struct.unpack_from("=4xH78xI", kernel.recv(4096).ljust(88))
         if kind == by_family:
