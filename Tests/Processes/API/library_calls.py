@@ -1,4 +1,5 @@
-"""library_calls.py: calls a server through a client library, and prints the results as JSON, for test_client_libraries.py.
+"""library_calls.py: calls a server through a client library, and prints the results as JSON, for
+test_client_libraries.py.
 
 PYTHONPATH=.venv/clients/etcd3 python3 Tests/Processes/API/library_calls.py etcd3 PORT
 """

@@ -1,7 +1,8 @@
 """test_busy_connection.py: one client may do much on one connection.
 
-The server limits what a single connection can cost it (HTTPLimits.swift). An API server of Kubernetes uses only one connection for
-everything, so these limits must not stop it. Each test also runs with etcd, which shows that a client may expect this.
+The server limits what a single connection can cost it (HTTPLimits.swift). An API server of Kubernetes uses only one
+connection for everything, so these limits must not stop it. Each test also runs with etcd, which shows that a client
+may expect this.
 """
 
 import contextlib

@@ -1,7 +1,8 @@
-"""test_client_libraries.py: two client libraries that we did not write get the same results from etcd and from our server.
+"""test_client_libraries.py: two client libraries that we did not write get the same results from etcd and from our
+server.
 
-They are `etcd3` and `aetcd`, which uses asyncio. Each needs other versions of grpcio and protobuf than these tests, so it has a folder of
-its own in .venv/clients, and library_calls.py uses it in another process.
+They are `etcd3` and `aetcd`, which uses asyncio. Each needs other versions of grpcio and protobuf than these tests, so
+it has a folder of its own in .venv/clients, and library_calls.py uses it in another process.
 """
 
 import json

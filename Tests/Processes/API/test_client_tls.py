@@ -5,8 +5,9 @@ servers use TLS. The script configures them with these commands:
 
     servers FLAGS         restarts both servers with these flags, on the same data. CERTS is a folder of certificates,
                           one per server, and PORT is the port for clients
-    ours PATTERN ; COMMAND  checks the output only for our server; Tutorials/reference/differences.md explains why it differs
-    log PATTERN           the log of our server must contain this line. (Where etcd only logs an error of Go's library, we
+    ours PATTERN ; COMMAND
+                          checks only our server's output; Tutorials/reference/differences.md explains why it differs
+    log PATTERN           our server's log must contain this line. (Where etcd only logs an error from Go's library, we
                           promise to name the file, the failed check and a solution.)
     mistake NAME ; PATTERN ; FLAGS
                           both servers must exit with status 1 because of these flags, and our log must contain the
@@ -37,14 +38,16 @@ MISTAKES = [
 ]
 
 #: Functions that the lines of the script can use. A client that is rejected tries again until its timeout.
-FUNCTIONS = r"""
-# Runs a client with a short timeout. If that ends before the server has accepted or rejected it, the client gets more time.
+FUNCTIONS = """
+# Runs a client with a short timeout. If that ends before the server has accepted or rejected it, \
+the client gets more time.
 briefly() {
     local seconds status
     for seconds in 2 8 32; do
         # The original's `get` and `put` start their timer before they read the variable, so this needs the flag.
-        (unset ETCDCTL_COMMAND_TIMEOUT; ETCDCTL_DIAL_TIMEOUT=${seconds}s "$@" --command-timeout=${seconds}s) 2>../errors; status=$?
-        grep -q 'balancer error' ../errors || ! grep -qi 'deadline \?exceeded' ../errors && break
+        (unset ETCDCTL_COMMAND_TIMEOUT; ETCDCTL_DIAL_TIMEOUT=${seconds}s "$@" --command-timeout=${seconds}s) \
+2>../errors; status=$?
+        grep -q 'balancer error' ../errors || ! grep -qi 'deadline \\?exceeded' ../errors && break
     done
     cat ../errors >&2; return $status
 }

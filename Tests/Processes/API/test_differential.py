@@ -1,7 +1,7 @@
 """test_differential.py: looks for a sequence of calls with which a client can tell our server from etcd.
 
-comparison.py sends the same random calls to both servers, and compares replies, events and files. A difference names its seed.
-To repeat that run:
+comparison.py sends the same random calls to both servers, and compares replies, events and files. A difference names
+its seed. To repeat that run:
 
     ETCD_TEST_FIRST_SEED=7 ETCD_TEST_SEEDS=1 pytest Tests/Processes/API/test_differential.py -k thousands
 

@@ -1,4 +1,6 @@
-"""test_differential_mutants.py: the comparison of test_differential.py detects servers with a planted mistake (mutant.py)."""
+"""test_differential_mutants.py: the comparison of test_differential.py detects servers with a planted mistake
+(mutant.py).
+"""
 
 import pytest
 

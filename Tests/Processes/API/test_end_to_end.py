@@ -1,7 +1,9 @@
 """test_end_to_end.py: runs etcd's own end-to-end tests with our programs.
 
-    ETCD_END_TO_END="TestCtlV3Put TestGateway" pytest Tests/Processes/API/test_end_to_end.py -s    only these, with their output
-    ETCD_PROGRAMS=FOLDER pytest Tests/Processes/API/test_end_to_end.py                             with other programs, such as those of etcd
+    # Only these tests, with their output:
+    ETCD_END_TO_END="TestCtlV3Put TestGateway" pytest Tests/Processes/API/test_end_to_end.py -s
+    # With other binaries, such as etcd's:
+    ETCD_PROGRAMS=FOLDER pytest Tests/Processes/API/test_end_to_end.py
 
 Debian has the sources of etcd 3.5.16 with almost 300 tests, which start `etcd`, `etcdctl` and `etcdutl` and compare
 their output. They are compiled once, and kept in $ETCD_DEBIAN. All of them use the same ports, and some leave processes
@@ -11,7 +13,8 @@ and files, so each one runs in namespaces and a folder of its own, several at th
     folder/TEST/fixtures    certificates, which it finds at ../fixtures
     folder/TEST/tmp/        its temporary files
 
-end_to_end.txt lists the tests that our programs fail, with the reasons. A test on the list that passes is an error, too.
+end_to_end.txt lists the tests that our programs fail, with the reasons. A test on the list that passes is an error,
+too.
 
 The tests have time limits for an idle machine, such as one second for a new process. `CORRECTIONS` makes them longer.
 """
@@ -69,7 +72,8 @@ CORRECTIONS = [
     # The time for one step, after which a test gives up.
     (r"time\.After\((\d+ \* )?time\.Second\)(?=:\s+\S*(Fatal|Error))", "time.After(time.Minute)"),
     (r"(CloseWithTimeout\(\w+, |DialTimeout: +|watchTimeout := )[^,\n]*?time\.Second", r"\1time.Minute"),
-    # A test first looks for goroutines of earlier tests, for 10 ms. If it gets no processor in that time, it reports a leak and skips itself.
+    # A test first looks for goroutines of earlier tests, for 10 ms. If it gets no processor in that time, it reports a
+    # leak and skips itself.
     (r"for (?=time\.Since\(begin\) < d )", 'for stacks == "" || '),
     # The time for its own goroutines to end.
     (r"CheckAfterTest\(1 \* ", "CheckAfterTest(20 * "),
@@ -140,7 +144,10 @@ class Exceptions:
         return [part for part in result.failed if not self.expected(part)]
 
     def expected(self, part):
-        """The entry for a test or a part of it, such as TestA/part. An entry also applies to all parts of what it names."""
+        """The entry for a test or a part of it, such as TestA/part.
+
+        An entry also applies to all parts of what it names.
+        """
         while part not in self.reasons["fails"] and "/" in part:
             part = part.rpartition("/")[0]
         return part if part in self.reasons["fails"] else None

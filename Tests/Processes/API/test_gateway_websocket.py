@@ -79,7 +79,10 @@ class WebSocket:
         return start[0] & 15, self.received.read(size)
 
     def until_silent(self, seconds=0.1):
-        """All frames until nothing arrives for this time. The last one is None if the server has closed the connection."""
+        """All frames until nothing arrives for this time.
+
+        The last one is None if the server has closed the connection.
+        """
         frames = []
         self.socket.settimeout(seconds)
         try:

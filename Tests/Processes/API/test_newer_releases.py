@@ -1,7 +1,8 @@
 """test_newer_releases.py: our server and tools print what those of etcd 3.6 and 3.7 have printed.
 
-No package has these versions, so the tests cannot run them. The recordings in newer_releases/ contain the output of each line of
-commands.txt, and the names of all flags and metrics. This command records them again, with the programs in FOLDER/3.6 and FOLDER/3.7:
+No package has these versions, so the tests cannot run them. The recordings in newer_releases/ contain the output of
+each line of commands.txt, and the names of all flags and metrics. This command records them again, with the programs in
+FOLDER/3.6 and FOLDER/3.7:
 
     ETCD_REFRESH=1 ETCD_RELEASES=FOLDER pytest Tests/Processes/API/test_newer_releases.py
 """

@@ -33,7 +33,10 @@ KEYS = {
     "RS": "openssl genrsa -out KEY 2048 && openssl rsa -in KEY -pubout -out PUB",
     "ES256": "openssl ecparam -name prime256v1 -genkey -noout -out KEY && openssl ec -in KEY -pubout -out PUB",
     # A certificate also contains the public key.
-    "ES384": "openssl ecparam -name secp384r1 -genkey -noout -out KEY && openssl req -x509 -new -key KEY -subj /CN=a -out PUB",
+    "ES384": (
+        "openssl ecparam -name secp384r1 -genkey -noout -out KEY && "
+        "openssl req -x509 -new -key KEY -subj /CN=a -out PUB"
+    ),
     "ES512": "openssl ecparam -name secp521r1 -genkey -noout -out KEY && openssl ec -in KEY -pubout -out PUB",
     "HS": "openssl rand -hex 32 >KEY && cp KEY PUB",
 }
@@ -186,7 +189,8 @@ def test_a_member_whose_snapshot_skips_a_new_password_rejects_the_old_token():
         call(leader, "Put", pb.PutRequest(key=b"a"), root)
     time.sleep(1)
     cluster.network.heal()
-    # This waits until the member has received everything. It does so with a new token, because it may not know any old one.
+    # This waits until the member has received everything. It does so with a new token, because it may not know any old
+    # one.
     succeed(late, *READ, log_in(late, "root", "r"))
     assert "receiving database snapshot" in late.tail(1000), (
         "the member has not received a snapshot, so this test shows nothing"
@@ -298,7 +302,10 @@ def test_abandoned_logins_do_not_delay_the_next_one():
             return sum(map(int, file.read().split()[13:15])) / os.sysconf("SC_CLK_TCK")
 
     def measure():
-        """The server's work until a login succeeds. Nearly all of it is spent on passwords, so it counts the comparisons."""
+        """The server's work until a login succeeds.
+
+        Nearly all of it is spent on passwords, so it counts the comparisons.
+        """
         begin = cpu_seconds()
         log_in(server, "root", "r")
         return cpu_seconds() - begin
@@ -351,7 +358,10 @@ def test_each_server_accepts_the_signed_tokens_of_the_other_and_no_damaged_one(k
     ],
 )
 def test_a_server_does_not_start_with_wrong_keys(keys, kind, method, private, public):
-    """It exits although the private key would be enough to sign and verify. With an empty secret, every client could sign tokens."""
+    """It exits although the private key would be enough to sign and verify.
+
+    With an empty secret, every client could sign tokens.
+    """
     server = Server(
         kind, flags=[f"--auth-token=jwt,sign-method={method},priv-key={keys}/{private},pub-key={keys}/{public}"]
     )

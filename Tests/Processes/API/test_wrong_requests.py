@@ -2,9 +2,9 @@
 
     pytest Tests/Processes/API/test_wrong_requests.py -k answers -s    prints the table
 
-Both servers receive the requests in the order of the table. Their codes and texts must be equal, except in the rows with
-another expected answer for our server, which also contain the reason. Some requests crash etcd. It is then
-started again. Ours must never stop: at the end, it must still be the same process and serve a request.
+Both servers receive the requests in the order of the table. Their codes and texts must be equal, except in the rows
+with another expected answer for our server, which also contain the reason. Some requests crash etcd. It is then started
+again. Ours must never stop: at the end, it must still be the same process and serve a request.
 """
 
 import struct

@@ -1,6 +1,7 @@
 """test_platforms.py: what can be known about macOS and arm64 without having either.
 
-Tests/Modules/Architecture checks that the pure layers import no module of a platform. No Swift is compiled for another system here.
+Tests/Modules/Architecture checks that the pure layers import no module of a platform. No Swift is compiled for another
+system here.
 """
 
 import json

@@ -1,9 +1,10 @@
 """test_swift_package.py: other Swift packages can use the products Raft and EtcdClient.
 
-Every example of the documentation is taken from its page or comment, and runs twice against the same cluster.
-The examples and Tests/Processes/Client/trials are packages of their own. Each is built with a tag of this checkout as its dependency, and with
-the documented aliases. They share one build folder, so each module is compiled once.
-With ETCD_TEST_SANITIZE, they are built with that sanitizer. With ETCD_BENCH=1, they are optimized and compared with etcd's Go client.
+Every example of the documentation is taken from its page or comment, and runs twice against the same cluster. The
+examples and Tests/Processes/Client/trials are packages of their own. Each is built with a tag of this checkout as its
+dependency, and with the documented aliases. They share one build folder, so each module is compiled once. With
+ETCD_TEST_SANITIZE, they are built with that sanitizer. With ETCD_BENCH=1, they are optimized and compared with etcd's
+Go client.
 """
 
 import functools
@@ -46,7 +47,10 @@ def run(*command, **variables):
 
 @functools.cache
 def tagged():
-    """A dependency on a tag that has the sources of this checkout. The same files get the same tag, and need no new build."""
+    """A dependency on a tag that has the sources of this checkout.
+
+    The same files get the same tag, and need no new build.
+    """
     repository, when = SCRATCH.parent / "tags/etcd.git", "2026-01-01T00:00Z"
     run("git", "init", "--bare", repository)
     git = functools.partial(
@@ -70,7 +74,10 @@ def tagged():
 
 
 def as_a_user_has_it(package):
-    """A copy that depends on the tag, and has targets `Files` and `JSON` of its own. Other aliases would compile all modules again."""
+    """A copy that depends on the tag, and has targets `Files` and `JSON` of its own.
+
+    Other aliases would compile all modules again.
+    """
     copy = shutil.copytree(
         package, Path(work_directory(), "packages", package.name), ignore=shutil.ignore_patterns(".build")
     )
@@ -87,7 +94,10 @@ def as_a_user_has_it(package):
     for name in "Files", "JSON":
         (copy / name).mkdir()
         (copy / name / "Own.swift").write_text("public struct Own {}\n")
-        manifest += f'\npackage.targets.append(.target(name: "{name}", path: "{name}"))\npackage.targets[0].dependencies.append("{name}")\n'
+        manifest += (
+            f'\npackage.targets.append(.target(name: "{name}", path: "{name}"))\n'
+            f'package.targets[0].dependencies.append("{name}")\n'
+        )
     (copy / "Package.swift").write_text(manifest)
     return copy
 
@@ -441,7 +451,8 @@ def documented(language):
 
 
 def package_of_examples():
-    """The package that the first article describes, with a second program for the examples that are not whole programs."""
+    """The package that the first article describes, with a second program for the examples that are not whole
+    programs."""
     manifest, program, *fragments = (block for block in documented("swift") if "moduleAliases" not in block)
     manifest += """package.targets.append(.executableTarget(
         name: "fragments", dependencies: ["EtcdClient", "Raft"].map { .product(name: $0, package: "etcd") }))"""
@@ -547,5 +558,6 @@ def test_the_speed_of_the_client_can_be_compared_with_that_of_the_go_client():
             run(*program, *endpoints(cluster), call, str(tasks), str(each))
             seconds, cpu = time.monotonic() - begin, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
             print(
-                f"{call}, {tasks:4} tasks, {name:5}: {tasks * each / seconds:6.0f} per second, {cpu / tasks / each * 1e6:4.0f} us of CPU time each"
+                f"{call}, {tasks:4} tasks, {name:5}: {tasks * each / seconds:6.0f} per second, "
+                f"{cpu / tasks / each * 1e6:4.0f} us of CPU time each"
             )

@@ -13,7 +13,10 @@ KEPT = 5000 if IS_LONG else 500
 
 
 def lead(cluster, load, member):
-    """Makes a member the leader until enough entries have been applied. Repeats this if it loses an election meanwhile."""
+    """Makes a member the leader until enough entries have been applied.
+
+    Repeats this if it loses an election meanwhile.
+    """
 
     def applied():
         status = member.status()
@@ -47,9 +50,11 @@ def cluster_with_short_logs(kinds):
 
 
 def fall_behind(cluster, load, member):
-    """Lets a member miss so many entries that it needs a snapshot. The member is only paused, so that its watchers continue when
-    the snapshot replaces its data. Its connections are closed, because the leader can have thousands of entries in flight, which
-    it would still receive."""
+    """Lets a member miss so many entries that it needs a snapshot.
+
+    The member is only paused, so that its watchers continue when the snapshot replaces its data. Its connections are
+    closed, because the leader can have thousands of entries in flight, which it would still receive.
+    """
 
     def needed_snapshot():
         before = cluster.network.snapshots[member.advertised_port]

@@ -96,7 +96,10 @@ class Worker(threading.Thread):
 
 
 class Candidate(Worker):
-    """A client that wants to lead an election. Its turn begins and ends with the revisions at which it has proclaimed a value."""
+    """A client that wants to lead an election.
+
+    Its turn begins and ends with the revisions at which it has proclaimed a value.
+    """
 
     def turn(self):
         leader = self.ask("Campaign", pb.CampaignRequest(name=b"app", lease=self.holder.lease)).leader
@@ -107,8 +110,10 @@ class Candidate(Worker):
         self.ask("Resign", pb.ResignRequest(leader=leader))
 
     def proclaim(self, leader, value):
-        """Returns the revision, or None if this client does not lead. If an attempt to campaign fails, the server deletes the
-        client's key, perhaps only after the next attempt."""
+        """Returns the revision, or None if this client does not lead.
+
+        If an attempt to campaign fails, the server deletes the client's key, perhaps only after the next attempt.
+        """
 
         def attempt():
             try:
@@ -134,8 +139,10 @@ def wait_for_turns(clients, what):
 
 
 def take_turns(cluster, kind, failures=2):
-    """Six clients compete while leaders of the cluster are killed. Each of them gets its turn, and two never have it at the same
-    time. Returns the begin and the end of each turn."""
+    """Six clients compete while leaders of the cluster are killed.
+
+    Each of them gets its turn, and two never have it at the same time. Returns the begin and the end of each turn.
+    """
     turns = queue.Queue()
     clients = [kind(cluster, turns) for _ in range(6)]
     wait_for_turns(clients, "a turn of every client")

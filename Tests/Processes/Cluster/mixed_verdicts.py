@@ -1,4 +1,5 @@
-"""mixed_verdicts.py: a table of the requests that releases of etcd judge differently, and of the members that execute them.
+"""mixed_verdicts.py: a table of the requests that releases of etcd judge differently, and of the members that execute
+them.
 
 The cluster has two members of etcd 3.5.30 or later, and one of this server. The first etcd receives the requests. Each
 row says which members execute it:
@@ -8,8 +9,8 @@ row says which members execute it:
     follower      only the other etcd. The one that received the request rejects it.
 
 The first part are the rules that etcd has changed up to 3.5.30 (StateMachine/Rules.swift). In the second part, etcd's
-members disagree with each other, or newer ones with older ones. Tutorials/reference/differences.md explains these rows, and
-test_mixed_agreement.py leaves them out.
+members disagree with each other, or newer ones with older ones. Tutorials/reference/differences.md explains these rows,
+and test_mixed_agreement.py leaves them out.
 """
 
 import re
@@ -65,7 +66,8 @@ def alarm(action, kind):
     return pb.AlarmRequest(action=action, memberID=5, alarm=kind)
 
 
-# Alice may read and write keys that begin with "a", and only write "c" (auth_workload.py). Lease 7 has the key "secret".
+# Alice may read and write keys that begin with "a", and only write "c" (auth_workload.py). Lease 7 has the key
+# "secret".
 RULES = [
     Row("a put without permission, in a nested transaction", "alice", nested(put(b"x1")), b"x1", "none"),
     Row("a deletion without permission, in a nested transaction", "alice", nested(delete(b"x2")), b"x2", "none"),
@@ -192,8 +194,10 @@ class Table:
             return None
 
     def changed(self, key):
-        """The members that have changed this key, or None if the users of a member differ, so that it rejects the read. A linearizable
-        read waits until the member has applied all entries."""
+        """The members that have changed this key, or None if the users of a member differ, so that it rejects the read.
+
+        A linearizable read waits until the member has applied all entries.
+        """
         replies = {member: self.send(pb.RangeRequest(key=key), member=member) for member in self.cluster.members}
         if None in replies.values():
             return None
@@ -211,8 +215,9 @@ class Table:
         return None if found == self.groups[wanted] else f"{row.what} should be executed by {wanted}, but {how}"
 
     def check_restart(self):
-        """An etcd is killed before its database contains the last entries, and this server starts with its directory, so it judges
-        them again."""
+        """An etcd is killed before its database contains the last entries, and this server starts with its directory,
+        so it judges them again.
+        """
         rejected = [row for row in RULES if row.executed_by == "none"]
         for row in rejected:
             self.send(row.request, row.user)

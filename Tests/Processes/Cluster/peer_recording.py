@@ -1,4 +1,6 @@
-"""peer_recording.py: reads what members of etcd have sent each other, from a file of tcpdump (IPv4 on the loopback interface)."""
+"""peer_recording.py: reads what members of etcd have sent each other, from a file of tcpdump (IPv4 on the loopback
+interface).
+"""
 
 import io
 import lzma
@@ -28,7 +30,10 @@ def numbers(message):
 
 
 def http_messages(data):
-    """Yields the first line, the header fields and the body of each request or response. The last body may be incomplete."""
+    """Yields the first line, the header fields and the body of each request or response.
+
+    The last body may be incomplete.
+    """
     stream = io.BytesIO(data)
     while first := stream.readline().decode():
         lines = iter(lambda: stream.readline().decode().strip(), "")
@@ -96,7 +101,9 @@ class Recording:
         ][-1]
 
     def messages_for(self, member):
-        """The snapshot that a member has received, and the entries after it, each as the path and body of a POST request."""
+        """The snapshot that a member has received, and the entries after it, each as the path and body of a POST
+        request.
+        """
         snapshots, messages = [], []
         for (line, fields, sent), (status, _, body) in self.exchanges:
             if line[1] == "/raft/snapshot" and status[1] == "204":

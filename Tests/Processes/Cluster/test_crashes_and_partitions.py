@@ -1,8 +1,9 @@
 """test_crashes_and_partitions.py: clusters of processes whose members crash, hang, or cannot reach each other.
 
-A test with clients ends with the checks of consistency.py: no acknowledged write was lost, all members have the same data,
-each watcher received all events, and the clients cannot tell the cluster from a single server. Most faults among members of this
-server are left to the simulator (Tests/Processes/WholeServer), which tries thousands of them in the same time.
+A test with clients ends with the checks of consistency.py: no acknowledged write was lost, all members have the same
+data, each watcher received all events, and the clients cannot tell the cluster from a single server. Most faults among
+members of this server are left to the simulator (Tests/Processes/WholeServer), which tries thousands of them in the
+same time.
 """
 
 import math
@@ -58,7 +59,8 @@ def counts_late_heartbeats(leader):
 @pytest.mark.debug_build
 @pytest.mark.both_builds
 def test_partitions_lose_no_write():
-    """The leader is isolated, cannot send, or cannot receive; a follower loses its connections; all messages are slow."""
+    """The leader is isolated, cannot send, or cannot receive; a follower loses its connections; all messages are
+    slow."""
     network, never = Network(), math.inf
     faults = {
         "is isolated": network.isolate,
@@ -161,7 +163,8 @@ def test_a_member_whose_clock_is_an_hour_late_works_and_logs_the_difference():
     )
 
 
-#: A library that makes SIGSTOP look like a suspended machine: the monotonic clock skips any gap of more than half a second.
+#: A library that makes SIGSTOP look like a suspended machine: the monotonic clock skips any gap of more than half a
+#: second.
 SUSPENDED = r"""
 #include <pthread.h>
 #include <sys/syscall.h>

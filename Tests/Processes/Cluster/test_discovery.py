@@ -1,12 +1,13 @@
 """test_discovery.py: members that find each other in DNS or through another cluster, and the gateway.
 
-The tests need SRV records, and members that all use the usual ports, so each has a network and a resolv.conf of its own. There,
-dnsmasq serves the domain cluster.test:
+The tests need SRV records, and members that all use the usual ports, so each has a network and a resolv.conf of its
+own. There, dnsmasq serves the domain cluster.test:
 
     m1, m2, m3      127.0.1.1 to 127.0.1.3      the members, found with --discovery-srv; m3 is an etcd
     service         127.0.2.1                   an etcd, through which d1, d2 and d3 find each other
     d1 ... d4       127.0.3.1 to 127.0.3.4      d4 is one too many
-    e1, e2          127.0.4.1 and 127.0.4.2     their third member is in the domain silent.test, whose DNS server does not respond
+    e1, e2          127.0.4.1 and 127.0.4.2     their third member is in the domain silent.test, whose DNS server
+                                                does not respond
 
 This needs root, or a kernel that lets users create network namespaces.
 """

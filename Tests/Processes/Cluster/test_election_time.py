@@ -36,13 +36,17 @@ def median_outage(kind):
         leader.spawn().wait_until_ready()
     cluster.close()
     print(
-        f"{kind}: the first put succeeded after {min(times):.2f} to {max(times):.2f} s, median {statistics.median(times):.2f} s"
+        f"{kind}: the first put succeeded after {min(times):.2f} to {max(times):.2f} s, "
+        f"median {statistics.median(times):.2f} s"
     )
     return statistics.median(times)
 
 
 def first_put(members):
-    """Returns when a put succeeded. Puts are sent to all members every 20 ms, because a lost one waits for its timeout."""
+    """Returns when a put succeeded.
+
+    Puts are sent to all members every 20 ms, because a lost one waits for its timeout.
+    """
     pending, deadline = [], time.monotonic() + PATIENCE
     with contextlib.ExitStack() as channels:
         puts = [channels.enter_context(member.channel()).unary_unary(METHODS["Put"].path) for member in members]

@@ -1,4 +1,6 @@
-"""test_exchanged_programs.py: etcd 3.4, 3.5 and this server continue with each other's directories, while clients use the cluster."""
+"""test_exchanged_programs.py: etcd 3.4, 3.5 and this server continue with each other's directories, while clients use
+the cluster.
+"""
 
 import pytest
 from cluster_steps import lead
@@ -32,7 +34,9 @@ def test_no_request_fails_from_etcd_3_5_30_to_this_server_and_back():
 
 
 def test_etcd_3_4_takes_over_while_the_cluster_has_its_version():
-    """A member of etcd 3.4.23 keeps the cluster at version 3.4, so etcd 3.4.23 can continue with the directories of this server."""
+    """A member of etcd 3.4.23 keeps the cluster at version 3.4, so etcd 3.4.23 can continue with the directories of
+    this server.
+    """
     with cluster_under_load(["ours", "ours", "old"], flags=["--snapshot-count=100"]) as (cluster, load):
         lead(cluster, load, cluster.members[0])
         exchange(cluster, load, cluster.members[:2], "old")
@@ -41,7 +45,10 @@ def test_etcd_3_4_takes_over_while_the_cluster_has_its_version():
 
 @pytest.mark.etcd
 def test_the_version_rises_when_the_last_etcd_3_4_has_left_and_it_cannot_return():
-    """A member goes down to etcd 3.4.23, and all come up to this server. At version 3.5, one can go to 3.5.16 and back, not to 3.4."""
+    """A member goes down to etcd 3.4.23, and all come up to this server.
+
+    At version 3.5, one can go to 3.5.16 and back, not to 3.4.
+    """
     with cluster_under_load(["ours", "ours", "old"], flags=["--snapshot-count=100"]) as (cluster, load):
         first, _, last = cluster.members
         lead(cluster, load, first)

@@ -1,4 +1,5 @@
-"""test_fault_injection.py: members break their own network and disk on request (/debug/faults), and the cluster continues.
+"""test_fault_injection.py: members break their own network and disk on request (/debug/faults), and the cluster
+continues.
 
 Clients and watchers use the cluster all the time. At the end, consistency.py checks that no acknowledged write was lost
 and that all members have the same data.
@@ -189,7 +190,10 @@ def test_a_member_logs_from_which_others_the_network_separates_it():
 
 @contextlib.contextmanager
 def without_election():
-    """A cluster that must keep its leader. It has a long election timeout, so that a busy machine causes no election."""
+    """A cluster that must keep its leader.
+
+    It has a long election timeout, so that a busy machine causes no election.
+    """
     load = under_load("--enable-fault-injection", *STEADY)
     leader = load.cluster.leader()
     term = leader.ask("Status").raftTerm

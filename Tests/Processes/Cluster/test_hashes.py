@@ -51,7 +51,8 @@ def hashes_of(kind, steps):
 def compare(steps):
     for number, (ours, theirs) in enumerate(zip(hashes_of("ours", steps), hashes_of("newest", steps))):
         assert ours == theirs, (
-            f"after {[name for name, _ in steps[: number + 1]][-6:]}: revision, compaction and hash are {ours}, in etcd {theirs}"
+            f"after {[name for name, _ in steps[: number + 1]][-6:]}: "
+            f"revision, compaction and hash are {ours}, in etcd {theirs}"
         )
 
 
@@ -71,7 +72,8 @@ def test_the_hashes_are_etcds_during_random_writes_and_compactions_of_two_keys()
     while len(steps) < 300:
         write = choices.choice([put, delete, delete, delete_and_put])
         steps.append(write(choices.choice([b"a", b"b"])))
-        # If etcd compacts at a revision that deletes and puts a key, its index keeps the put, but its list of revisions to keep does not.
+        # If etcd compacts at a revision that deletes and puts a key, its index keeps the put, but its list of revisions
+        # to keep does not.
         if write is delete_and_put:
             steps.append(put(b"a"))
         if choices.random() < 0.4:

@@ -1,7 +1,7 @@
 """test_leases_and_locks.py: clients hold leases, locks and elections while members fail.
 
-A client can rely on a lease until its TTL has passed since it sent the last successful renewal. No server may delete the
-lease's key earlier, whichever member leads, and the leader must delete the key soon after.
+A client can rely on a lease until its TTL has passed since it sent the last successful renewal. No server may delete
+the lease's key earlier, whichever member leads, and the leader must delete the key soon after.
 """
 
 import base64
@@ -36,7 +36,8 @@ def test_renewed_leases_outlive_killed_and_paused_leaders_and_then_end_in_time(f
     cluster.leader()
     time.sleep(4)
     old.spawn().wait_until_ready()
-    # By the clock of this leader, all leases expire while it is paused. etcd 3.5.16 sometimes revokes them when it continues.
+    # By the clock of this leader, all leases expire while it is paused. etcd 3.5.16 sometimes revokes them when it
+    # continues.
     cluster.move_leader(cluster.members[1])
     old = cluster.leader()
     old.pause()
@@ -86,8 +87,10 @@ def wait_for_queue(member, name, length, patience=PATIENCE):
 
 
 def give_up(member):
-    """A client waits for a lock through the JSON gateway, and closes its connection, and so does a candidate. Afterwards, they must not
-    be in the queue: they would get the lock or lead, and never give that up."""
+    """A client waits for a lock through the JSON gateway, and closes its connection, and so does a candidate.
+
+    Afterwards, they must not be in the queue: they would get the lock or lead, and never give that up.
+    """
     for call, path, name in (("Lock", "/v3/lock/lock", "left"), ("Campaign", "/v3/election/campaign", "withdrawn")):
         member.ask(call, METHODS[call].request(name=name.encode()))
         connection = http.client.HTTPConnection("127.0.0.1", member.client_port)
@@ -98,8 +101,10 @@ def give_up(member):
 
 
 def shut_down(member):
-    """A member is shut down while a client waits for a lock, and others open one stream after the other. The member does not wait for
-    them, and their errors say that they can continue at another one."""
+    """A member is shut down while a client waits for a lock, and others open one stream after the other.
+
+    The member does not wait for them, and their errors say that they can continue at another one.
+    """
 
     def connect():
         channel = member.channel()
@@ -158,7 +163,10 @@ def test_2000_clients_that_give_up_on_a_lock_cost_no_memory():
 
 
 def wait_in_vain(member, leases):
-    """500 clients wait for the lock. They share a connection, but not for long: the server limits how many calls end early on one."""
+    """500 clients wait for the lock.
+
+    They share a connection, but not for long: the server limits how many calls end early on one.
+    """
     with member.direct_channel() as channel:
         lock = channel.unary_unary(METHODS["Lock"].path)
         for _ in range(5):
@@ -178,8 +186,10 @@ def memory(member):
 
 @pytest.mark.debug_build
 def test_an_election_has_one_leader_at_a_time_and_an_observer_sees_them_in_order():
-    """Six candidates compete while leaders of the cluster are killed. Then the second of two candidates leads when the first one
-    resigns, and no one when its lease ends."""
+    """Six candidates compete while leaders of the cluster are killed.
+
+    Then the second of two candidates leads when the first one resigns, and no one when its lease ends.
+    """
     pool, observed = ThreadPoolExecutor(2), []
     # Its threads end when the cluster is closed.
     at_end(pool.shutdown)
@@ -224,7 +234,10 @@ def test_an_election_has_one_leader_at_a_time_and_an_observer_sees_them_in_order
 
 
 def observe(cluster, observed):
-    """Observes an election at any member, until the cluster is closed. Adds the key of each leader, whenever it changes."""
+    """Observes an election at any member, until the cluster is closed.
+
+    Adds the key of each leader, whenever it changes.
+    """
     while members := cluster.running:
         with random.choice(members).channel() as channel:
             try:

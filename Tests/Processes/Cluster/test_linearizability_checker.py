@@ -1,4 +1,6 @@
-"""test_linearizability_checker.py: linearizable.py, which judges the clients of all clusters, judges known histories correctly."""
+"""test_linearizability_checker.py: linearizable.py, which judges the clients of all clusters, judges known histories
+correctly.
+"""
 
 import re
 
@@ -6,7 +8,8 @@ import pytest
 
 from harness.checkers.linearizable import NEVER, Operation, contradiction
 
-#: Each line of a drawing is a client, and the columns are times. A question mark instead of the end: there was no reply.
+#: Each line of a drawing is a client, and the columns are times. A question mark instead of the end: there was no
+#: reply.
 DRAWINGS = """
 good: one client
     |-put 1-| |-get 1-| |-delete-| |-get nothing-|

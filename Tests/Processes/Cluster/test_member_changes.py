@@ -1,4 +1,5 @@
-"""test_member_changes.py: three members of etcd, and three of ours, respond to the requests in member_changes.txt as written there.
+"""test_member_changes.py: three members of etcd, and three of ours, respond to the requests in member_changes.txt as
+written there.
 
 MemberChangeTests sends the same requests to three members in memory, without processes and without waiting.
 """
@@ -41,8 +42,10 @@ def call(server, path, request):
 
 
 def settle(servers):
-    """Waits until all members have applied the whole log, and know its leader. A leader drops a change of the membership while it has
-    not applied the one before."""
+    """Waits until all members have applied the whole log, and know its leader.
+
+    A leader drops a change of the membership while it has not applied the one before.
+    """
 
     def agree():
         replies = [call(server, "maintenance/status", {})[0] for server in servers]
@@ -63,7 +66,10 @@ def message(words, ids):
 
 
 def send(member, path, request, expected):
-    """On a busy machine, connections between members can be opened late, or again. Until then, the cluster is unhealthy."""
+    """On a busy machine, connections between members can be opened late, or again.
+
+    Until then, the cluster is unhealthy.
+    """
     deadline = time.monotonic() + PATIENCE
     while True:
         reply, found = call(member, path, request)

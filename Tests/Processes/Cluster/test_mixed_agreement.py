@@ -1,6 +1,8 @@
-"""test_mixed_agreement.py: clusters of etcd 3.5.30 and this server, whose members must have the same data after each random request.
+"""test_mixed_agreement.py: clusters of etcd 3.5.30 and this server, whose members must have the same data after each
+random request.
 
-    ETCD_TEST_SEEDS=20 ETCD_TEST_FIRST_SEED=7 pytest Tests/Processes/Cluster/test_mixed_agreement.py      20 seeds, beginning with the seventh
+    # 20 seeds, beginning with the seventh:
+    ETCD_TEST_SEEDS=20 ETCD_TEST_FIRST_SEED=7 pytest Tests/Processes/Cluster/test_mixed_agreement.py
 
 People replace the members of a running cluster one by one. If a member executes an entry of the log that the others
 reject, it gets other data without any error, which is why both programs must follow the same rules
@@ -74,7 +76,9 @@ class Requests(Secured):
         self.callers += [token("alice", revision)] * 8 + [token("root", revision - 1)]
 
     def key(self):
-        """Alice may read and write most keys, only read "b", and only write "c", so many requests have a single forbidden part."""
+        """Alice may read and write most keys, only read "b", and only write "c", so many requests have a single
+        forbidden part.
+        """
         if self.chance(12):
             return self.pick(b"b", b"c", b"c", b"k")
         return self.unused.pop() if self.unused else b"a/%02d" % self.random.randrange(30)
@@ -100,8 +104,11 @@ class Requests(Secured):
         return Call("DeleteRange", self.delete_request(), self.metadata())
 
     def branch(self, depth):
-        """Operations of a transaction. If a transaction of etcd writes, its followers skip the reads that are not nested (mixed_verdicts.py), so
-        these are left out."""
+        """Operations of a transaction.
+
+        If a transaction of etcd writes, its followers skip the reads that are not nested (mixed_verdicts.py), so these
+        are left out.
+        """
         operations = []
         for _ in range(self.pick(0, 1, 1, 2, 3)):
             kind = self.random.random()
@@ -173,8 +180,8 @@ class Requests(Secured):
         ]
 
 
-#: What to compare: a call, and the part of its reply that all members must have. The first one is an entry of the log. When a member
-#: replies, it has applied all earlier ones.
+#: What to compare: a call, and the part of its reply that all members must have. The first one is an entry of the log.
+#: When a member replies, it has applied all earlier ones.
 AUTH = {"auth": ("AuthStatus", pb.AuthStatusRequest(), lambda reply: (reply.enabled, reply.authRevision))}
 NAMES = {
     "users": ("UserList", pb.AuthUserListRequest(), lambda reply: list(reply.users)),

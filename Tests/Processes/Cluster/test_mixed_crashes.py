@@ -1,4 +1,6 @@
-"""test_mixed_crashes.py: members of etcd and of this server repair each other's logs, and send each other snapshots, under load."""
+"""test_mixed_crashes.py: members of etcd and of this server repair each other's logs, and send each other snapshots,
+under load.
+"""
 
 import contextlib
 import re
@@ -16,8 +18,10 @@ pytestmark = [pytest.mark.etcd, pytest.mark.slow, pytest.mark.usefixtures("repea
 
 
 def truncate(cluster, load, leader):
-    """Isolates a leader, which then appends a put that it cannot commit. The others elect a new leader, which must replace this
-    entry in the log of the old one."""
+    """Isolates a leader, which then appends a put that it cannot commit.
+
+    The others elect a new leader, which must replace this entry in the log of the old one.
+    """
     others = [member for member in cluster.members if member is not leader]
 
     def was_truncated():
@@ -29,8 +33,8 @@ def truncate(cluster, load, leader):
         load.wait_for_replies(SOME)
         cluster.network.heal()
         leader.wait_until_ready()
-        # A log file is only appended to, so it contains the put, and later another entry with the same index. The member can be
-        # writing at the end of the file, so an error there does not matter.
+        # A log file is only appended to, so it contains the put, and later another entry with the same index. The
+        # member can be writing at the end of the file, so an error there does not matter.
         _, log, _ = snapshots.run("ours", "wal", "dump", leader.directory)
         found = re.search(r'entry (\d+)@(\d+)  put "lost"(?s:.*) entry \1@(\d+)', log)
         return found and int(found[3]) > int(found[2])

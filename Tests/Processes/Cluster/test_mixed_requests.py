@@ -1,4 +1,6 @@
-"""test_mixed_requests.py: in a cluster of one etcd and two of our members, it does not matter which one a client asks, or which leads."""
+"""test_mixed_requests.py: in a cluster of one etcd and two of our members, it does not matter which one a client asks,
+or which leads.
+"""
 
 import contextlib
 import time
@@ -66,7 +68,8 @@ def put_error(member, token, key):
             error = None
         except grpc.RpcError as rejection:
             error = rejection.details()
-        # The index in a token is that before the login, so a member of etcd can receive the token before it has applied the login.
+        # The index in a token is that before the login, so a member of etcd can receive the token before it has applied
+        # the login.
         if error != "etcdserver: invalid auth token" or time.monotonic() > deadline:
             break
         time.sleep(0.05)
@@ -136,7 +139,8 @@ class SpreadRun(Run):
         super().compare(call, *(reply.SerializeToString() for reply in replies))
 
     def compare_buckets(self):
-        """Compares keys, leases, users, roles and alarms in the files of all members with those of the single server."""
+        """Compares keys, leases, users, roles and alarms in the files of all members with those of the single
+        server."""
 
         def buckets(server):
             with server.direct_channel() as channel:

@@ -1,9 +1,11 @@
-"""test_newer_etcd.py: clusters of this server with etcd 3.6 and 3.7, under load. No package has these, so they run only at night.
+"""test_newer_etcd.py: clusters of this server with etcd 3.6 and 3.7, under load.
 
-    ETCD_RELEASES=FOLDER pytest Tests/Processes/Cluster/test_newer_etcd.py       FOLDER/3.6 and FOLDER/3.7 have etcd, etcdctl and etcdutl
+No package has these, so they run only at night.
 
-The tests with clients end with the checks of consistency.py: equal hashes, no lost write, linearizable reads, complete watches.
-The random test of mixed clusters also runs with these programs:
+    ETCD_RELEASES=FOLDER pytest Tests/Processes/Cluster/test_newer_etcd.py
+
+The tests with clients end with the checks of consistency.py: equal hashes, no lost write, linearizable reads, complete
+watches. The random test of mixed clusters also runs with these programs:
 
     ETCD_TEST_VERSION=3.7 ETCD_NEWEST=FOLDER/3.7/etcd pytest Tests/Processes/Cluster/test_mixed_agreement.py
 """
@@ -75,7 +77,10 @@ def test_either_program_joins_the_other_by_its_log_and_by_a_snapshot(version):
     "is_ours, leader", [([True, False, True], 0), ([True, False, False], 1)], ids=["ours_leads", "etcd_leads"]
 )
 def test_a_mixed_cluster_goes_up_to_3_7_and_back(is_ours, leader):
-    """From 3.5 to 3.7 and back, with a cancelled downgrade. After each step, the other program takes over one directory."""
+    """From 3.5 to 3.7 and back, with a cancelled downgrade.
+
+    After each step, the other program takes over one directory.
+    """
 
     def program(number, version, is_swapped=False):
         return f"ours@{version}" if is_ours[number] != is_swapped else {"3.5": "newest"}.get(version, version)

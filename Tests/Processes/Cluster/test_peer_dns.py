@@ -28,7 +28,10 @@ pytestmark = pytest.mark.own_network
 
 
 class NameServer(threading.Thread):
-    """Serves the A records in `addresses`. While `answering` is clear, queries wait. Those for `hanging` names are dropped."""
+    """Serves the A records in `addresses`.
+
+    While `answering` is clear, queries wait. Those for `hanging` names are dropped.
+    """
 
     def __init__(self):
         super().__init__(daemon=True)
@@ -93,7 +96,9 @@ class NamedCluster(Cluster):
 
 
 def test_a_silent_name_server_does_not_lock_out_tls_clients(dns):
-    """The leader looks up the name in a peer's certificate for each connection, and a restarted follower keeps opening new ones."""
+    """The leader looks up the name in a peer's certificate for each connection, and a restarted follower keeps opening
+    new ones.
+    """
     folder = certificates()
     dns.addresses["db.example"] = ["127.0.0.1"]
     flags = [

@@ -15,10 +15,13 @@ from harness.workloads.load import SOME, cluster_under_load
 
 pytestmark = pytest.mark.usefixtures("repeated_at_night")
 
-#: What the log must explain if the certificates have no SAN. The first line is written at startup, the second one when the member
-#: connects to others, and the third one when others connect to it.
+#: What the log must explain if the certificates have no SAN. The first line is written at startup, the second one when
+#: the member connects to others, and the third one when others connect to it.
 EXPLANATIONS = (
-    r"guide.pem: other members that connect to 127.0.0.1 will refuse this certificate: it has no subject alternative name",
+    (
+        r"guide.pem: other members that connect to 127.0.0.1 will refuse this certificate: "
+        r"it has no subject alternative name"
+    ),
     r"cannot reach a peer.*it has no subject alternative name \(SAN\), and its common name .*127.0.0.1.* is not used",
     r"rejected connection.*it rejects our certificate: wrong name \(SAN\)",
 )

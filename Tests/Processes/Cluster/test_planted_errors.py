@@ -1,4 +1,5 @@
-"""test_planted_errors.py: the checks in consistency.py, history.py and competing_clients.py find errors that are planted for them.
+"""test_planted_errors.py: the checks in consistency.py, history.py and competing_clients.py find errors that are
+planted for them.
 
 The clusters run etcd, so a bug of this server cannot hide or cause an error.
 """

@@ -35,7 +35,10 @@ def test_a_learner_serves_little_until_it_is_promoted_and_then_votes():
 
 
 def check_learner(member):
-    """A learner serves only serializable reads, its status and backups. It rejects all other calls, including streams."""
+    """A learner serves only serializable reads, its status and backups.
+
+    It rejects all other calls, including streams.
+    """
     member.ask("Range", pb.RangeRequest(key=b"k", serializable=True))
     with member.direct_channel() as channel:
         for name, method in METHODS.items():
@@ -50,8 +53,10 @@ def check_learner(member):
 
 
 def check_health(member):
-    """A learner is healthy, although it would reject the same read from a client. Only one check of /readyz fails. The leader can
-    compare its data."""
+    """A learner is healthy, although it would reject the same read from a client.
+
+    Only one check of /readyz fails. The leader can compare its data.
+    """
     page = ["curl", "-s", "-X", "GET", "-d", '{"revision":0}', f"http://127.0.0.1:{member.peer_port}/members/hashkv"]
     assert '"hash":' in subprocess.run(page, capture_output=True, text=True).stdout
     for path, wanted in {"/health": '{"health":"true","reason":""}', "/readyz?exclude=non_learner": "ok\n"}.items():
@@ -88,8 +93,8 @@ def test_a_cluster_keeps_its_data_when_it_is_restored_reduced_to_one_member_and_
     keep_one_member(cluster)
     assert contents(cluster) == wanted
     load = Load(cluster).start()
-    # With two voters, every write needs both of them. While the second one is starting, nothing could be written. Therefore it
-    # joins as a learner first.
+    # With two voters, every write needs both of them. While the second one is starting, nothing could be written.
+    # Therefore it joins as a learner first.
     cluster.promote(cluster.add("ours", learner=True))
     cluster.add("ours")
     load.finish()
@@ -116,12 +121,16 @@ def contents(cluster):
 
 
 def test_a_member_with_an_empty_disk_stops_instead_of_losing_a_write():
-    """After all members have stopped, the first one to start has an empty disk. With one that missed a write, it would be a majority,
-    and the write would be lost. It stops instead, and says how to replace it."""
+    """After all members have stopped, the first one to start has an empty disk.
+
+    With one that missed a write, it would be a majority, and the write would be lost. It stops instead, and says how to
+    replace it.
+    """
     cluster = Cluster(OURS).start()
     leader = cluster.leader()
     late, *others = sorted(cluster.members, key=lambda member: member is leader)
-    # Now this member has received the addresses of the others. After its restart, it does not know yet that they are committed.
+    # Now this member has received the addresses of the others. After its restart, it does not know yet that they are
+    # committed.
     retry(lambda: late.ask("Put", pb.PutRequest(key=b"earlier")), "a put")
     late.kill()
     cluster.ask("Put", pb.PutRequest(key=b"important", value=b"yes"))
@@ -168,8 +177,11 @@ def test_members_that_are_restored_beside_their_old_cluster_say_so():
 
 
 def test_a_member_that_hears_late_from_the_last_founder_continues():
-    """A member of a new cluster is paused until the last one has started. The first reply that it receives from there contains its own
-    client URLs. It must not conclude from them that it has lost its data."""
+    """A member of a new cluster is paused until the last one has started.
+
+    The first reply that it receives from there contains its own client URLs. It must not conclude from them that it has
+    lost its data.
+    """
     cluster = Cluster(OURS)
     *early, late = cluster.members
     for member in early:
@@ -186,8 +198,11 @@ def test_a_member_that_hears_late_from_the_last_founder_continues():
 
 
 def test_force_new_cluster_keeps_a_database_that_is_newer_than_the_log(cluster):
-    """The log of the last remaining member is older than a database that was saved from another machine. With this database,
-    --force-new-cluster keeps all writes, although the member has already voted in the term of the last ones."""
+    """The log of the last remaining member is older than a database that was saved from another machine.
+
+    With this database, --force-new-cluster keeps all writes, although the member has already voted in the term of the
+    last ones.
+    """
     leader = cluster.leader()
     kept, other = [member for member in cluster.members if member is not leader]
     cluster.ask("Put", pb.PutRequest(key=b"a"))

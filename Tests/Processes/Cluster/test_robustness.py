@@ -1,4 +1,6 @@
-"""test_robustness.py: the four kinds of traffic in etcd's robustness tests, on members of several versions (Tests/robustness.md)."""
+"""test_robustness.py: the four kinds of traffic in etcd's robustness tests, on members of several versions
+(Tests/robustness.md).
+"""
 
 import pytest
 from cluster_steps import cluster_with_short_logs, fall_behind
@@ -32,8 +34,11 @@ pytestmark = [pytest.mark.etcd, pytest.mark.releases, pytest.mark.slow, pytest.m
     ],
 )
 def test_reads_and_watches_agree_with_one_history_despite_faults(mix, kinds, needs_snapshot):
-    """The first member is ours, and the last is an etcd. Each of them crashes while it leads. Then ours is isolated while it leads,
-    loses its connections while it follows, and all messages are slow."""
+    """The first member is ours, and the last is an etcd.
+
+    Each of them crashes while it leads. Then ours is isolated while it leads, loses its connections while it follows,
+    and all messages are slow.
+    """
     cluster = cluster_with_short_logs(kinds)
     load, network = traffic.Traffic(cluster, mix).start(), cluster.network
     ours, *others = cluster.members

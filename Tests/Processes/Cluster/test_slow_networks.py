@@ -1,7 +1,7 @@
 """test_slow_networks.py: a cluster stays available when its links have latency and limited bandwidth.
 
-The tests check counts and outcomes rather than times, so they pass on a busy machine. ETCD_TEST_LONG=1 runs them at full size,
-and ETCD_TEST_KIND=newest shows what etcd does.
+The tests check counts and outcomes rather than times, so they pass on a busy machine. ETCD_TEST_LONG=1 runs them at
+full size, and ETCD_TEST_KIND=newest shows what etcd does.
 """
 
 import asyncio
@@ -59,7 +59,10 @@ def write_megabytes(member, count):
 
 
 def test_a_follower_catches_up_under_load_with_one_snapshot():
-    """The leader must keep the entries after the snapshot until the follower has installed it. Slow fsyncs widen that window."""
+    """The leader must keep the entries after the snapshot until the follower has installed it.
+
+    Slow fsyncs widen that window.
+    """
     megabytes, rate, snapshot_count = (50, 1000, 2000) if IS_LONG else (6, 200, 200)
     network, leader, follower, other = start(
         f"--snapshot-count={snapshot_count}", f"{CATCHUP_FLAG}={snapshot_count // 2}"
@@ -98,7 +101,9 @@ def test_a_follower_catches_up_under_load_with_one_snapshot():
     ids=["heartbeats", "appends", "both"],
 )
 def test_reconnecting_to_a_lagging_follower_does_not_multiply_the_traffic(stream):
-    """If only the stream for heartbeats breaks, a full window of appends is still on its way, and mustn't be queued again."""
+    """If only the stream for heartbeats breaks, a full window of appends is still on its way, and mustn't be queued
+    again.
+    """
     megabytes = 63 if IS_LONG else 40
     network, leader, follower, _ = start()
     link = network.link(leader, follower)
@@ -208,7 +213,10 @@ def test_a_stalled_follower_does_not_block_writes_through_the_other():
 
 
 async def grant(at_leader, at_follower, ttl):
-    """Grants a lease. Returns a function that renews it on its own stream to the follower and returns the TTL, or 0 once it has expired."""
+    """Grants a lease.
+
+    Returns a function that renews it on its own stream to the follower and returns the TTL, or 0 once it has expired.
+    """
     reply = await at_leader.unary_unary(METHODS["LeaseGrant"].path)(
         pb.LeaseGrantRequest(TTL=ttl).SerializeToString(), timeout=PATIENCE
     )
@@ -282,7 +290,10 @@ def test_forwarded_renewals_reuse_their_tls_connections():
 
 
 def test_compactions_finish_although_new_ones_keep_arriving():
-    """Writes throttle a compaction so that it outlasts the interval. If each request restarted the scan, none would finish."""
+    """Writes throttle a compaction so that it outlasts the interval.
+
+    If each request restarted the scan, none would finish.
+    """
     keys, interval, requests = (200_000, 3, 15) if IS_LONG else (60_000, 0.1, 300)
     server = Server(KIND).start()
     fill(server, b"filler/", keys)
@@ -314,7 +325,10 @@ def test_a_read_takes_only_the_round_trips_that_read_index_needs():
 
 
 class NearWriterOrFarReader(Client):
-    """Two clients use the first two members, mostly to write. The rest read the same key at the third, at overlapping times."""
+    """Two clients use the first two members, mostly to write.
+
+    The rest read the same key at the third, at overlapping times.
+    """
 
     def __init__(self, number, load):
         super().__init__(number, load)
@@ -341,8 +355,10 @@ class NearWriterOrFarReader(Client):
     ],
 )
 def test_reads_stay_linearizable_over_slow_asymmetric_links(kinds):
-    """The far follower's ReadIndex request reaches the leader quickly, but the answer takes 150 ms. Meanwhile the other two members
-    acknowledge several writes, so a later read that reused that answer would be stale."""
+    """The far follower's ReadIndex request reaches the leader quickly, but the answer takes 150 ms.
+
+    Meanwhile the other two members acknowledge several writes, so a later read that reused that answer would be stale.
+    """
     network = Network()
     cluster = Cluster(kinds.split("-"), network=network).start()
     leader, near, far = cluster.members

@@ -38,7 +38,10 @@ from harness.servers import (
 
 @pytest.fixture(scope="module")
 def cluster():
-    """Shared by the tests, which use different keys. Tests with short leases use `server`, because here a lease outlasts an election."""
+    """Shared by the tests, which use different keys.
+
+    Tests with short leases use `server`, because here a lease outlasts an election.
+    """
     return Cluster(["ours"] * 3, STEADY).start()
 
 
@@ -443,7 +446,8 @@ def test_a_mistake_in_the_flags_is_reported(server):
 def test_tls_works_with_client_certificates_on_both_sides_and_with_auto_tls(start, monkeypatch):
     monkeypatch.chdir(certificates())
     subprocess.run(
-        "openssl req -new -key alice.key -subj /O=proxies | openssl x509 -req -CA ca.pem -CAkey ca.key -days 2 -out nameless.pem",
+        "openssl req -new -key alice.key -subj /O=proxies | "
+        "openssl x509 -req -CA ca.pem -CAkey ca.key -days 2 -out nameless.pem",
         shell=True,
         check=True,
         capture_output=True,

@@ -31,36 +31,58 @@ def stored(server, prefix=b"/_v2/keys/"):
 # ---- Comparisons -------------------------------------------------------------------------------------------
 
 #: Requests, separated by lines or bars.
-KEYS = r"""
-GET /v2/keys | GET /v2/keys/ | GET a | HEAD a | PUT a value=1 | PUT a value=2 | GET a | HEAD a | GET a?quorum=true | PATCH a | GET a/ | GET a/b/c
-PUT a?value=query | PUT a?value=query value=body | PUT a value=1&value=2&unknown=3 | PUT a | GET a | PUT a value=%3C%26%22%0A%C3%A4+%E2%80%A8
-PUT %C3%A4%20b value=1 | PUT a%2Fb value=1 | PUT x%2Fy value=1 | PUT /v2/keys//a value=1 | GET /v2/keys/x/../a | PUT bytes value=%FF%00
-PUT a value=%zz | PUT a value=%4 | PUT a value=1;2 | PUT a?ttl=x | PUT a?ttl=-1 | PUT a?ttl=%2B1 | PUT a?prevIndex=x | PUT a?prevIndex=
-GET a?waitIndex=-1 | GET a?recursive=2 | GET a?sorted=yes | GET a?wait= | GET a?dir=x | GET a?quorum=x | GET a?stream=x | PUT a?wait=true
-PUT a?prevValue= | PUT a?noValueOnSuccess=x | PUT a?prevExist=x | PUT a?refresh=x | PUT a?refresh=true | PUT a?refresh=true&ttl=1000&value=1
+KEYS = """
+GET /v2/keys | GET /v2/keys/ | GET a | HEAD a | PUT a value=1 | PUT a value=2 | GET a | HEAD a | GET a?quorum=true
+PATCH a | GET a/ | GET a/b/c
+PUT a?value=query | PUT a?value=query value=body | PUT a value=1&value=2&unknown=3 | PUT a | GET a
+PUT a value=%3C%26%22%0A%C3%A4+%E2%80%A8
+PUT %C3%A4%20b value=1 | PUT a%2Fb value=1 | PUT x%2Fy value=1 | PUT /v2/keys//a value=1 | GET /v2/keys/x/../a
+PUT bytes value=%FF%00
+PUT a value=%zz | PUT a value=%4 | PUT a value=1;2 | PUT a?ttl=x | PUT a?ttl=-1 | PUT a?ttl=%2B1 | PUT a?prevIndex=x
+PUT a?prevIndex=
+GET a?waitIndex=-1 | GET a?recursive=2 | GET a?sorted=yes | GET a?wait= | GET a?dir=x | GET a?quorum=x
+GET a?stream=x | PUT a?wait=true
+PUT a?prevValue= | PUT a?noValueOnSuccess=x | PUT a?prevExist=x | PUT a?refresh=x | PUT a?refresh=true
+PUT a?refresh=true&ttl=1000&value=1
 PUT a?ttl=x&prevExist=x&recursive=x | PUT a?prevIndex=99999999999999999999 | PUT a?prevIndex=18446744073709551615
-PUT a?prevExist=false value=1 | PUT b?prevExist=true value=1 | PUT b?prevExist=false value=1 | PUT b?prevExist=true value=2
-PUT b?prevValue=1 value=3 | PUT b?prevIndex=1 value=3 | PUT b?prevValue=1&prevIndex=1 value=3 | PUT b?prevValue=2 value=3
+PUT a?prevExist=false value=1 | PUT b?prevExist=true value=1 | PUT b?prevExist=false value=1
+PUT b?prevExist=true value=2
+PUT b?prevValue=1 value=3 | PUT b?prevIndex=1 value=3 | PUT b?prevValue=1&prevIndex=1 value=3
+PUT b?prevValue=2 value=3
 PUT b?prevValue=3&noValueOnSuccess=true value=4 | PUT c?noValueOnSuccess=true value=4 | DELETE c?noValueOnSuccess=true
-DELETE b?prevValue=3 | DELETE b?prevValue=4 | DELETE b | PUT t value=1&ttl=1000 | GET t | PUT t?refresh=true&ttl=2000&prevExist=true
-PUT t?refresh=true&ttl=3000 | PUT t?refresh=true&ttl=4000&prevValue=1 | PUT u?refresh=true&ttl=1000 | PUT t?prevExist=true&ttl= value=2 | GET t
-PUT d?dir=true | PUT d?dir=true | PUT d value=1 | PUT d?dir=true&prevExist=false | PUT d?dir=true&prevExist=true&ttl=1000 | GET d
-PUT d?prevExist=true value=1 | PUT d?prevValue=1 value=1 | PUT d/e/f/g value=1 | PUT d/e-1 value=1 | PUT d/_hidden/h value=1 | GET d?sorted=true
-GET d?recursive=true&sorted=true | GET d/_hidden | PUT d/e/f/g/h value=1 | DELETE d | DELETE d?dir=true | DELETE d?prevValue=1 | PUT a?dir=true
-POST q value=1 | POST q value=2&ttl=1000 | POST q?dir=true | POST t value=1 | POST /v2/keys value=1 | POST r/s value=1 | GET q?sorted=true
-GET ?sorted=true&recursive=true | PUT /v2/keys value=1 | PUT /v2/keys?prevExist=true | DELETE /v2/keys?recursive=true | DELETE /v2/keys?prevValue=1
-DELETE d?recursive=true | GET d/e | DELETE a?dir=true | GET b?wait=true&waitIndex=5 | GET d?wait=true&waitIndex=5 | GET t?wait=true&quorum=true
+DELETE b?prevValue=3 | DELETE b?prevValue=4 | DELETE b | PUT t value=1&ttl=1000 | GET t
+PUT t?refresh=true&ttl=2000&prevExist=true
+PUT t?refresh=true&ttl=3000 | PUT t?refresh=true&ttl=4000&prevValue=1 | PUT u?refresh=true&ttl=1000
+PUT t?prevExist=true&ttl= value=2 | GET t
+PUT d?dir=true | PUT d?dir=true | PUT d value=1 | PUT d?dir=true&prevExist=false
+PUT d?dir=true&prevExist=true&ttl=1000 | GET d
+PUT d?prevExist=true value=1 | PUT d?prevValue=1 value=1 | PUT d/e/f/g value=1 | PUT d/e-1 value=1
+PUT d/_hidden/h value=1 | GET d?sorted=true
+GET d?recursive=true&sorted=true | GET d/_hidden | PUT d/e/f/g/h value=1 | DELETE d | DELETE d?dir=true
+DELETE d?prevValue=1 | PUT a?dir=true
+POST q value=1 | POST q value=2&ttl=1000 | POST q?dir=true | POST t value=1 | POST /v2/keys value=1
+POST r/s value=1 | GET q?sorted=true
+GET ?sorted=true&recursive=true | PUT /v2/keys value=1 | PUT /v2/keys?prevExist=true
+DELETE /v2/keys?recursive=true | DELETE /v2/keys?prevValue=1
+DELETE d?recursive=true | GET d/e | DELETE a?dir=true | GET b?wait=true&waitIndex=5 | GET d?wait=true&waitIndex=5
+GET t?wait=true&quorum=true
 GET q?wait=true&waitIndex=5&recursive=true | GET ?wait=true&waitIndex=6&recursive=true
-GET /v2/members | GET /v2/members/ | GET /v2/members/leader | GET /v2/members/x | HEAD /v2/members | GET /v2/machines | PUT /v2/machines
-POST /v2/members peerURLs=x | POST /v2/members {"peerURLs":["bad"]} | POST /v2/members {"peerURLs":[]} | DELETE /v2/members | DELETE /v2/members/x
-POST /v2/members {"peerURLs":["http://127.0.0.1:2380"]} | DELETE /v2/members/12ab | PUT /v2/members/12ab {"peerURLs":["http://127.0.0.1:1"]}
+GET /v2/members | GET /v2/members/ | GET /v2/members/leader | GET /v2/members/x | HEAD /v2/members
+GET /v2/machines | PUT /v2/machines
+POST /v2/members peerURLs=x | POST /v2/members {"peerURLs":["bad"]} | POST /v2/members {"peerURLs":[]}
+DELETE /v2/members | DELETE /v2/members/x
+POST /v2/members {"peerURLs":["http://127.0.0.1:2380"]} | DELETE /v2/members/12ab
+PUT /v2/members/12ab {"peerURLs":["http://127.0.0.1:1"]}
 GET /v2/stats/leader | PUT /v2/stats/self | GET /v2/stats/x | GET /v2/nothing
 """
 
 COMMANDS = """
-set /color blue | get /color | -o extended get /color | mk /color red | mk /shape round | update /shape flat | update /none 1 | mkdir /app
-set /app/port 80 --swap-with-value 1 | set /app/port 80 | set /app/port 81 --swap-with-value 80 | mk --in-order /jobs one | ls --sort
-ls --sort --recursive -p / | get /app | rm /app | rmdir /app | rm --with-value 81 /app/port | rmdir /app | setdir /new | updatedir /new
+set /color blue | get /color | -o extended get /color | mk /color red | mk /shape round | update /shape flat
+update /none 1 | mkdir /app
+set /app/port 80 --swap-with-value 1 | set /app/port 80 | set /app/port 81 --swap-with-value 80
+mk --in-order /jobs one | ls --sort
+ls --sort --recursive -p / | get /app | rm /app | rmdir /app | rm --with-value 81 /app/port | rmdir /app
+setdir /new | updatedir /new
 rm -r /jobs | watch --after-index 3 /color | watch --recursive --after-index 5 / | -o json get /shape | member list
 """
 
@@ -355,7 +377,10 @@ def test_requests_beyond_the_limits_and_keys_that_a_v3_client_has_damaged_do_no_
 
 
 def busy_time(server):
-    """The processor time of the event loop in seconds. Unlike the time on a clock, it does not depend on other processes."""
+    """The processor time of the event loop in seconds.
+
+    Unlike the time on a clock, it does not depend on other processes.
+    """
     with open(f"/proc/{server.pid}/task/{server.pid}/schedstat") as file:
         return int(file.read().split()[0]) / 1e9
 

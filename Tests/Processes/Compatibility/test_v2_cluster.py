@@ -19,7 +19,10 @@ LOST = (OSError, http.client.HTTPException, json.JSONDecodeError)
 
 
 class Client:
-    """Increments a counter and appends to a queue. After an error of the cluster, it cannot know whether the write was made."""
+    """Increments a counter and appends to a queue.
+
+    After an error of the cluster, it cannot know whether the write was made.
+    """
 
     def __init__(self, number, cluster):
         self.number, self.cluster = number, cluster

@@ -21,28 +21,29 @@ pytestmark = [pytest.mark.prerelease, pytest.mark.releases]
 TOOLS = {"ours": program("etcdctl"), "old": OLD_ETCDCTL}
 NOBODY = "http://127.0.0.1:2"
 QUICK_ELECTION = ["--election-timeout=500", "--heartbeat-interval=50"]
-#: `e` is the tool. `index` prints the index of a key, and `lines N COMMAND` interrupts a command when it has printed N lines.
-#: The warning with which our tool begins does not count.
-FUNCTIONS = r"""
+#: `e` is the tool. `index` prints the index of a key, and `lines N COMMAND` interrupts a command when it has printed N
+#: lines. The warning with which our tool begins does not count.
+FUNCTIONS = """
 PRINT_EVENT='echo $ETCD_WATCH_ACTION $ETCD_WATCH_KEY $ETCD_WATCH_VALUE $ETCD_WATCH_MODIFIED_INDEX'
 e() { "$TOOL" --timeout 60s --total-timeout 60s "$@"; }
 index() { e -o extended get "$1" | sed -n 's/Modified-Index: //p'; }
 lines() {
     local count=$1 file=$(mktemp -p .); shift
     set -m; "$TOOL" --timeout 60s --total-timeout 60s "$@" >"$file" 2>&1 & set +m
-    until [ "$(grep -vc '^Warning: etcd 3.. has removed ' "$file")" -ge "$count" ] || ! kill -0 $! 2>/dev/null; do sleep 0.02; done
+    until [ "$(grep -vc '^Warning: etcd 3.. has removed ' "$file")" -ge "$count" ] || ! kill -0 $! 2>/dev/null; \
+do sleep 0.02; done
     kill -INT $!; wait $! 2>/dev/null; echo "status $?"; cat "$file"
 }
 """
-KEYS = r"""
+KEYS = """
 e set /message Hello; e get /message; e get message --quorum; e get -q --sort /message
 e -o extended set /message Hi; e --output extended get /message; e -o json get /message; e -o=json set /message again
 e -o xml get /message
 e get /none
 e get; e set; e mk; e rm; e rmdir; e mkdir; e update; e updatedir; e setdir; e watch
 e set /empty </dev/null
-e set /empty ''; e get /empty; printf 'two\nlines' | e set /input; e get /input
-e set '/a b/ü?#%+' 'c&d=<e>+%41 "\'; e -o json get '/a b/ü?#%+'; e ls '/a b'
+e set /empty ''; e get /empty; printf 'two\\nlines' | e set /input; e get /input
+e set '/a b/ü?#%+' 'c&d=<e>+%41 "\\'; e -o json get '/a b/ü?#%+'; e ls '/a b'
 e set /n -3; e set -- /n -4; e set /n -- -5; e set -ttl 0 /n -x; e get //x/../n/
 e set /message new --swap-with-value wrong
 e set /message new --swap-with-value again; e set --swap-with-index 1 /message newer
@@ -55,8 +56,10 @@ e get /d
 e setdir /d
 e -o extended setdir /d/e; e -o json mkdir /d/f; e setdir /empty; e set /d/e/k v; e set /d/_hidden v
 e updatedir /none
-e -o json updatedir --ttl 5000 /d/f; e -o json set --ttl 5000 /t 1; e -o json mk --ttl=5000 /u 1; e -o json update /u 2 --ttl 6000
-e ls --sort; e ls --sort -r -p /d; e ls --recursive --sort --quorum /; e ls -p /made; e -o json ls --sort -r /d/e; e -o extended ls /d/e
+e -o json updatedir --ttl 5000 /d/f; e -o json set --ttl 5000 /t 1; e -o json mk --ttl=5000 /u 1; \
+e -o json update /u 2 --ttl 6000
+e ls --sort; e ls --sort -r -p /d; e ls --recursive --sort --quorum /; e ls -p /made; e -o json ls --sort -r /d/e; \
+e -o extended ls /d/e
 e ls /none
 e rm /made; e rm /made
 e rm /d
@@ -64,7 +67,8 @@ e rmdir /d
 e rm /
 e rm --dir /d/f; e -o extended rmdir /d/e/k; e rmdir /d/e; e -o json rm -r /d; e ls /d
 e rm --with-value wrong /message; e rm --with-index 1 /message; e rm --with-value newer /message
-e set /w/a 1; i=$(index /w/a); e set /w/a 2; e mkdir /w/d; e rm /w/a; e set /w/b 3; e watch --after-index $i /w/a; echo $i >index
+e set /w/a 1; i=$(index /w/a); e set /w/a 2; e mkdir /w/d; e rm /w/a; e set /w/b 3; e watch --after-index $i /w/a; \
+echo $i >index
 e watch -r --after-index $(($(cat index) + 1)) /w; e -o json watch --after-index $(cat index) /w/a --no-sync
 lines 6 watch -f -r --after-index $(cat index) /w
 lines 1 exec-watch --after-index $(cat index) -- /w/b -- sh -c "$PRINT_EVENT"
@@ -74,18 +78,20 @@ e nothing
 e member nothing
 e --debug set /debug 'a b'; e --debug --no-sync rm --with-value 'a b' /debug
 e --endpoints $NOBODY get /n
-e --endpoints $NOBODY,$ETCDCTL_ENDPOINTS get /n; url=$ETCDCTL_ENDPOINTS; unset ETCDCTL_ENDPOINTS; e -C $url get /n; ETCDCTL_PEERS=$url e get /n
+e --endpoints $NOBODY,$ETCDCTL_ENDPOINTS get /n; url=$ETCDCTL_ENDPOINTS; unset ETCDCTL_ENDPOINTS; e -C $url get /n; \
+ETCDCTL_PEERS=$url e get /n
 e --endpoints $NOBODY cluster-health
 """
-MEMBERS = r"""
+MEMBERS = """
 e member list; e cluster-health
 e member list all; e member add m4; e member remove; e member update 1; e member add m4 m4; e member add m4 http://m4
 e member remove 12; e member update 12 http://127.0.0.1:1
 e member remove m1-old 2>&1 | grep -v '^For more details'
-e member add m4 $NEW | tr ',"' '\n\n' | sort; e member list | sort
-e member add m5 $(e member list | sed -n 's/.*name=m1-old peerURLs=\([^ ]*\).*/\1/p')
+e member add m4 $NEW | tr ',"' '\\n\\n' | sort; e member list | sort
+e member add m5 $(e member list | sed -n 's/.*name=m1-old peerURLs=\\([^ ]*\\).*/\\1/p')
 e cluster-health | sort; e cluster-health >/dev/null
-id=$(e member list | sed -n 's/.unstarted.*//p'); e member update $id $NEW,http://127.0.0.1:1; e member list | sort; e member remove $id
+id=$(e member list | sed -n 's/.unstarted.*//p'); e member update $id $NEW,http://127.0.0.1:1; e member list | sort; \
+e member remove $id
 """
 
 

@@ -4,7 +4,8 @@
     Patroni        keeps its leader key with a TTL and compare-and-swap
     vip-manager    watches that key, and moves an IP address to the machine of the primary server
 
-The library's tests use fixed ports, and vip-manager changes network interfaces, so everything runs in a network namespace.
+The library's tests use fixed ports, and vip-manager changes network interfaces, so everything runs in a network
+namespace.
 """
 
 import json
@@ -25,7 +26,8 @@ ADDRESS = "10.9.9.9"
 
 
 def test_python_etcd_passes_its_own_tests():
-    """Without those for v2 users, and for TLS, of which etcd 3.4.23 passes only three that expect a connection to fail."""
+    """Without those for v2 users, and for TLS, of which etcd 3.4.23 passes only three that expect a connection to
+    fail."""
     folder = work_directory()
     etcd = Path(folder, "etcd")
     etcd.write_text(f'#!/bin/sh\nexec {" ".join(KILLED_WITH_SCRIPT)} {program("etcd")} --enable-v2 "$@" 2>/dev/null\n')
@@ -40,7 +42,10 @@ def test_python_etcd_passes_its_own_tests():
 
 
 def test_patroni_and_vip_manager_follow_a_failover():
-    """The primary server crashes together with etcd's leader. Patroni promotes the other one, and vip-manager moves the address there."""
+    """The primary server crashes together with etcd's leader.
+
+    Patroni promotes the other one, and vip-manager moves the address there.
+    """
     cluster = Cluster(["ours"] * 3, ["--enable-v2", *STEADY]).start()
     # Each of the two machines is one end of a virtual cable.
     for command in (

@@ -1,4 +1,5 @@
-"""conftest.py: the tests of this folder use `netserver`, a small server that is built with our network modules alone."""
+"""conftest.py: the tests of this folder use `netserver`, a small server that is built with our network modules
+alone."""
 
 import re
 import socket

@@ -1,7 +1,7 @@
 """test_attacks.py: attacks on our network modules do not affect other clients.
 
-During each attack, a normal client sends requests. It must be served, the server's memory must stay small, and the server must
-count the limit that the attacker has reached.
+During each attack, a normal client sends requests. It must be served, the server's memory must stay small, and the
+server must count the limit that the attacker has reached.
 """
 
 import contextlib
@@ -89,7 +89,10 @@ def attack_on(server, limit=None, count=1):
 
 
 def crowd(server, count, first):
-    """Opens connections that all send the same bytes, and waits until the server closes them. Returns what each one has received."""
+    """Opens connections that all send the same bytes, and waits until the server closes them.
+
+    Returns what each one has received.
+    """
     clients = []
     for _ in range(count):
         clients.append(client := server.connect_without_tls())
@@ -118,7 +121,10 @@ def goaway(data):
 
 
 def flood(server, make):
-    """Sends `make(stream)` for one stream after the other, until the server closes the connection. Returns the code of its GOAWAY."""
+    """Sends `make(stream)` for one stream after the other, until the server closes the connection.
+
+    Returns the code of its GOAWAY.
+    """
     data, pending, stream, deadline = b"", b"", 1, time.monotonic() + 10
     with server.connect() as client:
         client.sendall(START)

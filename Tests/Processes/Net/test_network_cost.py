@@ -60,8 +60,11 @@ def cpu_time(server):
 
 
 def cost(server, protocol, concurrency):
-    """Microseconds of CPU time per request, with so many connections and so many streams on each. Other load on the machine can only
-    increase it (cold caches, context switches), so the minimum of the runs shows what the server needs."""
+    """Microseconds of CPU time per request, with so many connections and so many streams on each.
+
+    Other load on the machine can only increase it (cold caches, context switches), so the minimum of the runs shows
+    what the server needs.
+    """
     name = f"{protocol}-{'tls' if server.context else 'plain'}-c{concurrency}m{concurrency}"
     requests = (100_000 if JUDGES_TIMES else 3000) if concurrency == 1 else (400_000 if JUDGES_TIMES else 20_000)
     command = ["h2load", f"-n{requests}", f"-c{concurrency}", f"-m{concurrency}", "-t1"]
@@ -80,8 +83,9 @@ def cost(server, protocol, concurrency):
     else:
         command += [server.url + "/fixed"]
     if concurrency == 1:
-        # The two processes wake each other all the time. On the same CPU, this is a context switch. Between two CPUs it is an interrupt,
-        # which costs up to 25 us on a virtual machine. If the scheduler could choose, the results would vary by a factor of three.
+        # The two processes wake each other all the time. On the same CPU, this is a context switch. Between two CPUs it
+        # is an interrupt, which costs up to 25 us on a virtual machine. If the scheduler could choose, the results
+        # would vary by a factor of three.
         processor = min(os.sched_getaffinity(0))
         command = ["taskset", "-c", str(processor), *command]
         for thread in threads(server):

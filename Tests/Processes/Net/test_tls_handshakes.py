@@ -1,4 +1,6 @@
-"""test_tls_handshakes.py: what curl and openssl can negotiate with our network modules, and which certificates are accepted."""
+"""test_tls_handshakes.py: what curl and openssl can negotiate with our network modules, and which certificates are
+accepted.
+"""
 
 import os
 import re
@@ -45,7 +47,8 @@ def is_served(server, name=None, **options):
 def assert_rejected(server, name, alert, reason):
     """The client receives a TLS alert and no plaintext, and the log has the reason."""
     assert not is_served(server, name)
-    # In TLS 1.3, the client finishes its handshake before the server checks the certificate, so OpenSSL receives the alert only when it reads.
+    # In TLS 1.3, the client finishes its handshake before the server checks the certificate, so OpenSSL receives the
+    # alert only when it reads.
     text = openssl(
         server, "-cert", f"{name}.pem", "-key", f"{name}.key", "-ign_eof", text="GET /fixed HTTP/1.0\r\n\r\n"
     )
