@@ -16,13 +16,13 @@ def use_etcd3(port):
 
     client, other = (etcd3.client(port=port, timeout=60) for _ in range(2))
     yield "put", client.put("a", "1").header.revision, client.put("a", "2", prev_kv=True).prev_kv.value
-    value, about = client.get("a")
-    yield "get", value, about.key, about.version, about.mod_revision, client.get("nothing")
+    value, metadata = client.get("a")
+    yield "get", value, metadata.key, metadata.version, metadata.mod_revision, client.get("nothing")
     for number in range(5):
         client.put(f"p/{number}", str(number % 3))
     yield (
         "get a prefix",
-        [(value, about.key) for value, about in client.get_prefix("p/", sort_order="descend", sort_target="key")],
+        [(value, metadata.key) for value, metadata in client.get_prefix("p/", sort_order="descend", sort_target="key")],
     )
     yield "put if it does not exist", client.put_if_not_exists("a", "3"), client.put_if_not_exists("b", "1")
     yield "replace", client.replace("a", "1", "3"), client.replace("a", "2", "3")
@@ -99,7 +99,8 @@ async def use_aetcd(port):
         yield "lease", await lease.granted_ttl(), list(await lease.keys()), (await lease.refresh()).TTL
         await lease.revoke()
         yield "revoke", await client.get(b"l")
-        lock, second = client.lock(b"jobs", ttl=200), client.lock(b"jobs", ttl=200)
+        lock = client.lock(b"jobs", ttl=200)
+        second = client.lock(b"jobs", ttl=200)
         yield "lock", await lock.acquire(), await lock.is_acquired(), await second.acquire(timeout=1)
         waiting = asyncio.create_task(second.acquire(timeout=60))
         yield "unlock", await lock.release(), await waiting, await second.release()
@@ -118,6 +119,7 @@ async def collect(replies):
 
 
 if __name__ == "__main__":
-    library, port = sys.argv[1], int(sys.argv[2])
+    library = sys.argv[1]
+    port = int(sys.argv[2])
     results = use_etcd3(port) if library == "etcd3" else asyncio.run(collect(use_aetcd(port)))
     print(json.dumps({name: repr(values) for name, *values in results}, indent=0))

@@ -20,12 +20,18 @@ from harness.idle import wait_idle
 from harness.members import PATIENCE, wait_for
 from harness.servers import ETCDCTL, Server, at_end, work_directory
 
-EVENTS, WATCHES, LISTS, ERRORS, CANCELS = 400, 3000, 300, 2000, 4000
+EVENTS = 400
+WATCHES = 3000
+LISTS = 300
+ERRORS = 2000
+CANCELS = 4000
 #: How many files the servers may have open.
 FILES = 300
 #: The types of HTTP/2 frames.
 DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 7, 8
-END_STREAM, CANCEL = 1, b"\0\0\0\x08"
+END_STREAM, END_HEADERS = 1, 4
+#: The payload of an RST_STREAM frame with the error code CANCEL.
+CANCEL = b"\0\0\0\x08"
 
 
 @pytest.fixture(scope="module", params=[pytest.param("real", marks=pytest.mark.etcd), "ours"])
@@ -81,12 +87,8 @@ class Connection:
             b"te": b"trailers",
             b"content-type": b"application/grpc",
         }
-        self.send(
-            HEADERS,
-            4,
-            stream,
-            b"".join(b"\0" + bytes([len(key)]) + key + bytes([len(value)]) + value for key, value in fields.items()),
-        )
+        block = b"".join(b"\0" + bytes([len(key)]) + key + bytes([len(value)]) + value for key, value in fields.items())
+        self.send(HEADERS, END_HEADERS, stream, block)
 
     def call(self, stream, name, message, is_end):
         self.start(stream, name)

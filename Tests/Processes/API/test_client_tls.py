@@ -140,7 +140,8 @@ def originals():
 @pytest.mark.prerelease
 def test_clients_with_tls_get_the_same_from_our_server_as_from_etcd(originals, version):
     sides = [Side(kind, ORIGINALS[version], originals) for kind in ("real", "ours")]
-    our_server, wrong = sides[1].server, []
+    our_server = sides[1].server
+    wrong = []
     with ThreadPoolExecutor(2) as both:
         for line in script(SCRIPT, version):
             word, _, rest = line.text.partition(" ")

@@ -47,12 +47,12 @@ pytestmark = [
 SOURCES = os.path.join(RELEASE, "usr/share/gocode/src/go.etcd.io/etcd")
 LIST = os.path.join(os.path.dirname(os.path.abspath(__file__)), "end_to_end.txt")
 #: What the server reports with --cluster-version=3.5, which these tests of etcd 3.5 need.
-ANNOUNCED = "3.5.33"
+SERVER_VERSION = "3.5.33"
 #: Most tests wait for elections and timers, so more of them can run than there are processors.
-AT_ONCE = 3 * (os.cpu_count() or 1)
-PATIENCE = 180 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))
+CONCURRENCY = 3 * (os.cpu_count() or 1)
+TIMEOUT = 180 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))
 #: The same for a test that is known to fail. Some of them would wait forever.
-PATIENCE_IF_FAILING = 30
+TIMEOUT_IF_FAILING = 30
 #: Patterns in the sources of the tests, and their replacements.
 CORRECTIONS = [
     # Debian skips the tests that use curl. They work with ours.
@@ -87,7 +87,7 @@ CORRECTIONS = [
 def compiled():
     """The program with all tests. Compiles it if it does not exist yet, which needs minutes of CPU time."""
     # Some tests compare the version of the server with their own one.
-    build = ["test", "-c", "-vet=off", "-ldflags", f"-s -w -X go.etcd.io/etcd/api/version.Version={ANNOUNCED}"]
+    build = ["test", "-c", "-vet=off", "-ldflags", f"-s -w -X go.etcd.io/etcd/api/version.Version={SERVER_VERSION}"]
     changed = {}
     for name in [*sorted(glob.glob("tests/e2e/*.go", root_dir=SOURCES)), "client/pkg/testutil/leak.go"]:
         with open(f"{SOURCES}/{name}") as file:
@@ -160,7 +160,8 @@ class Result:
     """The output of one test, and the names of its smallest parts that failed. A skipped test counts as failed, too."""
 
     def __init__(self, name, output, status):
-        self.name, self.output = name, output
+        self.name = name
+        self.output = output
         failed = re.findall(r"^ *--- FAIL: (\S+)", output, re.MULTILINE)
         self.failed = [part for part in failed if not any(other.startswith(part + "/") for other in failed)]
         if not failed and (status != 0 or f"--- SKIP: {name} " in output):
@@ -192,23 +193,11 @@ def run(compiled, name, programs, seconds):
     os.symlink(f"{SOURCES}/tests/fixtures", f"{folder}/fixtures")
     environment = {key: os.environ[key] for key in ("PATH", "HOME") if key in os.environ}
     # When the first process of a PID namespace ends, the kernel kills all others.
-    command = [
-        "unshare",
-        "--net",
-        "--pid",
-        "--fork",
-        "--kill-child",
-        "--mount-proc",
-        *([] if os.geteuid() == 0 else ["--map-root-user"]),
-        "sh",
-        "-c",
-        'ip link set lo up && exec "$0" "$@"',
-        compiled,
-        "-test.v",
-        f"-test.run=^{name}$",
-        f"-test.timeout={seconds}s",
-        f"-bin-dir={programs}",
-    ]
+    command = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
+    if os.geteuid() != 0:
+        command.append("--map-root-user")
+    command += ["sh", "-c", 'ip link set lo up && exec "$0" "$@"']
+    command += [compiled, "-test.v", f"-test.run=^{name}$", f"-test.timeout={seconds}s", f"-bin-dir={programs}"]
     result = subprocess.run(
         KILLED_WITH_SCRIPT + command,
         cwd=f"{folder}/e2e",
@@ -227,14 +216,16 @@ def test_the_list_names_only_tests_that_exist(names):
 
 
 def test_the_tests_of_etcd_pass_except_those_on_the_list(compiled, names):
-    programs, exceptions, named = make_programs(), Exceptions(), os.environ.get("ETCD_END_TO_END", "").split()
+    programs = make_programs()
+    exceptions = Exceptions()
+    named = os.environ.get("ETCD_END_TO_END", "").split()
     chosen = named or [name for name in names if not exceptions.leaves_out(name)]
     assert chosen and set(chosen) <= set(names)
 
     def run_one(name):
-        return run(compiled, name, programs, PATIENCE_IF_FAILING if name in exceptions.reasons["fails"] else PATIENCE)
+        return run(compiled, name, programs, TIMEOUT_IF_FAILING if name in exceptions.reasons["fails"] else TIMEOUT)
 
-    with ThreadPoolExecutor(AT_ONCE) as workers:
+    with ThreadPoolExecutor(CONCURRENCY) as workers:
         # The tests of etcdctl are short, so they keep all workers busy until the end.
         results = list(workers.map(run_one, sorted(chosen, key=lambda name: name.startswith("TestCtl"))))
     for result in results:

@@ -29,17 +29,19 @@ UPGRADE = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Key":
 def frame(payload, kind=TEXT, is_last=True, has_mask=True):
     payload = payload.encode() if isinstance(payload, str) else payload
     size = len(payload)
-    length, more = (
-        (size, b"")
-        if size < 126
-        else (126, size.to_bytes(2, "big"))
-        if size < 65536
-        else (127, size.to_bytes(8, "big"))
-    )
+    if size < 126:
+        length = size
+        extended_length = b""
+    elif size < 65536:
+        length = 126
+        extended_length = size.to_bytes(2, "big")
+    else:
+        length = 127
+        extended_length = size.to_bytes(8, "big")
     mask = os.urandom(4) if has_mask else b""
     if has_mask:
-        payload = bytes(byte ^ mask[place % 4] for place, byte in enumerate(payload))
-    return bytes([is_last << 7 | kind, has_mask << 7 | length]) + more + mask + payload
+        payload = bytes(byte ^ mask[index % 4] for index, byte in enumerate(payload))
+    return bytes([is_last << 7 | kind, has_mask << 7 | length]) + extended_length + mask + payload
 
 
 class WebSocket:
@@ -50,13 +52,8 @@ class WebSocket:
         if tls:
             self.socket = tls.wrap_socket(self.socket)
         head = {"Host": "localhost", **UPGRADE, **(fields or {})}
-        self.socket.sendall(
-            (
-                f"GET {path} HTTP/1.1\r\n"
-                + "".join(f"{name}: {value}\r\n" for name, value in head.items() if value)
-                + "\r\n"
-            ).encode()
-        )
+        headers = "".join(f"{name}: {value}\r\n" for name, value in head.items() if value)
+        self.socket.sendall(f"GET {path} HTTP/1.1\r\n{headers}\r\n".encode())
         self.received = self.socket.makefile("rb")
         lines = []
         while line := self.received.readline().strip():
@@ -118,11 +115,11 @@ def watch(key="a", **fields):
 
 # ---- The same on both servers -----------------------------------------------------------------------------
 
-OLD = watch(start_revision="1")
+WATCH_FROM_START = watch(start_revision="1")
 #: name: path, additional header fields, what the client sends
 SAME = {
-    "a watch": ("/v3/watch", {}, [OLD]),
-    "a path of 3.3": ("/v3beta/watch", {}, [OLD]),
+    "a watch": ("/v3/watch", {}, [WATCH_FROM_START]),
+    "a path of 3.3": ("/v3beta/watch", {}, [WATCH_FROM_START]),
     "two requests in one message": ("/v3/watch", {}, [watch() + watch("b")]),
     "requests one after the other": (
         "/v3/watch",
@@ -141,7 +138,7 @@ SAME = {
     "a close frame": ("/v3/watch", {}, [watch(), frame(b"\x03\xe8bye", CLOSE)]),
     "a close frame without a code": ("/v3/watch", {}, [frame("", CLOSE)]),
     "a close frame with a wrong code": ("/v3/watch", {}, [frame(b"\0\1", CLOSE)]),
-    "no mask": ("/v3/watch", {}, [frame(OLD, has_mask=False)]),
+    "no mask": ("/v3/watch", {}, [frame(WATCH_FROM_START, has_mask=False)]),
     "a reserved bit": ("/v3/watch", {}, [b"\xc1\x80\0\0\0\0"]),
     "renewals": ("/v3/lease/keepalive", {}, ['{"ID":"5"}', '{"ID":"5"}{"ID":"6"}']),
     "a range": ("/v3/kv/range", {}, ['{"key":"YQ=="}']),
@@ -251,7 +248,8 @@ def test_a_client_that_does_not_read_fills_no_memory_and_misses_no_event(server)
         write(b"big")
         assert 0 < pending() < 1500
         # A response for each of these requests would need 200 MB.
-        request, sent = frame('{"progress_request":{}}') * 1000, 0
+        request = frame('{"progress_request":{}}') * 1000
+        sent = 0
         eager.send(watch("nothing"))
         eager.socket.settimeout(1)
         try:
@@ -298,7 +296,8 @@ def test_a_watch_works_over_tls():
     server.flags = ["--auto-tls", f"--listen-client-urls=https://{server.address}"]
     server.spawn()
     tls = ssl.create_default_context()
-    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+    tls.check_hostname = False
+    tls.verify_mode = ssl.CERT_NONE
     tls.set_alpn_protocols(["http/1.1"])
 
     def first_response():

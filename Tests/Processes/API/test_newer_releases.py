@@ -73,9 +73,9 @@ class Side:
         found = self.tool_names("etcdctl") | self.tool_names("etcdutl") | self.tool_names("etcd grpc-proxy start")
         for name, default in re.findall(r"(?m)^ +--([a-z0-9-]+)(?: '(.*?)')?", "".join(self.run("etcd --help")[:2])):
             default = re.sub(r"(?<=[hm])(0m)?0s$|^0s$", "", default.replace("math.MaxUint32", "4294967295"))
-            found |= {f"etcd --{name}"} | (
-                {f"etcd --{name}={default}"} if default and name not in OWN_DEFAULTS else set()
-            )
+            found.add(f"etcd --{name}")
+            if default and name not in OWN_DEFAULTS:
+                found.add(f"etcd --{name}={default}")
         types = re.findall(r"(?m)^# TYPE (.*)", self.run("curl -s $AT/metrics")[0])
         return found | {f"metric {name}" for name in types if not name.startswith(tuple(differences.ABSENT_METRICS))}
 
@@ -106,12 +106,12 @@ def test_no_flag_default_or_metric_is_missing(version):
 
 @pytest.mark.parametrize("command, few, many", [("status", 10, 16), ("hashkv", 2, 3)])
 def test_the_endpoint_with_the_lowest_version_decides_about_the_columns(command, few, many):
-    old, new = Side("ours", "3.5"), Side("ours", "3.7")
+    old = Side("ours", "3.5")
+    new = Side("ours", "3.7")
     new.wait_for_storage_version()
     for sides, wanted in ([old], few), ([new], many), ([new, old], few), ([old, new], few):
-        output = new.run(
-            f"etcdctl endpoint {command} --endpoints={','.join(side.server.address for side in sides)}"
-        ).output
+        endpoints = ",".join(side.server.address for side in sides)
+        output = new.run(f"etcdctl endpoint {command} --endpoints={endpoints}").output
         assert [row.count(",") + 1 for row in output.splitlines()] == [wanted] * len(sides), output
 
 

@@ -17,8 +17,10 @@ from harness.clients.v2 import send, v3
 from harness.members import PATIENCE, wait_for
 from harness.servers import Server, free_ports, work_directory
 
-KATE, KELVIN = "Kate", "\u212aate"
-COMPOSED, DECOMPOSED = "\u00e9", "e\u0301"
+KATE = "Kate"
+KELVIN = "\u212aate"
+COMPOSED = "\u00e9"
+DECOMPOSED = "e\u0301"
 
 
 def test_a_certificate_with_a_similar_common_name_is_rejected():
@@ -26,28 +28,9 @@ def test_a_certificate_with_a_similar_common_name_is_rejected():
 
     def create(name, *more):
         path = os.path.join(work_directory(), name.encode().hex())
-        subprocess.run(
-            [
-                "openssl",
-                "req",
-                "-x509",
-                "-newkey",
-                "ec",
-                "-pkeyopt",
-                "ec_paramgen_curve:P-256",
-                "-nodes",
-                "-utf8",
-                "-subj",
-                f"/CN={name}",
-                "-keyout",
-                path + ".key",
-                "-out",
-                path,
-                *more,
-            ],
-            check=True,
-            capture_output=True,
-        )
+        command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -utf8".split()
+        command += ["-subj", f"/CN={name}", "-keyout", path + ".key", "-out", path, *more]
+        subprocess.run(command, check=True, capture_output=True)
         return path
 
     ca = create("ca")
@@ -55,7 +38,8 @@ def test_a_certificate_with_a_similar_common_name_is_rejected():
         name: create(name, "-CA", ca, "-CAkey", ca + ".key", "-addext", "subjectAltName=IP:127.0.0.1")
         for name in (KATE, KELVIN)
     }
-    server, (client_port, peer_port) = Server("ours", flags=["--enable-v2", "--bcrypt-cost=4"]), free_ports(2)
+    server = Server("ours", flags=["--enable-v2", "--bcrypt-cost=4"])
+    client_port, peer_port = free_ports(2)
     server.flags += [
         f"--listen-client-urls=http://{server.address},https://127.0.0.1:{client_port}",
         f"--listen-peer-urls=https://127.0.0.1:{peer_port}",
@@ -122,7 +106,8 @@ def test_first_members_with_similar_names_get_the_ids_that_etcd_gives_them():
                 contextlib.suppress(OSError),
                 urllib.request.urlopen(f"http://127.0.0.1:{server.peer_port}/members") as response,
             ):
-                return len(all := json.load(response)) == 2 and [(one["id"], one["name"]) for one in all]
+                members = json.load(response)
+                return len(members) == 2 and [(member["id"], member["name"]) for member in members]
 
         found.append(wait_for(listed, "two members"))
         server.kill()

@@ -23,11 +23,9 @@ from harness.servers import Server, work_directory
 from harness.storage import boltfile
 
 FAST_LOGINS = "--bcrypt-cost=4"
-INVALID, NO_USER, DENIED = (
-    "etcdserver: invalid auth token",
-    "etcdserver: user name is empty",
-    "etcdserver: permission denied",
-)
+INVALID = "etcdserver: invalid auth token"
+NO_USER = "etcdserver: user name is empty"
+DENIED = "etcdserver: permission denied"
 #: The commands that create a key pair.
 KEYS = {
     "RS": "openssl genrsa -out KEY 2048 && openssl rsa -in KEY -pubout -out PUB",
@@ -76,7 +74,7 @@ def log_in(server, name, password):
     return succeed(server, "Authenticate", pb.AuthenticateRequest(name=name, password=password)).token
 
 
-def may(server, name, password):
+def readable_keys(server, name, password):
     """Which of the keys a, b and c the user may read on this server."""
     token = log_in(server, name, password)
     return "".join(
@@ -115,7 +113,7 @@ READ = ("Range", pb.RangeRequest(key=b"a"))
 NEW_PASSWORD = ("UserChangePassword", pb.AuthUserChangePasswordRequest(name="alice", password="newer"))
 
 
-def secure(server):
+def enable_auth(server):
     """Makes all changes, and enables auth."""
     for change in [*CHANGES, ("AuthEnable", pb.AuthEnableRequest())]:
         succeed(server, *change)
@@ -123,7 +121,7 @@ def secure(server):
 
 
 def create(kind, *flags):
-    return secure(Server(kind, flags=flags).start())
+    return enable_auth(Server(kind, flags=flags).start())
 
 
 def buckets(server):
@@ -144,15 +142,16 @@ def buckets(server):
 
 @pytest.mark.etcd
 def test_both_servers_write_the_same_records_and_know_the_users_of_the_other():
-    real, ours = create("real"), create("ours")
+    real = create("real")
+    ours = create("ours")
     for server in (real, ours):
         server.stop()
     assert buckets(ours) == buckets(real)
     for kind, directory in (("ours", real.directory), ("real", ours.directory)):
         other = Server(kind, directory, name=f"{kind}-with-users").start()
         assert call(other, *READ) == NO_USER, kind
-        assert may(other, "alice", "new") == "ab", kind
-        assert may(other, "root", "r") == "abc", kind
+        assert readable_keys(other, "alice", "new") == "ab", kind
+        assert readable_keys(other, "root", "r") == "abc", kind
 
 
 def test_a_token_from_before_the_first_tick_of_raft_outlives_that_tick():
@@ -164,8 +163,9 @@ def test_a_token_from_before_the_first_tick_of_raft_outlives_that_tick():
 
 def test_a_token_is_valid_on_every_member_until_the_password_changes():
     members = Cluster(["ours"] * 3, [FAST_LOGINS, *STEADY]).start().members
-    secure(members[1])
-    token, root = log_in(members[0], "alice", "new"), log_in(members[2], "root", "r")
+    enable_auth(members[1])
+    token = log_in(members[0], "alice", "new")
+    root = log_in(members[2], "root", "r")
     for member in members:
         succeed(member, *READ, token)
     succeed(members[1], *NEW_PASSWORD, root)
@@ -178,9 +178,10 @@ def test_a_member_whose_snapshot_skips_a_new_password_rejects_the_old_token():
     """The member is separated while the password changes, and never applies that entry."""
     flags = ["--snapshot-count=50", "--experimental-snapshot-catchup-entries=5", FAST_LOGINS, *STEADY]
     cluster = Cluster(["ours"] * 3, flags=flags, network=Network()).start()
-    leader = secure(cluster.leader())
+    leader = enable_auth(cluster.leader())
     other, late = [member for member in cluster.members if member is not leader]
-    token, root = log_in(leader, "alice", "new"), log_in(leader, "root", "r")
+    token = log_in(leader, "alice", "new")
+    root = log_in(leader, "root", "r")
     succeed(late, *READ, token)
     cluster.network.close_links([late], [leader, other])
     cluster.network.close_links([leader, other], [late])
@@ -201,7 +202,8 @@ def test_a_member_whose_snapshot_skips_a_new_password_rejects_the_old_token():
 def test_a_client_that_may_not_write_cannot_raise_the_alarm_that_stops_all_writes():
     """In etcd, it can."""
     server = create("ours", FAST_LOGINS, f"--quota-backend-bytes={16 << 20}")
-    root, alice = log_in(server, "root", "r"), log_in(server, "alice", "new")
+    root = log_in(server, "root", "r")
+    alice = log_in(server, "alice", "new")
     # Each put counts as at least 256 bytes, so this small message seems to need more space than there is.
     request = pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"z"))] * 70_000)
     for token, wanted in ((None, NO_USER), (alice, DENIED)):
@@ -215,8 +217,9 @@ def test_a_full_member_raises_no_alarm_for_a_forbidden_write_through_another_mem
     full, other = cluster.members
     full.flags = [f"--quota-backend-bytes={1 << 20}"]
     cluster.start()
-    secure(other)
-    root, alice = log_in(other, "root", "r"), log_in(other, "alice", "new")
+    enable_auth(other)
+    root = log_in(other, "root", "r")
+    alice = log_in(other, "alice", "new")
     succeed(other, "Put", pb.PutRequest(key=b"a", value=bytes(1 << 20)), root)
     (alarm,) = wait_for(lambda: succeed(other, "Alarm", pb.AlarmRequest(), root).alarms, "the alarm for root's put")
     succeed(other, "Alarm", pb.AlarmRequest(action=2, memberID=alarm.memberID, alarm=alarm.alarm), root)
@@ -246,7 +249,8 @@ def test_only_root_promotes_a_learner_at_the_peer_port_and_a_follower_forwards_t
         cluster.ask(name, request)
     cluster.move_leader(leader)
     cluster.ask("AuthEnable")
-    root, alice = log_in(leader, "root", "r"), log_in(leader, "alice", "new")
+    root = log_in(leader, "root", "r")
+    alice = log_in(leader, "alice", "new")
     for member in cluster.members:
         member.metadata = [("token", root)]
     # The ID of no member shows whether the user has passed the check: then the status is 404.
@@ -286,9 +290,10 @@ def test_debug_pages_are_for_root_and_not_for_web_sites():
         assert statuses(Host=host) == {status}
     assert statuses(Origin="http://example.com") == {403}
     earlier = fetch(server.port, "/debug/trace")
-    secure(server)
+    enable_auth(server)
     earlier.read()  # The server ends a trace that began without a login.
-    root, alice = log_in(server, "root", "r"), log_in(server, "alice", "new")
+    root = log_in(server, "root", "r")
+    alice = log_in(server, "alice", "new")
     assert statuses() == {401}
     for token, status in (("forged.1", 401), ("forged.99999", 401), (alice, 403), (root, 200), ("Bearer " + root, 200)):
         assert statuses(Authorization=token) == {status}
@@ -341,8 +346,8 @@ def test_each_server_accepts_the_signed_tokens_of_the_other_and_no_damaged_one(k
         for token in tokens:
             succeed(server, *READ, token)
         with grpc.insecure_channel(server.address) as channel:
-            for place in range(token.rindex(".") + 1, len(token) - 4, 5):
-                damaged = token[:place] + ("A" if token[place] != "A" else "B") + token[place + 1 :]
+            for index in range(token.rindex(".") + 1, len(token) - 4, 5):
+                damaged = token[:index] + ("A" if token[index] != "A" else "B") + token[index + 1 :]
                 assert send(channel, *READ, damaged) == INVALID, server.name
 
 

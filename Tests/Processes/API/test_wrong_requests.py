@@ -21,11 +21,13 @@ from harness.checkers.differences import UNMARSHALLING, mask_text
 from harness.members import PATIENCE, wait_for
 from harness.servers import Server, at_end
 
-KEY, LEASE, NOBODY = b"key", 7, 0xABCDEF
+KEY = b"key"
+LEASE = 7
+UNKNOWN_ID = 0xABCDEF
 #: Longer than any value that fits into a request.
 TOO_LONG = bytes(1_600_000)
 
-STRICTER = "INVALID_ARGUMENT: etcdserver: invalid sort option"
+INVALID_SORT = "INVALID_ARGUMENT: etcdserver: invalid sort option"
 UNKNOWN_ALARM = "INVALID_ARGUMENT: etcdserver: unknown alarm action or type"
 BAD_URLS = "INVALID_ARGUMENT: etcdserver: given member URLs are invalid"
 
@@ -34,7 +36,11 @@ class Row:
     """A request, the answer of our server if it differs from etcd's, with the reason, and whether etcd crashes."""
 
     def __init__(self, call, what, request, ours=None, why=None, crashes=False):
-        self.call, self.what, self.ours, self.why, self.crashes = call, what, ours, why, crashes
+        self.call = call
+        self.what = what
+        self.ours = ours
+        self.why = why
+        self.crashes = crashes
         self.bytes = request if isinstance(request, bytes) else request.SerializeToString()
 
 
@@ -60,13 +66,20 @@ ROWS = [
     Row("Range", "a negative revision", pb.RangeRequest(key=KEY, revision=-1)),
     Row("Range", "a negative limit", pb.RangeRequest(key=KEY, limit=-1)),
     Row("Range", "an end before the key", pb.RangeRequest(key=KEY, range_end=b"a")),
-    Row("Range", "an unknown sort order", b"\x0a\x01a\x28\x63", STRICTER, "like later releases"),
-    Row("Range", "an unknown sort target", b"\x0a\x01a\x28\x01\x30\x63", STRICTER, "like later releases", crashes=True),
+    Row("Range", "an unknown sort order", b"\x0a\x01a\x28\x63", INVALID_SORT, "like later releases"),
+    Row(
+        "Range",
+        "an unknown sort target",
+        b"\x0a\x01a\x28\x01\x30\x63",
+        INVALID_SORT,
+        "like later releases",
+        crashes=True,
+    ),
     Row("Put", "no key", pb.PutRequest(value=b"1")),
-    Row("Put", "an unknown lease", pb.PutRequest(key=KEY, lease=NOBODY)),
+    Row("Put", "an unknown lease", pb.PutRequest(key=KEY, lease=UNKNOWN_ID)),
     Row("Put", "a negative lease", pb.PutRequest(key=KEY, lease=-1)),
     Row("Put", "a value that is ignored", pb.PutRequest(key=KEY, value=b"1", ignore_value=True)),
-    Row("Put", "a lease that is ignored", pb.PutRequest(key=KEY, lease=NOBODY, ignore_lease=True)),
+    Row("Put", "a lease that is ignored", pb.PutRequest(key=KEY, lease=UNKNOWN_ID, ignore_lease=True)),
     Row("Put", "the value of a key that does not exist", pb.PutRequest(key=b"none", ignore_value=True)),
     Row("Put", "a value that is too large", pb.PutRequest(key=KEY, value=TOO_LONG)),
     Row("DeleteRange", "no key", pb.DeleteRangeRequest()),
@@ -82,33 +95,33 @@ ROWS = [
         pb.TxnRequest(failure=[operation(request_txn=pb.TxnRequest(success=[put()]))]),
     ),
     Row("Txn", "129 operations", pb.TxnRequest(success=[put(key=b"%d" % number) for number in range(129)])),
-    Row("Txn", "an unknown lease", pb.TxnRequest(success=[put(key=KEY, lease=NOBODY)])),
+    Row("Txn", "an unknown lease", pb.TxnRequest(success=[put(key=KEY, lease=UNKNOWN_ID)])),
     Row("Compact", "a future revision", pb.CompactionRequest(revision=99)),
     Row("Compact", "a negative revision", pb.CompactionRequest(revision=-1)),
     Row("Watch", "no request", pb.WatchRequest()),
     Row("Watch", "an end before the key", watch(key=KEY, range_end=b"a")),
     Row("Watch", "an unknown filter", b"\x0a\x06\x0a\x01a\x2a\x01\x63"),
-    Row("Watch", "an unknown watcher", pb.WatchRequest(cancel_request=pb.WatchCancelRequest(watch_id=NOBODY))),
+    Row("Watch", "an unknown watcher", pb.WatchRequest(cancel_request=pb.WatchCancelRequest(watch_id=UNKNOWN_ID))),
     Row("LeaseGrant", "a TTL that is too long", pb.LeaseGrantRequest(TTL=1 << 40)),
     Row("LeaseGrant", "a negative TTL", pb.LeaseGrantRequest(TTL=-1)),
     Row("LeaseGrant", "an ID that exists", pb.LeaseGrantRequest(ID=LEASE, TTL=100)),
     Row("LeaseRevoke", "no ID", pb.LeaseRevokeRequest()),
-    Row("LeaseRevoke", "an unknown ID", pb.LeaseRevokeRequest(ID=NOBODY)),
-    Row("LeaseKeepAlive", "an unknown ID", pb.LeaseKeepAliveRequest(ID=NOBODY)),
-    Row("LeaseTimeToLive", "an unknown ID", pb.LeaseTimeToLiveRequest(ID=NOBODY)),
+    Row("LeaseRevoke", "an unknown ID", pb.LeaseRevokeRequest(ID=UNKNOWN_ID)),
+    Row("LeaseKeepAlive", "an unknown ID", pb.LeaseKeepAliveRequest(ID=UNKNOWN_ID)),
+    Row("LeaseTimeToLive", "an unknown ID", pb.LeaseTimeToLiveRequest(ID=UNKNOWN_ID)),
     Row("MemberAdd", "no URL", pb.MemberAddRequest()),
     Row("MemberAdd", "an URL without a port", pb.MemberAddRequest(peerURLs=["http://a"])),
     Row("MemberAdd", "a port that is no number", pb.MemberAddRequest(peerURLs=["http://a:238O"])),
     Row("MemberAdd", "text that is no URL", pb.MemberAddRequest(peerURLs=["%zz"])),
     Row("MemberAdd", "a port with a letter", pb.MemberAddRequest(peerURLs=["http://10.0.0.4:238O"])),
     Row("MemberAdd", "a host with a space", pb.MemberAddRequest(peerURLs=["http://a b:1"])),
-    Row("MemberRemove", "an unknown ID", pb.MemberRemoveRequest(ID=NOBODY)),
-    Row("MemberUpdate", "an unknown ID", pb.MemberUpdateRequest(ID=NOBODY, peerURLs=["http://127.0.0.1:1"])),
+    Row("MemberRemove", "an unknown ID", pb.MemberRemoveRequest(ID=UNKNOWN_ID)),
+    Row("MemberUpdate", "an unknown ID", pb.MemberUpdateRequest(ID=UNKNOWN_ID, peerURLs=["http://127.0.0.1:1"])),
     *(
         Row(
             "MemberUpdate",
             what,
-            pb.MemberUpdateRequest(ID=NOBODY, peerURLs=urls),
+            pb.MemberUpdateRequest(ID=UNKNOWN_ID, peerURLs=urls),
             BAD_URLS,
             "if the member exists, etcd accepts this, and the other members panic",
         )
@@ -118,7 +131,7 @@ ROWS = [
             ("a port with a letter", ["http://10.0.0.4:238O"]),
         )
     ),
-    Row("MemberPromote", "an unknown ID", pb.MemberPromoteRequest(ID=NOBODY)),
+    Row("MemberPromote", "an unknown ID", pb.MemberPromoteRequest(ID=UNKNOWN_ID)),
     Row("Alarm", "an unknown action", b"\x08\x63", UNKNOWN_ALARM, "no request may stop the server", crashes=True),
     Row(
         "Alarm",
@@ -131,7 +144,7 @@ ROWS = [
     Row("Alarm", "no type", pb.AlarmRequest(action=1, memberID=1)),
     Row("HashKV", "a future revision", pb.HashKVRequest(revision=99)),
     Row("HashKV", "a negative revision", pb.HashKVRequest(revision=-1)),
-    Row("MoveLeader", "an unknown ID", pb.MoveLeaderRequest(targetID=NOBODY)),
+    Row("MoveLeader", "an unknown ID", pb.MoveLeaderRequest(targetID=UNKNOWN_ID)),
     Row("Downgrade", "no version", pb.DowngradeRequest()),
     Row("Downgrade", "an unknown action", b"\x08\x63\x12\x033.4"),
     Row("Downgrade", "a version that is too old", pb.DowngradeRequest(version="3.3")),
@@ -159,9 +172,9 @@ ROWS = [
         "a permission that was not granted",
         pb.AuthRoleRevokePermissionRequest(role="web", key=KEY),
     ),
-    Row("Lock", "an unknown lease", pb.LockRequest(name=b"lock", lease=NOBODY)),
+    Row("Lock", "an unknown lease", pb.LockRequest(name=b"lock", lease=UNKNOWN_ID)),
     Row("Unlock", "no key", pb.UnlockRequest()),
-    Row("Campaign", "an unknown lease", pb.CampaignRequest(name=b"election", lease=NOBODY)),
+    Row("Campaign", "an unknown lease", pb.CampaignRequest(name=b"election", lease=UNKNOWN_ID)),
     Row("Proclaim", "no leader", pb.ProclaimRequest()),
     Row("Leader", "an unknown election", pb.LeaderRequest(name=b"none")),
     Row("Resign", "no leader", pb.ResignRequest()),
@@ -174,8 +187,8 @@ ROWS += [
         *([UNMARSHALLING, "one text for all calls"] if any(method.streams) else []),
     )
     for name, method in METHODS.items()
-    if name != "RangeStream"
-]  # etcd 3.5 does not have this call.
+    if name != "RangeStream"  # etcd 3.5 does not have this call.
+]
 # The real server executes the first of these, and is busy with the downgrade afterwards.
 ROWS += [
     Row(
@@ -249,8 +262,10 @@ def wait_for_crash(server):
 
 @pytest.mark.etcd
 def test_wrong_requests_get_the_answers_of_etcd():
-    etcd, server = Server("real", flags=["--unsafe-no-fsync"]), Server("ours")
-    to_etcd, to_ours = prepare(etcd), prepare(server)
+    etcd = Server("real", flags=["--unsafe-no-fsync"])
+    server = Server("ours")
+    to_etcd = prepare(etcd)
+    to_ours = prepare(server)
     wrong = []
     for row in ROWS:
         # A server that does not reply by design is given only a moment.
@@ -273,7 +288,7 @@ def test_wrong_requests_get_the_answers_of_etcd():
     assert server.process.poll() is None
 
 
-def damage(message, random):
+def corrupt(message, random):
     """Removes the end of the message, or changes some bytes."""
     if not message or random.random() < 0.3:
         return message[: random.randrange(len(message) + 1)]
@@ -295,7 +310,7 @@ def send_all(cluster, credentials, random):
         for row in ROWS
         if len(row.bytes) < 100_000
         for channel, message in zip(
-            channels, random.sample([row.bytes, damage(row.bytes, random), damage(row.bytes, random)], 3)
+            channels, random.sample([row.bytes, corrupt(row.bytes, random), corrupt(row.bytes, random)], 3)
         )
     ]
     for call in calls:
@@ -307,7 +322,8 @@ def send_all(cluster, credentials, random):
 def send_snapshot(cluster, database):
     """Sends a follower a snapshot as if from the leader. Returns the status of the response."""
     receiver = cluster.followers()[0]
-    to, status = receiver.ask("Status", timeout=PATIENCE).header, cluster.leader().ask("Status", timeout=PATIENCE)
+    to = receiver.ask("Status", timeout=PATIENCE).header
+    status = cluster.leader().ask("Status", timeout=PATIENCE)
     voters = [member.ask("Status", timeout=PATIENCE).header.member_id for member in cluster.members]
     metadata = pb.SnapshotMetadata(index=1 << 40, term=status.raftTerm, conf_state=pb.ConfState(voters=voters))
     message = pb.Message(
@@ -338,11 +354,8 @@ def test_damaged_requests_and_snapshots_stop_no_member_of_a_cluster(cluster):
         ("AuthEnable", pb.AuthEnableRequest()),
     ):
         cluster.ask(name, request)
-    token = (
-        cluster.members[0]
-        .ask("Authenticate", pb.AuthenticateRequest(name="root", password="r"), timeout=PATIENCE)
-        .token
-    )
+    login = pb.AuthenticateRequest(name="root", password="r")
+    token = cluster.members[0].ask("Authenticate", login, timeout=PATIENCE).token
     for member in cluster.members:
         member.metadata = [("token", token)]
     send_all(cluster, [("token", token)], random)

@@ -37,11 +37,8 @@ def test_on_other_systems_the_manifest_has_the_pure_layers_and_tests_that_need_n
     assert [product["name"] for product in package["products"]] == ["Raft"]
     assert [platform["platformName"] for platform in package["platforms"]] == ["macos"]
     pure = {folder.name for layer in PURE for folder in TOP.glob(f"Sources/{layer}/*/")}
-    assert {name for name, target in targets.items() if target["type"] != "test"} == pure | {
-        "TraceModel",
-        "Diagrams",
-        "TestSupport",
-    }
+    libraries = {name for name, target in targets.items() if target["type"] != "test"}
+    assert libraries == pure | {"TraceModel", "Diagrams", "TestSupport"}
     assert {"RaftTests", "BoltFileTests", "StateMachineTests", "MemberTests", "SimulationTests"} <= targets.keys()
     for target in targets.values():
         for file in (TOP / target["path"]).rglob("*.swift"):
@@ -56,7 +53,9 @@ def test_the_c_file_of_the_pure_layers_compiles_for_macos(target):
 
 
 def test_all_c_files_of_the_programs_compile_for_linux_on_arm64():
-    for file in [*TOP.glob("Sources/*/C*/*.c"), *TOP.glob("Visualizer/*/C*/*.c")]:
+    files = [*TOP.glob("Sources/*/C*/*.c"), *TOP.glob("Visualizer/*/C*/*.c")]
+    assert files
+    for file in files:
         clang("aarch64-linux-gnu", *ARM64_HEADERS, "-I", file.parent / "include", "-c", file)
 
 

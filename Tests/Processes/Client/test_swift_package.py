@@ -34,8 +34,10 @@ from harness.servers import program as our_program
 pytestmark = [pytest.mark.prerelease, pytest.mark.compilers, pytest.mark.slow, pytest.mark.timeout(3600)]
 
 TOP = Path(CHECKOUT)
-EXAMPLES, TRIALS = TOP / "Tutorials/reference/package", TOP / "Tests/Processes/Client/trials"
-SCRATCH, MODE = TOP / ".build" / SANITIZE / "package", "release" if JUDGES_TIMES else "debug"
+EXAMPLES = TOP / "Tutorials/reference/package"
+TRIALS = TOP / "Tests/Processes/Client/trials"
+SCRATCH = TOP / ".build" / SANITIZE / "package"
+MODE = "release" if JUDGES_TIMES else "debug"
 with_both_servers = pytest.mark.parametrize("kind", ["ours", pytest.param("real", marks=pytest.mark.etcd)])
 
 
@@ -46,12 +48,13 @@ def run(*command, **variables):
 
 
 @functools.cache
-def tagged():
+def tag_dependency():
     """A dependency on a tag that has the sources of this checkout.
 
     The same files get the same tag, and need no new build.
     """
-    repository, when = SCRATCH.parent / "tags/etcd.git", "2026-01-01T00:00Z"
+    repository = SCRATCH.parent / "tags/etcd.git"
+    when = "2026-01-01T00:00Z"
     run("git", "init", "--bare", repository)
     git = functools.partial(
         run,
@@ -69,11 +72,12 @@ def tagged():
     )
     git("add", "Package.swift", "Sources")
     commit = git("commit-tree", "-m", "A release", git("write-tree"))
-    git("update-ref", f"refs/tags/{(version := f'0.1.{int(commit[:7], 16)}')}", commit)
+    version = f"0.1.{int(commit[:7], 16)}"
+    git("update-ref", f"refs/tags/{version}", commit)
     return f'.package(url: "file://{repository}", exact: "{version}")'
 
 
-def as_a_user_has_it(package):
+def copy_as_dependent(package):
     """A copy that depends on the tag, and has targets `Files` and `JSON` of its own.
 
     Other aliases would compile all modules again.
@@ -81,11 +85,10 @@ def as_a_user_has_it(package):
     copy = shutil.copytree(
         package, Path(work_directory(), "packages", package.name), ignore=shutil.ignore_patterns(".build")
     )
-    dependency = re.search(
-        r'\.package\((?:name: "etcd", path: "(.*?)"|url: .*?)\)', manifest := (copy / "Package.swift").read_text()
-    )
+    manifest = (copy / "Package.swift").read_text()
+    dependency = re.search(r'\.package\((?:name: "etcd", path: "(.*?)"|url: .*?)\)', manifest)
     assert not dependency[1] or (package / dependency[1]).resolve() == TOP.resolve(), dependency[0]
-    manifest = manifest.replace(dependency[0], tagged())
+    manifest = manifest.replace(dependency[0], tag_dependency())
     for_client, for_raft = (block for block in documented("swift") if "moduleAliases" in block)
     if '"EtcdClient"' in manifest:
         manifest = manifest.replace('.product(name: "EtcdClient", package: "etcd")', for_client)
@@ -106,22 +109,9 @@ def as_a_user_has_it(package):
 def built(package):
     sanitizer = [f"--sanitize={SANITIZE}", "-Xswiftc", "-use-ld=lld"] if SANITIZE else ["-debug-info-format", "none"]
     # Otherwise the package manager would reuse the plan of the package that it has built before.
-    run(
-        "nice",
-        "-n2",
-        "swift",
-        "build",
-        "-c",
-        MODE,
-        "--package-path",
-        as_a_user_has_it(package),
-        "--scratch-path",
-        SCRATCH,
-        "--disable-build-manifest-caching",
-        "--disable-dependency-cache",
-        "--disable-index-store",
-        *sanitizer,
-    )
+    flags = ["--disable-build-manifest-caching", "--disable-dependency-cache", "--disable-index-store", *sanitizer]
+    paths = ["--package-path", copy_as_dependent(package), "--scratch-path", SCRATCH]
+    run("nice", "-n2", "swift", "build", "-c", MODE, *paths, *flags)
     return SCRATCH / MODE / package.name
 
 
@@ -143,7 +133,7 @@ class Program:
         at_end(self.process.wait)
         at_end(self.process.kill)
 
-    def prints(self, pattern):
+    def wait_for_output(self, pattern):
         wait_for(
             lambda: self.process.poll() is not None or re.search(pattern, self.log.read_text()), pattern, 5 * PATIENCE
         )
@@ -165,10 +155,10 @@ def test_the_example_on_raft_counts_through_a_crash_and_needs_no_c_library():
         lines = run(built(EXAMPLES / "counter")).splitlines()
         assert lines[-2:] == ["after adding 1, the counts are [13, 13, 13]", "a linearizable read returns 13"], lines
     pure = {"Raft", *(folder.name for folder in TOP.glob("Sources/Base/*")), "EtcdJSON", "Protobuf", "RaftMessages"}
-    assert "Raft" in (used := modules(EXAMPLES / "counter")) and used <= pure, used
-    assert not re.search(r"libuv|nghttp2|libssl|libz\.|libgvc", needed := run("ldd", built(EXAMPLES / "counter"))), (
-        needed
-    )
+    used = modules(EXAMPLES / "counter")
+    assert "Raft" in used and used <= pure, used
+    libraries = run("ldd", built(EXAMPLES / "counter"))
+    assert not re.search(r"libuv|nghttp2|libssl|libz\.|libgvc", libraries), libraries
 
 
 def test_the_examples_are_short():
@@ -185,23 +175,25 @@ def test_the_example_on_the_client_contains_neither_the_server_nor_the_visualize
         for layer in ("Base", "Wire", "System", "Net", "Client")
         for folder in TOP.glob(f"Sources/{layer}/*")
     }
-    assert "EtcdClient" in (used := modules(EXAMPLES / "job-service")) and used <= allowed | {
-        "EtcdFiles",
-        "EtcdJSON",
-    }, used
+    used = modules(EXAMPLES / "job-service")
+    assert "EtcdClient" in used and used <= allowed | {"EtcdFiles", "EtcdJSON"}, used
 
 
 @with_both_servers
 def test_a_service_records_each_job_once_while_members_are_killed_and_frozen(kind):
-    program, cluster = built(EXAMPLES / "job-service"), Cluster([kind] * 3).start()
+    program = built(EXAMPLES / "job-service")
+    cluster = Cluster([kind] * 3).start()
     workers = {name: Program(program, name, *endpoints(cluster)) for name in ("anna", "bert", "carl")}
     jobs = []
 
-    def under(place):
-        return cluster.ask("Range", pb.RangeRequest(key=b"service/%s/" % place, range_end=b"service/%s0" % place)).kvs
+    def keys_under(directory):
+        return cluster.ask(
+            "Range", pb.RangeRequest(key=b"service/%s/" % directory, range_end=b"service/%s0" % directory)
+        ).kvs
 
     def submit():
-        jobs.extend(new := range(len(jobs), len(jobs) + 20))
+        new = range(len(jobs), len(jobs) + 20)
+        jobs.extend(new)
         puts = [{"request_put": {"key": b"service/waiting/%d" % job, "value": b'{"number": %d}' % job}} for job in new]
         # The condition makes a second attempt harmless.
         mark = b"submitted/%d" % len(jobs)
@@ -213,34 +205,43 @@ def test_a_service_records_each_job_once_while_members_are_killed_and_frozen(kin
         submit()
         fault()
         submit()
-        wait_for(lambda: len(under(b"done")) == len(jobs), f"{len(jobs)} results", 5 * PATIENCE)
+        wait_for(lambda: len(keys_under(b"done")) == len(jobs), f"{len(jobs)} results", 5 * PATIENCE)
 
-    wait_for(lambda: len(under(b"workers")) == 3, "all workers")
-    survives((victim := cluster.leader()).kill)
+    wait_for(lambda: len(keys_under(b"workers")) == 3, "all workers")
+    victim = cluster.leader()
+    survives(victim.kill)
     victim.spawn()
     victim.wait_until_ready(PATIENCE)
-    survives((victim := cluster.leader()).pause)
+    victim = cluster.leader()
+    survives(victim.pause)
     victim.resume()
-    oldest = min(wait_for(lambda: under(b"leader"), "a leader of the service"), key=lambda entry: entry.create_revision)
+    oldest = min(
+        wait_for(lambda: keys_under(b"leader"), "a leader of the service"), key=lambda entry: entry.create_revision
+    )
     survives(workers.pop(oldest.value.decode()).process.kill)
 
     results = {
-        int(entry.key.split(b"/")[-1]): (entry.version, json.loads(entry.value)["square"]) for entry in under(b"done")
+        int(entry.key.split(b"/")[-1]): (entry.version, json.loads(entry.value)["square"])
+        for entry in keys_under(b"done")
     }
-    assert results == {job: (1, job * job) for job in jobs} and not under(b"waiting") and not under(b"assigned")
+    assert (
+        results == {job: (1, job * job) for job in jobs} and not keys_under(b"waiting") and not keys_under(b"assigned")
+    )
     assert all(worker.process.poll() is None for worker in workers.values())
 
 
 def test_three_processes_on_raft_elect_leaders_over_udp_and_their_traces_are_drawn():
-    program, folder, ports = built(EXAMPLES / "election"), f"{work_directory()}/nodes", [*map(str, free_ports(3))]
+    program = built(EXAMPLES / "election")
+    folder = f"{work_directory()}/nodes"
+    ports = [*map(str, free_ports(3))]
     nodes = {node: Program(program, node, folder, *ports) for node in "123"}
-    first = nodes["1"].prints(r"the leader is (\d)")[1]
-    nodes[first].prints(f"the leader is {first}")
+    first = nodes["1"].wait_for_output(r"the leader is (\d)")[1]
+    nodes[first].wait_for_output(f"the leader is {first}")
     nodes[first].process.kill()
     nodes[first].process.wait()
-    nodes[min(nodes.keys() - {first})].prints(f"the leader is (?!{first})")
+    nodes[min(nodes.keys() - {first})].wait_for_output(f"the leader is (?!{first})")
     nodes[first] = Program(program, first, folder, *ports)
-    nodes[first].prints("the leader is")
+    nodes[first].wait_for_output("the leader is")
     for node in nodes.values():
         node.process.kill()
         node.process.wait()
@@ -255,8 +256,9 @@ def test_three_processes_on_raft_elect_leaders_over_udp_and_their_traces_are_dra
     # A node that is killed loses the events of its last turn, in which it may have sent messages.
     assert len(names["received"] & names["transmitted"]) > len(names["received"]) / 2
     assert {one["epoch"] for one in events if one["member"] == first} == {1, 2}
-    print(picture := run(our_program("visualizer"), "election", "--from", folder))
-    assert all(word in picture for word in ("n1", "n2", "n3", "leader")), picture
+    diagram = run(our_program("visualizer"), "election", "--from", folder)
+    print(diagram)
+    assert all(word in diagram for word in ("n1", "n2", "n3", "leader")), diagram
 
 
 def test_raft_nodes_agree_through_crashes_snapshots_and_reads():
@@ -268,38 +270,38 @@ def test_the_client_has_keys_transactions_watches_leases_locks_and_errors(kind):
     program = built(TRIALS)
     cluster = Cluster([kind]).start()
     trial = Program(program, "calls", *endpoints(cluster))
-    lease = int(trial.prints(r"revoke (-?\d+)\n")[1])
+    lease = int(trial.wait_for_output(r"revoke (-?\d+)\n")[1])
     cluster.ask("LeaseRevoke", pb.LeaseRevokeRequest(ID=lease), already="etcdserver: requested lease not found")
     trial.finish()
 
 
 @with_both_servers
 def test_the_client_has_the_calls_for_members_maintenance_and_users(kind):
-    program, cluster = (
-        built(TRIALS),
-        Cluster([kind], flags=["--strict-reconfig-check=false", "--bcrypt-cost=4"]).start(),
-    )
+    program = built(TRIALS)
+    cluster = Cluster([kind], flags=["--strict-reconfig-check=false", "--bcrypt-cost=4"]).start()
     cluster.ask("Alarm", pb.AlarmRequest(action="ACTIVATE", memberID=7, alarm="NOSPACE"))
     run(program, "operators", *endpoints(cluster))
 
 
 @with_both_servers
 def test_a_rejected_write_has_a_kind_and_has_not_happened(kind):
-    program, cluster = built(TRIALS), Cluster([kind], flags=["--strict-reconfig-check=false"]).start()
+    program = built(TRIALS)
+    cluster = Cluster([kind], flags=["--strict-reconfig-check=false"]).start()
     run(program, "rejections", *endpoints(cluster))
 
 
-def computing(until):
+def start_busy_client(until):
     """A cluster, a program whose only thread for tasks computes until it is canceled, and the lease of that program."""
-    program, cluster = built(TRIALS), Cluster(["ours"]).start()
+    program = built(TRIALS)
+    cluster = Cluster(["ours"]).start()
     trial = Program(
         "taskset", "-c", str(max(os.sched_getaffinity(0))), program, "computing", *endpoints(cluster), until
     )
-    return cluster, trial, int(trial.prints(r"computing with (-?\d+)\n")[1])
+    return cluster, trial, int(trial.wait_for_output(r"computing with (-?\d+)\n")[1])
 
 
 def test_a_function_that_computes_keeps_its_lease_until_it_is_revoked():
-    cluster, trial, lease = computing(until="revoked")
+    cluster, trial, lease = start_busy_client(until="revoked")
     begin = time.monotonic()
 
     def is_renewed():
@@ -314,14 +316,15 @@ def test_a_function_that_computes_keeps_its_lease_until_it_is_revoked():
 
 
 def test_a_function_that_computes_is_canceled_when_its_client_is_closed():
-    _, trial, _ = computing(until="closed")
+    _, trial, _ = start_busy_client(until="closed")
     trial.finish()
 
 
 @pytest.mark.parametrize("is_deletion_compacted", [False, True])
 def test_a_function_that_computes_loses_its_lock_by_a_deletion_and_not_by_a_compaction(is_deletion_compacted):
-    cluster, trial, _ = computing(until="deleted")
-    member, deletion = cluster.members[0], pb.DeleteRangeRequest(key=b"lock/", range_end=b"lock0")
+    cluster, trial, _ = start_busy_client(until="deleted")
+    member = cluster.members[0]
+    deletion = pb.DeleteRangeRequest(key=b"lock/", range_end=b"lock0")
     # The restart breaks the watch, and the client cannot continue it before the compaction.
     trial.process.send_signal(signal.SIGSTOP)
     os.waitpid(trial.process.pid, os.WUNTRACED)
@@ -346,24 +349,26 @@ def test_a_function_that_computes_loses_its_lock_by_a_deletion_and_not_by_a_comp
 
 
 def test_an_outage_loses_only_the_leases_that_are_shorter():
-    program, cluster = built(TRIALS), Cluster(["ours"]).start()
+    program = built(TRIALS)
+    cluster = Cluster(["ours"]).start()
     trial = Program(program, "outage", *endpoints(cluster))
-    trial.prints("granted")
+    trial.wait_for_output("granted")
     cluster.members[0].kill()
     trial.process.stdin.write(b"\n")
-    trial.prints("the short lease is lost")
+    trial.wait_for_output("the short lease is lost")
     cluster.members[0].spawn()
     trial.finish()
 
 
 def test_the_client_follows_the_member_list_and_reads_serializably_without_a_leader():
-    program, cluster = built(TRIALS), Cluster(["ours"] * 3).start()
+    program = built(TRIALS)
+    cluster = Cluster(["ours"] * 3).start()
     trial = Program(program, "shrinking", endpoints(cluster)[0])
     first, second, last = cluster.members
-    trial.prints("following 3")
+    trial.wait_for_output("following 3")
     first.kill()
     trial.process.stdin.write(b"\n")
-    trial.prints("read from another member")
+    trial.wait_for_output("read from another member")
     wait_for(
         lambda: last.ask("Range", pb.RangeRequest(key=b"a", serializable=True)).count, "the key at the last member"
     )
@@ -375,25 +380,28 @@ def test_the_client_follows_the_member_list_and_reads_serializably_without_a_lea
 @pytest.mark.benchmark
 @with_both_servers
 def test_no_lease_of_ten_seconds_is_lost_while_the_leader_is_frozen(kind):
-    program, cluster = built(TRIALS), Cluster([kind] * 3).start()
+    program = built(TRIALS)
+    cluster = Cluster([kind] * 3).start()
     trial = Program(program, "leases", *endpoints(cluster))
-    trial.prints("holding")
-    (leader := cluster.leader()).pause()
+    trial.wait_for_output("holding")
+    leader = cluster.leader()
+    leader.pause()
     time.sleep(12)
     leader.resume()
     trial.finish()
 
 
 def test_a_canceled_task_resets_its_stream_and_a_closed_client_says_which_write_may_have_happened():
-    program, (port, closed) = built(TRIALS), free_ports(2)
+    program = built(TRIALS)
+    port, closed = free_ports(2)
     with socket.create_server(("127.0.0.1", port)) as server:
         trial = Program(program, "silence", f"127.0.0.1:{port}", f"127.0.0.1:{closed}")
         server.settimeout(PATIENCE)
         connection = server.accept()[0]
         connection.settimeout(PATIENCE)
-        connection.sendall(bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))
+        connection.sendall(bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))  # An empty SETTINGS frame.
         incoming = connection.makefile("rb")
-        incoming.read(24)
+        incoming.read(24)  # The HTTP/2 connection preface.
         headers, reset, ping = 1, 3, 6
         for wanted in headers, headers, None, reset, None:
             if wanted is None:
@@ -429,11 +437,12 @@ def secure_cluster(folder):
 
 
 def test_a_hundred_tasks_share_a_login_over_tls_and_a_wrong_ca_is_reported():
-    program, folder = built(TRIALS), certificates()
+    program = built(TRIALS)
+    folder = certificates()
     trial = Program(program, "secure", *endpoints(secure_cluster(folder)), folder)
     trial.finish()
-    trial.prints("etcd client: cannot connect to .*certificate")
-    trial.prints("observed: .*certificate")
+    trial.wait_for_output("etcd client: cannot connect to .*certificate")
+    trial.wait_for_output("observed: .*certificate")
 
 
 def documented(language):
@@ -471,7 +480,8 @@ def package_of_examples():
         ).read_text(),
     }
     for name, text in files.items():
-        (file := Path(work_directory(), "hello", name)).parent.mkdir(parents=True, exist_ok=True)
+        file = Path(work_directory(), "hello", name)
+        file.parent.mkdir(parents=True, exist_ok=True)
         text = text.replace('"http://127.0.0.1:2379"', "CommandLine.arguments[1]")
         file.write_text(text.replace('"https://10.0.0.1:2379"', "CommandLine.arguments[2]"))
     return Path(work_directory(), "hello"), len(fragments)
@@ -479,8 +489,10 @@ def package_of_examples():
 
 def test_each_documented_example_runs_twice_against_the_same_cluster():
     package, count = package_of_examples()
-    hello, folder = built(package), certificates()
-    plain, tls = Cluster(["ours"]).start(), secure_cluster(folder)
+    hello = built(package)
+    folder = certificates()
+    plain = Cluster(["ours"]).start()
+    tls = secure_cluster(folder)
     for ending in "pem", "key":
         shutil.copy(f"{folder}/alice.{ending}", f"{folder}/client.{ending}")
     for _ in range(2):
@@ -522,7 +534,7 @@ def test_a_thousand_tasks_continue_while_three_leaders_are_killed():
     program = built(TRIALS)
     cluster = Cluster(["ours"] * 3).start()
     trial = Program(program, "crowd", *endpoints(cluster))
-    trial.prints("running")
+    trial.wait_for_output("running")
     for _ in range(3):
         victim = cluster.leader()
         victim.kill()
@@ -554,9 +566,11 @@ def test_the_speed_of_the_client_can_be_compared_with_that_of_the_go_client():
     cluster = Cluster(["ours"], flags=STEADY).start()
     for call, tasks, each in ("put", 1, 3000), ("put", 1000, 60), ("get", 1, 10_000), ("get", 1000, 60):
         for name, program in programs.items():
-            before, begin = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]), time.monotonic()
+            before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+            begin = time.monotonic()
             run(*program, *endpoints(cluster), call, str(tasks), str(each))
-            seconds, cpu = time.monotonic() - begin, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
+            seconds = time.monotonic() - begin
+            cpu = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
             print(
                 f"{call}, {tasks:4} tasks, {name:5}: {tasks * each / seconds:6.0f} per second, "
                 f"{cpu / tasks / each * 1e6:4.0f} us of CPU time each"

@@ -9,7 +9,7 @@ from harness.workloads.load import SOME
 ENTRIES = 50
 SNAPSHOT_COUNT = 500
 #: The entries that a leader keeps before its last snapshot. 5,000 is the default, and etcd 3.4 has no flag for it.
-KEPT = 5000 if IS_LONG else 500
+CATCHUP_ENTRIES = 5000 if IS_LONG else 500
 
 
 def lead(cluster, load, member):
@@ -45,7 +45,7 @@ def cluster_with_short_logs(kinds):
     cluster = Cluster(kinds, flags=[f"--snapshot-count={SNAPSHOT_COUNT}"], network=Network())
     for member in cluster.members:
         if member.kind != "old":
-            member.flags.append(f"--experimental-snapshot-catchup-entries={KEPT}")
+            member.flags.append(f"--experimental-snapshot-catchup-entries={CATCHUP_ENTRIES}")
     return cluster.start()
 
 
@@ -60,7 +60,7 @@ def fall_behind(cluster, load, member):
         before = cluster.network.snapshots[member.advertised_port]
         member.pause()
         cluster.network.close_links([member], [other for other in cluster.members if other is not member])
-        load.write_many(KEPT + SNAPSHOT_COUNT + 200)
+        load.write_many(CATCHUP_ENTRIES + SNAPSHOT_COUNT + 200)
         cluster.network.heal()
         member.resume()
         member.wait_until_ready()

@@ -17,25 +17,27 @@ class Holder(threading.Thread):
 
     def __init__(self, cluster, ttl, key):
         super().__init__(daemon=True)
-        self.cluster, self.ttl, self.key = cluster, ttl, key
+        self.cluster = cluster
+        self.ttl = ttl
+        self.key = key
         self.stopping = False
         self.renewals = 0
         self.error = None
         begin = time.monotonic()
-        self.lease = retry(lambda: self.any().ask("LeaseGrant", pb.LeaseGrantRequest(TTL=ttl)), "a lease").ID
+        self.lease = retry(lambda: self.random_member().ask("LeaseGrant", pb.LeaseGrantRequest(TTL=ttl)), "a lease").ID
         self.alive_until = begin + ttl
-        retry(lambda: self.any().ask("Put", pb.PutRequest(key=key, lease=self.lease)), "a key with a lease")
+        retry(lambda: self.random_member().ask("Put", pb.PutRequest(key=key, lease=self.lease)), "a key with a lease")
         self.start()
         at_end(self.stop)
 
-    def any(self):
+    def random_member(self):
         return random.choice(self.cluster.running)
 
     def run(self):
         while not self.stopping and not self.error:
             begin = time.monotonic()
             try:
-                reply = self.any().ask("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=self.lease), timeout=2)
+                reply = self.random_member().ask("LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=self.lease), timeout=2)
                 if reply.TTL:
                     self.alive_until = begin + reply.TTL
                     self.renewals += 1
@@ -52,7 +54,7 @@ class Holder(threading.Thread):
         return self.alive_until
 
     def exists(self):
-        reply = retry(lambda: self.any().ask("Range", pb.RangeRequest(key=self.key)), "a read")
+        reply = retry(lambda: self.random_member().ask("Range", pb.RangeRequest(key=self.key)), "a read")
         return reply.count > 0
 
 
@@ -61,7 +63,8 @@ class Worker(threading.Thread):
 
     def __init__(self, cluster, turns):
         super().__init__(daemon=True)
-        self.cluster, self.turns = cluster, turns
+        self.cluster = cluster
+        self.turns = turns
         self.holder = Holder(cluster, 10, b"worker/%d" % id(self))
         self.done = 0
         self.stopping = False
@@ -70,7 +73,7 @@ class Worker(threading.Thread):
         at_end(self.stop)
 
     def ask(self, name, request, timeout=20):
-        return retry(lambda: self.holder.any().ask(name, request, timeout=timeout), name)
+        return retry(lambda: self.holder.random_member().ask(name, request, timeout=timeout), name)
 
     def run(self):
         try:
@@ -117,7 +120,9 @@ class Candidate(Worker):
 
         def attempt():
             try:
-                return self.holder.any().ask("Proclaim", pb.ProclaimRequest(leader=leader, value=value), timeout=20)
+                return self.holder.random_member().ask(
+                    "Proclaim", pb.ProclaimRequest(leader=leader, value=value), timeout=20
+                )
             except grpc.RpcError as error:
                 if error.details() == "election: not leader":
                     return pb.ProclaimResponse()
@@ -130,12 +135,12 @@ def wait_for_turns(clients, what):
     """Waits until each client has had three more turns."""
     least = {client: client.done + 3 for client in clients}
 
-    def all_had_it():
+    def all_had_turns():
         errors = [error for client in clients if (error := client.error or client.holder.error)]
         assert not errors, "; ".join(errors)
         return all(client.done >= least[client] for client in clients)
 
-    wait_for(all_had_it, what)
+    wait_for(all_had_turns, what)
 
 
 def take_turns(cluster, kind, failures=2):

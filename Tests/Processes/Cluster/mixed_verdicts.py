@@ -156,7 +156,8 @@ class Table:
     def __init__(self):
         version = subprocess.run([PROGRAMS["newest"], "--version"], capture_output=True, text=True, check=True).stdout
         self.version = tuple(map(int, re.search(r"(\d+)\.(\d+)\.(\d+)", version).groups()))
-        self.users, self.revision = Secured(0), 1
+        self.users = Secured(0)
+        self.revision = 1
         self.cluster = Cluster(["newest", "newest", "ours"], flags=STEADY + self.users.flags)
         self.first, self.follower, self.ours = self.cluster.members
         self.groups = {
@@ -206,7 +207,8 @@ class Table:
     def mismatch(self, row):
         """Sends the request of a row. Returns None if the expected members execute it, and otherwise a text."""
         self.send(row.request, row.user, self.ours if row.is_ours else self.first)
-        wanted, found = "none" if self.version >= row.until else row.executed_by, self.changed(row.key)
+        wanted = "none" if self.version >= row.until else row.executed_by
+        found = self.changed(row.key)
         how = (
             "the members have different users"
             if found is None

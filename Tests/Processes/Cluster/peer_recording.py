@@ -9,6 +9,18 @@ import struct
 from google.protobuf.internal import decoder, encoder
 
 MSG_APP = 3
+#: Field numbers in raftpb.Message.
+TYPE, TO, FROM, TERM, LOG_TERM, INDEX, ENTRIES, COMMIT = range(1, 9)
+#: The protobuf wire type of bytes and nested messages.
+LENGTH_DELIMITED = 2
+#: Frame types in a msgappv2 stream.
+ENTRIES_ONLY = b"\x01"
+FULL_MESSAGE = b"\x02"
+
+PCAP_HEADER_BYTES = 24
+RECORD_HEADER_BYTES = 16
+#: The link-layer header size for each pcap link type: Ethernet, and Linux cooked capture v1 and v2.
+LINK_HEADER_BYTES = {1: 14, 113: 16, 276: 20}
 
 
 def varint_field(number, value):
@@ -17,15 +29,16 @@ def varint_field(number, value):
 
 def fields_of(message):
     """Yields the number of each field of a protobuf message, and its value or its length."""
-    place = 0
-    while place < len(message):
-        tag, place = decoder._DecodeVarint(message, place)
-        value, place = decoder._DecodeVarint(message, place)
-        place += value if tag & 7 == 2 else 0
+    offset = 0
+    while offset < len(message):
+        tag, offset = decoder._DecodeVarint(message, offset)
+        value, offset = decoder._DecodeVarint(message, offset)
+        if tag & 7 == LENGTH_DELIMITED:
+            offset += value
         yield tag >> 3, value
 
 
-def numbers(message):
+def field_values(message):
     return dict(fields_of(message))
 
 
@@ -49,20 +62,30 @@ def http_messages(data):
 
 def appends(body, sender, receiver):
     """The messages in a stream of the type msgappv2, which leaves out what follows from the message before."""
-    stream, term, index = io.BytesIO(body), 0, 0
+    stream = io.BytesIO(body)
+    term = 0
+    index = 0
 
     def number():
         return int.from_bytes(stream.read(8), "big")
 
     while kind := stream.read(1):
-        if kind == b"\x02":
+        if kind == FULL_MESSAGE:
             message = stream.read(number())
             yield message
-            term = numbers(message)[4]
-            index = numbers(message).get(6, 0) + sum(field == 7 for field, _ in fields_of(message))
-        elif kind == b"\x01":
+            term = field_values(message)[TERM]
+            index = field_values(message).get(INDEX, 0) + sum(field == ENTRIES for field, _ in fields_of(message))
+        elif kind == ENTRIES_ONLY:
             entries = [stream.read(number()) for _ in range(number())]
-            head = [(1, MSG_APP), (2, receiver), (3, sender), (4, term), (5, term), (6, index), (8, number())]
+            head = [
+                (TYPE, MSG_APP),
+                (TO, receiver),
+                (FROM, sender),
+                (TERM, term),
+                (LOG_TERM, term),
+                (INDEX, index),
+                (COMMIT, number()),
+            ]
             yield (
                 b"".join(varint_field(*field) for field in head)
                 + b"".join(b"\x3a" + encoder._VarintBytes(len(entry)) + entry for entry in entries)
@@ -74,11 +97,18 @@ class Recording:
     def __init__(self, path):
         with lzma.open(path) as file:
             data = file.read()
-        link_bytes, place = {1: 14, 113: 16, 276: 20}[struct.unpack_from("<I", data, 20)[0]], 24
+        (link_type,) = struct.unpack_from("<I", data, 20)
+        link_bytes = LINK_HEADER_BYTES[link_type]
+
+        # Reassemble each direction of each TCP connection.
+        offset = PCAP_HEADER_BYTES
         flows = {}
-        while place < len(data):
-            (size,) = struct.unpack_from("<I", data, place + 8)
-            packet, place = data[place + 16 + link_bytes : place + 16 + size], place + 16 + size
+        while offset < len(data):
+            (size,) = struct.unpack_from("<I", data, offset + 8)
+            offset += RECORD_HEADER_BYTES
+            packet = data[offset + link_bytes : offset + size]
+            offset += size
+            # The IP and TCP headers each give their own length, in 4-byte words.
             segment = packet[4 * (packet[0] & 15) :]
             source, target, sequence = struct.unpack_from(">HHI", segment)
             if payload := segment[4 * (segment[12] >> 4) :]:
@@ -104,7 +134,8 @@ class Recording:
         """The snapshot that a member has received, and the entries after it, each as the path and body of a POST
         request.
         """
-        snapshots, messages = [], []
+        snapshots = []
+        messages = []
         for (line, fields, sent), (status, _, body) in self.exchanges:
             if line[1] == "/raft/snapshot" and status[1] == "204":
                 snapshots.append((line[1], sent))
@@ -113,9 +144,9 @@ class Recording:
             elif line[1] == f"/raft/stream/msgapp/{member:x}" and status[1] == "200":
                 messages += appends(body, int(fields["x-raft-to"], 16), member)
         entries = [
-            message for message in messages if (numbers(message).get(1), numbers(message).get(2)) == (MSG_APP, member)
+            message
+            for message in messages
+            if field_values(message).get(TYPE) == MSG_APP and field_values(message).get(TO) == member
         ]
-        return snapshots + [
-            ("/raft", message)
-            for message in sorted(entries, key=lambda one: [numbers(one).get(field, 0) for field in (4, 6, 8)])
-        ]
+        entries.sort(key=lambda message: [field_values(message).get(field, 0) for field in (TERM, INDEX, COMMIT)])
+        return snapshots + [("/raft", message) for message in entries]

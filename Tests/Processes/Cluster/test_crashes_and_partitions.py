@@ -61,7 +61,8 @@ def counts_late_heartbeats(leader):
 def test_partitions_lose_no_write():
     """The leader is isolated, cannot send, or cannot receive; a follower loses its connections; all messages are
     slow."""
-    network, never = Network(), math.inf
+    network = Network()
+    never = math.inf
     faults = {
         "is isolated": network.isolate,
         "cannot send": lambda leader, others: network.delay(never, [leader], others),
@@ -122,23 +123,25 @@ def test_a_member_without_a_majority_closes_the_connections_of_clients_that_gave
 
 
 def test_a_member_without_a_leader_stops_without_waiting_for_a_write():
-    left, lost = Cluster(["ours"] * 2).start().members
+    survivor, lost = Cluster(["ours"] * 2).start().members
     lost.kill()
-    wait_for(lambda: (status := left.status()) and status.leader == 0, "a member that knows that there is no leader")
+    wait_for(
+        lambda: (status := survivor.status()) and status.leader == 0, "a member that knows that there is no leader"
+    )
     # An election could still succeed in this time.
     time.sleep(4)
     with ThreadPoolExecutor(1) as pool:
-        put = pool.submit(left.ask, "Put", pb.PutRequest(key=b"a"), timeout=30)
+        put = pool.submit(survivor.ask, "Put", pb.PutRequest(key=b"a"), timeout=30)
         time.sleep(0.5)
         begin = time.monotonic()
-        left.stop()
+        survivor.stop()
         seconds = time.monotonic() - begin
         assert isinstance(put.exception(), grpc.RpcError), "a write succeeded without a quorum"
     assert seconds <= 1 + SLACK
 
 
 #: A library that sets the clock of a process back by an hour.
-LATE = r"""
+CLOCK_BEHIND = r"""
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -156,7 +159,7 @@ def test_a_member_whose_clock_is_an_hour_late_works_and_logs_the_difference():
     # The members write their times in different formats.
     cluster = Cluster(["ours", "ours", "real"])
     late = cluster.members[0]
-    preload(LATE, late)
+    preload(CLOCK_BEHIND, late)
     cluster.start().ask("Put", pb.PutRequest(key=b"a"))
     wait_for(
         lambda: late.tail(200).count("prober found high clock drift") == 2, "warnings about the clocks", PATIENCE / 2
@@ -217,14 +220,16 @@ class Expected(NamedTuple):
     def delay(self, member):
         """Calls the member. Returns None if the reply is as expected, and a text if it is only too late."""
         begin = time.monotonic()
-        code, text = "OK", ""
+        code = "OK"
+        text = ""
         try:
             if self.name in ("Watch", "LeaseKeepAlive", "Observe", "Lock"):
                 read_while_there_is_a_leader(member, self.name, self.request)
             else:
                 member.ask(self.name, self.request, timeout=30)
         except grpc.RpcError as error:
-            code, text = error.code().name, error.details()
+            code = error.code().name
+            text = error.details()
         seconds = time.monotonic() - begin
         wanted = f"{' or '.join(self.codes)} {self.text!r} after {self.earliest} to {self.latest} s"
         found = f"{self.name} ended after {seconds:.1f} s with {code} {text!r} instead of {wanted}"
@@ -293,8 +298,8 @@ def lose_quorum(cluster, load):
         ),
     ]
     load.wait_for_replies(SOME)
-    left, *lost = cluster.members
-    lease = retry(lambda: left.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=100)), "a lease").ID
+    survivor, *lost = cluster.members
+    lease = retry(lambda: survivor.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=100)), "a lease").ID
     # After one to two election timeouts, there is no leader. After three more, these streams are cancelled.
     streams = [
         Expected(name, request, ("UNAVAILABLE",), "etcdserver: no leader", 3, 5)
@@ -305,27 +310,19 @@ def lose_quorum(cluster, load):
         )
     ]
     with ThreadPoolExecutor(len(expected) + len(streams) + 1) as pool:
-        watchers = metric(left, WATCHERS)
-        calls = [pool.submit(stream.delay, left) for stream in streams]
-        wait_for(lambda: metric(left, WATCHERS) >= watchers + 2, "the watcher and the observer")
+        watchers = metric(survivor, WATCHERS)
+        calls = [pool.submit(stream.delay, survivor) for stream in streams]
+        wait_for(lambda: metric(survivor, WATCHERS) >= watchers + 2, "the watcher and the observer")
         for member in lost:
             member.kill()
         wait_for(
-            lambda: (status := left.status()) and status.leader == 0, "a member that knows that there is no leader"
+            lambda: (status := survivor.status()) and status.leader == 0, "a member that knows that there is no leader"
         )
-        calls += [pool.submit(one.delay, left) for one in expected] + [pool.submit(health_delay, left, 4)]
+        calls += [pool.submit(one.delay, survivor) for one in expected] + [pool.submit(health_delay, survivor, 4)]
         delays = [delay for call in calls if (delay := call.result())]
     # HTTP clients ask for the same behavior with a header.
-    over_http = [
-        "curl",
-        "-sm",
-        "20",
-        "-H",
-        "Grpc-Metadata-hasleader: true",
-        "-d",
-        '{"create_request":{"key":"YQ=="}}',
-        f"{left.address}/v3/watch",
-    ]
+    body = '{"create_request":{"key":"YQ=="}}'
+    over_http = ["curl", "-sm", "20", "-H", "Grpc-Metadata-hasleader: true", "-d", body, f"{survivor.address}/v3/watch"]
     assert "etcdserver: no leader" in subprocess.run(over_http, capture_output=True, text=True).stdout
     lost[0].spawn()
     load.wait_for_replies(SOME)

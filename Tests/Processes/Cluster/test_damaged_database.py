@@ -11,7 +11,8 @@ from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
 pytestmark = pytest.mark.usefixtures("repeated_at_night")
 
 CORRUPT = 2
-RIGHT, WRONG = b"one letter of this changes", b"one better of this changes"
+RIGHT = b"one letter of this changes"
+WRONG = b"one better of this changes"
 #: The text of etcd's error at the start of a damaged member.
 REFUSAL = "found data inconsistency with peers"
 

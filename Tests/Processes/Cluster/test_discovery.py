@@ -54,32 +54,19 @@ def text(process):
 
 
 def member(kind, name, address, *flags):
-    return start(
-        [
-            PROGRAMS[kind],
-            "--name",
-            name,
-            "--data-dir",
-            os.path.join(work_directory(), name),
-            "--listen-client-urls",
-            f"http://{address}:2379",
-            "--advertise-client-urls",
-            f"http://{address}:2379",
-            "--listen-peer-urls",
-            f"http://{address}:2380",
-            "--initial-advertise-peer-urls",
-            f"http://{address}:2380",
-            *flags,
-        ],
-        name,
-    )
+    client_url = f"http://{address}:2379"
+    peer_url = f"http://{address}:2380"
+    command = [PROGRAMS[kind], "--name", name, "--data-dir", os.path.join(work_directory(), name)]
+    command += ["--listen-client-urls", client_url, "--advertise-client-urls", client_url]
+    command += ["--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", peer_url]
+    return start([*command, *flags], name)
 
 
 def gateway(*flags):
     return start([PROGRAMS["ours"], "gateway", "start", f"--listen-addr={GATEWAY}", *flags], "gateway")
 
 
-def control(endpoints, *words):
+def etcdctl(endpoints, *words):
     """Runs etcd's etcdctl, again and again until it succeeds or the patience ends. Returns its output."""
     end = time.monotonic() + PATIENCE
     while True:
@@ -96,12 +83,12 @@ def wait_for_names(endpoint, expected):
     """A member can serve clients before the others have announced their names."""
 
     def members():
-        return sorted(row.split(", ")[1:3] for row in control(endpoint, "member", "list").splitlines())
+        return sorted(row.split(", ")[1:3] for row in etcdctl(endpoint, "member", "list").splitlines())
 
     wait_for(lambda: members() == [["started", name] for name in expected], f"{endpoint} to list {expected}")
 
 
-def fails(process, reason):
+def assert_fails(process, reason):
     assert process.wait(PATIENCE) == 1 and reason in text(process), text(process)[-1500:]
 
 
@@ -134,27 +121,27 @@ def members():
         for number, kind in enumerate(["ours", "ours", "real"], 1)
     ]
     for number in (1, 2, 3):
-        control(f"127.0.1.{number}:2379", "put", "large", LARGE)
+        etcdctl(f"127.0.1.{number}:2379", "put", "large", LARGE)
     return members
 
 
 def test_three_members_find_each_other_in_srv_records(members):
     for number in (1, 2, 3):
         wait_for_names(f"127.0.1.{number}:2379", ["m1", "m2", "m3"])
-    fails(
+    assert_fails(
         member("ours", "m9", "127.0.1.9", "--discovery-srv=cluster.test"),
         'cannot find local etcd member \\"m9\\" in SRV records',
     )
-    fails(
+    assert_fails(
         member("ours", "m8", "127.0.1.8", "--discovery-srv=other.test"),
         "error querying DNS SRV records for _etcd-server",
     )
 
 
 def reaches_each_member_through_the_gateway():
-    control(GATEWAY, "put", "large", LARGE)
+    etcdctl(GATEWAY, "put", "large", LARGE)
     # Each command opens a new connection, which goes to the next member.
-    return all(control(GATEWAY, "get", "large", "--print-value-only") == LARGE + "\n" for _ in range(6))
+    return all(etcdctl(GATEWAY, "get", "large", "--print-value-only") == LARGE + "\n" for _ in range(6))
 
 
 def test_the_gateway_continues_when_a_member_fails_and_finds_members_in_dns(members):
@@ -174,7 +161,7 @@ def test_the_gateway_continues_when_a_member_fails_and_finds_members_in_dns(memb
     process = gateway("--discovery-srv=cluster.test", "--discovery-srv-name", "blue", "--insecure-discovery")
     assert reaches_each_member_through_the_gateway()
     kill(process)
-    fails(gateway("--discovery-srv=cluster.test", "--discovery-srv-name=blue"), "no endpoints found")
+    assert_fails(gateway("--discovery-srv=cluster.test", "--discovery-srv-name=blue"), "no endpoints found")
 
     process = gateway("--endpoints=all.cluster.test:2379")
     assert reaches_each_member_through_the_gateway()
@@ -190,7 +177,7 @@ def test_the_gateway_avoids_a_member_that_does_not_reply_to_a_connection(members
         client.connect_ex(busy.getsockname())
     process = gateway("--endpoints=127.0.1.9:2379,127.0.1.2:2379")
     wait_for(
-        lambda: control(GATEWAY, "get", "large") and "it does not respond" in text(process),
+        lambda: etcdctl(GATEWAY, "get", "large") and "it does not respond" in text(process),
         "the gateway to avoid the member",
     )
 
@@ -217,21 +204,21 @@ def test_three_members_find_each_other_through_etcd_and_a_fourth_is_rejected():
     service = "127.0.2.1:2379"
     registry = member("real", "service", "127.0.2.1", "--initial-cluster=service=http://127.0.2.1:2380")
     flags = ["--discovery-token=blue", f"--discovery-endpoints=http://{service}"]
-    control(service, "put", "/_etcd/registry/blue/_config/size", "3")
+    etcdctl(service, "put", "/_etcd/registry/blue/_config/size", "3")
     members = []
     for number in (1, 2, 3):
         members.append(member("ours", f"d{number}", f"127.0.3.{number}", *flags))
         if number < 3:
             wait_for(lambda: f'found-peers":{number}' in text(members[0]), f"d1 to find {number} members")
     wait_for_names("127.0.3.1:2379", ["d1", "d2", "d3"])
-    control("127.0.3.3:2379", "put", "a", "1")
-    fails(member("ours", "d4", "127.0.3.4", *flags), "discovery: cluster is full")
-    fails(member("ours", "d5", "127.0.3.5", "--discovery-token=red", flags[1]), "discovery: size key not found")
+    etcdctl("127.0.3.3:2379", "put", "a", "1")
+    assert_fails(member("ours", "d4", "127.0.3.4", *flags), "discovery: cluster is full")
+    assert_fails(member("ours", "d5", "127.0.3.5", "--discovery-token=red", flags[1]), "discovery: size key not found")
     # The members need the service only once.
     kill(registry)
     kill(members[0])
     member("ours", "d1", "127.0.3.1", *flags)
-    assert control("127.0.3.1:2379", "get", "a", "--print-value-only") == "1\n"
+    assert etcdctl("127.0.3.1:2379", "get", "a", "--print-value-only") == "1\n"
 
 
 def test_two_members_elect_a_leader_and_accept_tls_while_lookups_of_the_third_get_no_reply():
@@ -252,7 +239,8 @@ def test_two_members_elect_a_leader_and_accept_tls_while_lookups_of_the_third_ge
     ]
     wait_for(lambda: all("ready to serve client requests" in text(one) for one in members), "a leader")
     context = ssl.create_default_context()
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
     # The resolver gives up after a minute. Until then, more and more lookups could wait.
     end = time.monotonic() + 8
     while time.monotonic() < end:

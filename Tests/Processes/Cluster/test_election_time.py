@@ -20,14 +20,16 @@ KILLS = 20 if JUDGES_TIMES or IS_LONG else 2
 
 
 def test_writes_continue_after_a_killed_leader_as_soon_as_with_etcd():
-    ours, etcd = median_outage("ours"), median_outage("real")
+    ours = median_outage("ours")
+    etcd = median_outage("real")
     if JUDGES_TIMES:
         assert ours <= etcd
 
 
 def median_outage(kind):
     """The seconds from a kill until the first successful put."""
-    cluster, times = Cluster([kind] * 3).start(), []
+    cluster = Cluster([kind] * 3).start()
+    times = []
     for _ in range(KILLS):
         leader = cluster.leader()
         begin = time.monotonic()
@@ -47,7 +49,8 @@ def first_put(members):
 
     Puts are sent to all members every 20 ms, because a lost one waits for its timeout.
     """
-    pending, deadline = [], time.monotonic() + PATIENCE
+    pending = []
+    deadline = time.monotonic() + PATIENCE
     with contextlib.ExitStack() as channels:
         puts = [channels.enter_context(member.channel()).unary_unary(METHODS["Put"].path) for member in members]
         while not any(call.done() and call.code() is grpc.StatusCode.OK for call in pending):

@@ -21,8 +21,9 @@ from harness.workloads.load import SOME, Load
 pytestmark = pytest.mark.slow
 
 #: The default election timeout in seconds, and the time that a busy machine may need in addition.
-ELECTION, SLACK = 1, PATIENCE / 30
-STEADY_ELECTION = 5
+ELECTION_TIMEOUT = 1
+SLACK = PATIENCE / 30
+STEADY_ELECTION_TIMEOUT = 5
 
 
 def under_load(*flags, network=None):
@@ -42,7 +43,7 @@ def cluster(load):
         heal(member)
 
 
-def put_time(member, load):
+def put_latency(member, load):
     """The shortest duration of three puts, in seconds."""
     times = []
     for _ in range(3):
@@ -52,9 +53,10 @@ def put_time(member, load):
     return min(times)
 
 
-def replaced(cluster, load, fault, **fields):
+def depose_leader(cluster, load, fault, **fields):
     """The leader has a fault, and another member leads. Returns the old leader and how long that took."""
-    old, start = cluster.leader(), time.monotonic()
+    old = cluster.leader()
+    start = time.monotonic()
     others = [member for member in cluster.members if member is not old]
     begin(old, fault, **fields)
     wait_for(lambda: cluster.leader(others) in others, f"another leader after {fault}")
@@ -98,14 +100,14 @@ def test_a_fault_is_listed_until_it_ends(cluster):
 
 
 def test_a_leader_that_is_cut_off_steps_down(cluster, load):
-    old, _ = replaced(cluster, load, "cut")
+    old, _ = depose_leader(cluster, load, "cut")
     wait_for(lambda: (status := old.status()) and status.leader == 0, "the end of the old leadership")
     heal(old)
     old.wait_until_ready()
 
 
 def test_a_leader_that_can_receive_but_not_send_is_replaced(cluster, load):
-    old, _ = replaced(cluster, load, "cut", direction="to")
+    old, _ = depose_leader(cluster, load, "cut", direction="to")
     heal(old)
     old.wait_until_ready()
 
@@ -113,10 +115,10 @@ def test_a_leader_that_can_receive_but_not_send_is_replaced(cluster, load):
 def test_a_put_takes_longer_while_the_messages_of_the_leader_are_delayed(cluster, load):
     leader = cluster.leader()
     begin(leader, "delay", milliseconds=100, direction="to")
-    slow = put_time(leader, load)
+    slow = put_latency(leader, load)
     assert slow >= 0.1, f"a put took only {slow:.3f} s"
     heal(leader)
-    wait_for(lambda: put_time(leader, load) < 0.1, "a put that takes less than 0.1 s without the delay")
+    wait_for(lambda: put_latency(leader, load) < 0.1, "a put that takes less than 0.1 s without the delay")
 
 
 def test_every_member_serves_linearizable_reads_when_a_round_trip_takes_600_ms(cluster):
@@ -131,7 +133,7 @@ def test_every_member_serves_linearizable_reads_when_a_round_trip_takes_600_ms(c
 
 def test_after_a_pause_of_the_leader_the_logs_say_why_requests_were_slow(cluster, load):
     def is_explained():
-        old, _ = replaced(cluster, load, "pause")
+        old, _ = depose_leader(cluster, load, "pause")
         heal(old)
         old.wait_until_ready()
         return any(
@@ -156,14 +158,14 @@ def test_a_member_logs_which_others_are_paused(cluster, load):
 
 @pytest.mark.benchmark
 def test_a_leader_whose_disk_hangs_is_replaced(cluster, load):
-    old, duration = replaced(cluster, load, "hang-disk")
+    old, duration = depose_leader(cluster, load, "hang-disk")
     heal(old)
     old.wait_until_ready()
-    assert duration < 2 * ELECTION + SLACK or not JUDGES_TIMES, f"the leadership moved after {duration:.1f} s"
+    assert duration < 2 * ELECTION_TIMEOUT + SLACK or not JUDGES_TIMES, f"the leadership moved after {duration:.1f} s"
 
 
 def test_a_leader_whose_sync_fails_exits_and_continues_after_a_restart(cluster, load):
-    old, _ = replaced(cluster, load, "fail-disk")
+    old, _ = depose_leader(cluster, load, "fail-disk")
     assert old.process.wait(PATIENCE) == 1, "the exit status is not 1"
     assert "fail-disk" in old.tail(100), f"the log does not name the reason:\n{old.tail()}"
     old.spawn().wait_until_ready()
@@ -206,7 +208,7 @@ def test_the_others_do_not_notice_a_follower_whose_disk_hangs():
     with without_election() as (_, followers, load):
         begin(followers[0], "hang-disk")
         start = time.monotonic()
-        while time.monotonic() < start + 1.5 * STEADY_ELECTION:
+        while time.monotonic() < start + 1.5 * STEADY_ELECTION_TIMEOUT:
             load.wait_for_replies(SOME // 3)
         heal(followers[0])
         followers[0].wait_until_ready()
@@ -217,8 +219,8 @@ def test_the_leader_stays_when_all_syncs_take_longer_than_an_election_timeout():
         members = followers + [leader]
         # The leader last: if only its disk was slow, it would rightly hand over the leadership.
         for member in members:
-            begin(member, "slow-disk", milliseconds=1200 * STEADY_ELECTION)
-        time.sleep(2.5 * STEADY_ELECTION)
+            begin(member, "slow-disk", milliseconds=1200 * STEADY_ELECTION_TIMEOUT)
+        time.sleep(2.5 * STEADY_ELECTION_TIMEOUT)
         for member in reversed(members):
             heal(member)
         # The clients may have left the leader.

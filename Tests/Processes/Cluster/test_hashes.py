@@ -36,7 +36,9 @@ def delete_and_put(key):
 def hashes_of(kind, steps):
     """The hash of the newest revision after each step."""
     (server,) = Cluster([kind]).start().members
-    found, revision, compacted = [], 1, 0
+    found = []
+    revision = 1
+    compacted = 0
     for name, request in steps:
         if name != "Compact":
             revision = server.ask(name, request, PATIENCE).header.revision
@@ -68,7 +70,8 @@ def test_the_hash_is_etcds_when_a_compaction_keeps_only_a_deletion():
 
 @pytest.mark.releases
 def test_the_hashes_are_etcds_during_random_writes_and_compactions_of_two_keys():
-    choices, steps = random.Random(1), []
+    choices = random.Random(1)
+    steps = []
     while len(steps) < 300:
         write = choices.choice([put, delete, delete, delete_and_put])
         steps.append(write(choices.choice([b"a", b"b"])))

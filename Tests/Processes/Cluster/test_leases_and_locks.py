@@ -23,8 +23,8 @@ from harness.servers import SANITIZE, at_end
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
 
 #: How many seconds after its time a lease may end if the leader does not change, on a busy machine.
-LATE = 3
-ELECTION = 1
+EXPIRY_SLACK = 3
+ELECTION_TIMEOUT = 1
 
 
 @pytest.mark.parametrize("first", ["ours", pytest.param("real", marks=pytest.mark.etcd)])
@@ -50,7 +50,8 @@ def test_renewed_leases_outlive_killed_and_paused_leaders_and_then_end_in_time(f
         assert holder.exists(), f"the key {holder.key} is gone, although its lease was renewed {holder.renewals} times"
 
     term = cluster.ask("Status").raftTerm
-    ends, gone = {holder: holder.stop() for holder in holders}, {}
+    ends = {holder: holder.stop() for holder in holders}
+    gone = {}
 
     def all_are_gone():
         for holder in holders:
@@ -62,7 +63,7 @@ def test_renewed_leases_outlive_killed_and_paused_leaders_and_then_end_in_time(f
     # After an election, which a busy machine can cause, each lease gets its whole time again.
     extension = 0 if cluster.ask("Status").raftTerm == term else max(holder.ttl for holder in holders)
     for holder in holders:
-        assert 0 <= gone[holder] - ends[holder] <= LATE + ELECTION + extension
+        assert 0 <= gone[holder] - ends[holder] <= EXPIRY_SLACK + ELECTION_TIMEOUT + extension
 
 
 @pytest.mark.parametrize(
@@ -72,8 +73,8 @@ def test_a_lock_has_one_owner_at_a_time_while_leaders_are_killed(first):
     cluster = Cluster([first, "ours", "ours"]).start()
     turns = take_turns(cluster, Worker)
     assert int(cluster.ask("Range", pb.RangeRequest(key=b"count")).kvs[0].value) == len(turns)
-    give_up(cluster.members[-1])
-    shut_down(cluster.members[-1])
+    check_disconnected_waiters(cluster.members[-1])
+    check_shutdown(cluster.members[-1])
 
 
 def wait_for_queue(member, name, length, patience=PATIENCE):
@@ -86,7 +87,7 @@ def wait_for_queue(member, name, length, patience=PATIENCE):
     )
 
 
-def give_up(member):
+def check_disconnected_waiters(member):
     """A client waits for a lock through the JSON gateway, and closes its connection, and so does a candidate.
 
     Afterwards, they must not be in the queue: they would get the lock or lead, and never give that up.
@@ -100,7 +101,7 @@ def give_up(member):
         wait_for_queue(member, name, 1, patience=20)  # its lease ends after 60 s
 
 
-def shut_down(member):
+def check_shutdown(member):
     """A member is shut down while a client waits for a lock, and others open one stream after the other.
 
     The member does not wait for them, and their errors say that they can continue at another one.
@@ -139,30 +140,24 @@ def shut_down(member):
 
 
 def test_2000_clients_that_give_up_on_a_lock_cost_no_memory():
-    (member,) = (
-        Cluster(
-            ["ours"],
-            flags=[
-                "--snapshot-count=200",
-                "--experimental-snapshot-catchup-entries=50",
-                "--auto-compaction-mode=revision",
-                "--auto-compaction-retention=50",
-            ],
-        )
-        .start()
-        .members
-    )
+    flags = [
+        "--snapshot-count=200",
+        "--experimental-snapshot-catchup-entries=50",
+        "--auto-compaction-mode=revision",
+        "--auto-compaction-retention=50",
+    ]
+    (member,) = Cluster(["ours"], flags=flags).start().members
     leases = [member.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=1000)).ID for _ in range(101)]
     member.ask("Lock", pb.LockRequest(name=b"busy", lease=leases.pop()))
-    wait_in_vain(member, leases)
+    time_out_on_lock(member, leases)
     before = memory(member)
     for _ in range(4):
-        wait_in_vain(member, leases)
+        time_out_on_lock(member, leases)
     # A sanitizer keeps freed memory for a while.
     assert SANITIZE or memory(member) - before <= 1000
 
 
-def wait_in_vain(member, leases):
+def time_out_on_lock(member, leases):
     """500 clients wait for the lock.
 
     They share a connection, but not for long: the server limits how many calls end early on one.
@@ -190,7 +185,8 @@ def test_an_election_has_one_leader_at_a_time_and_an_observer_sees_them_in_order
 
     Then the second of two candidates leads when the first one resigns, and no one when its lease ends.
     """
-    pool, observed = ThreadPoolExecutor(2), []
+    pool = ThreadPoolExecutor(2)
+    observed = []
     # Its threads end when the cluster is closed.
     at_end(pool.shutdown)
     cluster = Cluster(["ours"] * 3).start()

@@ -10,7 +10,7 @@ from harness.checkers.linearizable import NEVER, Operation, contradiction
 
 #: Each line of a drawing is a client, and the columns are times. A question mark instead of the end: there was no
 #: reply.
-DRAWINGS = """
+TIMELINES = """
 good: one client
     |-put 1-| |-get 1-| |-delete-| |-get nothing-|
 good: two writes at the same time can happen in either order
@@ -55,7 +55,7 @@ bad: a value is replaced after it was deleted
 """
 
 
-def read_drawing(lines):
+def parse_timeline(lines):
     history = []
     for line in lines:
         for found in re.finditer(r"\|-+([a-z0-9 ]+)-+([|?])", line):
@@ -65,6 +65,7 @@ def read_drawing(lines):
             history.append(
                 Operation(found.start(), found.end() if found[2] == "|" else NEVER, kind, **dict(zip(fields, words)))
             )
+    assert history, f"no operations in {lines}"
     return history
 
 
@@ -74,10 +75,10 @@ LOST_WRITES = [Operation(0, NEVER, "put", f"lost {number}") for number in range(
 
 @pytest.mark.parametrize("lost", [[], LOST_WRITES], ids=["alone", "among_lost_writes"])
 def test_it_accepts_the_good_histories_and_rejects_the_bad_ones(lost):
-    drawings = [drawing.splitlines() for drawing in re.split(r"\n(?=good|bad)", DRAWINGS)[1:]]
+    timelines = [timeline.splitlines() for timeline in re.split(r"\n(?=good|bad)", TIMELINES)[1:]]
     misjudged = [
         title
-        for title, *lines in drawings
-        if (contradiction(read_drawing(lines) + lost) is None) != title.startswith("good")
+        for title, *lines in timelines
+        if (contradiction(parse_timeline(lines) + lost) is None) != title.startswith("good")
     ]
-    assert drawings and not misjudged
+    assert timelines and not misjudged

@@ -56,7 +56,8 @@ def settle(servers):
 
 
 def message(words, ids):
-    verb, rest = words[0], words[1:]
+    verb = words[0]
+    rest = words[1:]
     if verb in ("add", "learner"):
         return {"peerURLs": rest, "isLearner": verb == "learner"}
     if verb == "downgrade":
@@ -88,9 +89,8 @@ def changed(request):
     members = dict(
         zip(["leader", "follower", "other"], sorted(cluster.members, key=lambda member: member is not leader))
     )
-    ids = {
-        name: call(member, "maintenance/status", {})[0]["header"]["member_id"] for name, member in members.items()
-    } | {"unknown": "4660"}
+    ids = {name: call(member, "maintenance/status", {})[0]["header"]["member_id"] for name, member in members.items()}
+    ids["unknown"] = "4660"
     # etcd rejects new members until the voters have been connected for five seconds.
     time.sleep(6)
     responses = []
@@ -143,9 +143,8 @@ def test_after_these_changes_one_member_continues_alone_with_this_server_and_the
 def test_the_ids_of_added_members_differ_in_most_digits(server):
     ids = []
     for _ in range(2):
-        added = call(server, PATHS["learner"], {"peerURLs": ["http://127.0.0.1:9"], "isLearner": True})[0]["member"][
-            "ID"
-        ]
+        reply, _ = call(server, PATHS["learner"], {"peerURLs": ["http://127.0.0.1:9"], "isLearner": True})
+        added = reply["member"]["ID"]
         call(server, PATHS["remove"], {"ID": added})
         ids.append(f"{int(added):016x}")
     assert sum(a != b for a, b in zip(*ids)) >= 7, ids

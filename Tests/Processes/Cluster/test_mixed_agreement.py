@@ -34,15 +34,15 @@ pytestmark = pytest.mark.releases
 #: The random steps of a seed.
 STEPS = 150
 #: Two values of this size fill every database. Otherwise they are much smaller.
-HALF = 1_450_000
-FLAGS = [*STEADY, "--unsafe-no-fsync", f"--quota-backend-bytes={2 * HALF}"]
+HALF_QUOTA = 1_450_000
+FLAGS = [*STEADY, "--unsafe-no-fsync", f"--quota-backend-bytes={2 * HALF_QUOTA}"]
 
 
 class Replace:
     """A member is killed, and the other program continues with its directory."""
 
 
-class Lead:
+class MoveLeader:
     """Another member becomes the leader."""
 
 
@@ -67,7 +67,7 @@ class Requests(Secured):
             (1, self.corrupt),
             (0.7, self.full),
             (3, Replace),
-            (2, Lead),
+            (2, MoveLeader),
         ]
 
     def authorize(self, revision):
@@ -129,7 +129,8 @@ class Requests(Secured):
     def txn(self):
         # A transaction must not write a key twice.
         self.unused = self.random.sample([b"a/%02d" % number for number in range(30)], 20)
-        request, self.unused = self.txn_request(), []
+        request = self.txn_request()
+        self.unused = []
         return Call("Txn", request, self.metadata())
 
     def compact(self):
@@ -151,7 +152,8 @@ class Requests(Secured):
         if is_read or ("Delete" in name or "Revoke" in name) and self.chance(70):
             return self.users()
         if name == "RoleGrantPermission" and self.chance(30):
-            steps[0].request.perm.key, steps[0].request.perm.range_end = b"b", b"a"
+            steps[0].request.perm.key = b"b"
+            steps[0].request.perm.range_end = b"a"
         return steps
 
     def by_root(self):
@@ -170,7 +172,7 @@ class Requests(Secured):
 
     def full(self):
         """The second put raises the alarm NOSPACE."""
-        puts = [Call("Put", pb.PutRequest(key=key, value=bytes(HALF))) for key in (b"large/1", b"large/2")]
+        puts = [Call("Put", pb.PutRequest(key=key, value=bytes(HALF_QUOTA))) for key in (b"large/1", b"large/2")]
         return [
             *puts,
             *[self.by_root] * self.random.randrange(2, 8),
@@ -199,16 +201,21 @@ DATA = {
 }
 
 
-class Different(Exception):
+class Divergence(Exception):
     """The members differ. The text says in what."""
 
 
-class Mixture:
+class MixedRun:
     """A cluster with both programs, and the steps of a seed."""
 
     def __init__(self, seed, counts):
-        self.seed, self.random, self.work, self.counts = seed, random.Random(seed), Requests(seed), counts
-        self.steps, self.alarms, self.auth = [], [], None
+        self.seed = seed
+        self.random = random.Random(seed)
+        self.work = Requests(seed)
+        self.counts = counts
+        self.steps = []
+        self.alarms = []
+        self.auth = None
         self.cluster = Cluster(
             ["newest", "ours", self.random.choice(["newest", "ours"])], flags=FLAGS + self.work.flags
         )
@@ -240,7 +247,7 @@ class Mixture:
             except grpc.RpcError as error:
                 self.counts[f"{step.name} rejected"] += 1
                 result = error.details()
-            request = " ".join(str(step.request).split()) if step.request.ByteSize() < HALF else "a large value"
+            request = " ".join(str(step.request).split()) if step.request.ByteSize() < HALF_QUOTA else "a large value"
             text = f"{step.name} {{ {request} }}: {result}"
         elif isinstance(step, FreeSpace):
             self.counts["full databases"] += 1
@@ -250,7 +257,7 @@ class Mixture:
             for owner, kind in self.alarms:
                 self.ask(member, "Alarm", pb.AlarmRequest(action=CLEAR, memberID=owner, alarm=kind))
         else:
-            if isinstance(step, Lead) or self.cluster.leader() is member:
+            if isinstance(step, MoveLeader) or self.cluster.leader() is member:
                 self.cluster.move_leader(other)
             text = f"{other.name} leads"
             if isinstance(step, Replace):
@@ -280,7 +287,7 @@ class Mixture:
         while True:
             try:
                 return self.compare_all()
-            except (Different, grpc.RpcError) as error:
+            except (Divergence, grpc.RpcError) as error:
                 if time.monotonic() > deadline:
                     raise AssertionError(error)
             time.sleep(0.05)
@@ -309,13 +316,11 @@ class Mixture:
         self.work.revision, self.work.compacted, _ = data["hash"]
         # The leader answers which keys a lease has. These must be the keys that name it.
         for lease in data["leases"]:
-            keys = sorted(
-                self.ask(
-                    self.cluster.members[0], "LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease, keys=True)
-                ).keys
-            )
-            if keys != (wanted := [key for key, _, _, owner in data["keys"] if owner == lease]):
-                raise Different(f"   lease {lease} has the keys {keys} instead of {wanted}")
+            request = pb.LeaseTimeToLiveRequest(ID=lease, keys=True)
+            keys = sorted(self.ask(self.cluster.members[0], "LeaseTimeToLive", request).keys)
+            wanted = [key for key, _, _, owner in data["keys"] if owner == lease]
+            if keys != wanted:
+                raise Divergence(f"   lease {lease} has the keys {keys} instead of {wanted}")
 
     def agreed(self, views):
         """Makes these calls to all members. Returns their data if all of them agree."""
@@ -331,7 +336,7 @@ class Mixture:
             if any(state[what] != states[0][what] for state in states)
             for member, state in zip(members, states)
         ]:
-            raise Different("\n".join(lines))
+            raise Divergence("\n".join(lines))
         return states[0]
 
 
@@ -353,5 +358,5 @@ def test_all_members_agree_after_each_random_step():
     seeds, first = wanted_seeds(2 if IS_LONG else 1, 1000)
     counts = collections.Counter()
     for seed in range(first, first + seeds):
-        Mixture(seed, counts).run()
+        MixedRun(seed, counts).run()
     print(", ".join(f"{count} {what}" for what, count in sorted(counts.items())))

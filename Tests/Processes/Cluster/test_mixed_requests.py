@@ -40,8 +40,8 @@ def test_the_token_of_any_member_has_the_same_permissions_at_all(cluster):
         # Alice gets a permission from this leader, which all members must know before her next login.
         permission = pb.Permission(permType=2, key=b"key%d" % number)
         cluster.ask("RoleGrantPermission", pb.AuthRoleGrantPermissionRequest(name="web", perm=permission))
-        for place in cluster.members:
-            token = log_in(place, "alice", "a")
+        for issuer in cluster.members:
+            token = log_in(issuer, "alice", "a")
             for member in cluster.members:
                 assert put_error(member, token, b"key%d" % number) is None, member.name
                 assert put_error(member, token, b"key%d" % (number + 1)) == "etcdserver: permission denied", member.name
@@ -49,18 +49,14 @@ def test_the_token_of_any_member_has_the_same_permissions_at_all(cluster):
 
 def log_in(member, name, password):
     """Returns the metadata with a new token."""
-    return [
-        (
-            "token",
-            retry(
-                lambda: member.ask("Authenticate", pb.AuthenticateRequest(name=name, password=password)), "a login"
-            ).token,
-        )
-    ]
+    request = pb.AuthenticateRequest(name=name, password=password)
+    reply = retry(lambda: member.ask("Authenticate", request), "a login")
+    return [("token", reply.token)]
 
 
 def put_error(member, token, key):
-    member.metadata, before = token, member.metadata
+    before = member.metadata
+    member.metadata = token
     deadline = time.monotonic() + 5
     while True:
         try:
@@ -81,7 +77,8 @@ class AnyMember(Side):
     """A cluster. Each call goes to the next member."""
 
     def __init__(self, cluster):
-        self.work, self.count = Workload, 0
+        self.work = Workload
+        self.count = 0
         self.channels = [member.channel() for member in cluster.members]
 
     def stub(self, path):
@@ -110,9 +107,14 @@ class SpreadRun(Run):
     }
 
     def __init__(self, cluster, seed):
-        self.seed, self.step, self.allowed, self.found = seed, 0, 1, []
-        self.coverage, self.work = Coverage(), Workload(seed)
-        self.cluster, self.servers = cluster, [Server("real", flags=["--unsafe-no-fsync"]).start(), cluster.members[0]]
+        self.seed = seed
+        self.step = 0
+        self.allowed = 1
+        self.found = []
+        self.coverage = Coverage()
+        self.work = Workload(seed)
+        self.cluster = cluster
+        self.servers = [Server("real", flags=["--unsafe-no-fsync"]).start(), cluster.members[0]]
         self.sides = [Side(self.servers[0]), AnyMember(cluster)]
 
     def close(self):

@@ -87,7 +87,8 @@ def test_a_mixed_cluster_goes_up_to_3_7_and_back(is_ours, leader):
 
     with set_up([program(number, "3.5") for number in range(3)]) as cluster:
         wait_for_version(cluster, "3.5")
-        load, members = Load(cluster).start(), cluster.members
+        load = Load(cluster).start()
+        members = cluster.members
         for before, version in (("3.5", "3.6"), ("3.6", "3.7"), ("3.7", "3.6"), ("3.6", "3.5")):
             if version < before:
                 cluster.move_leader(members[leader])

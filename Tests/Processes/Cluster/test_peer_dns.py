@@ -35,9 +35,11 @@ class NameServer(threading.Thread):
 
     def __init__(self):
         super().__init__(daemon=True)
-        self.addresses, self.answering = {}, threading.Event()
+        self.addresses = {}
+        self.answering = threading.Event()
         self.answering.set()
-        self.hanging, self.dropped = set(), set()
+        self.hanging = set()
+        self.dropped = set()
         self.socket = socket.socket(type=socket.SOCK_DGRAM)
         self.socket.bind(("127.0.0.1", 53))
 
@@ -50,7 +52,8 @@ class NameServer(threading.Thread):
 
     def answer(self, query):
         """RFC 1035, section 4.1 describes the format."""
-        labels, end = [], 12
+        labels = []
+        end = 12
         while length := query[end]:
             labels.append(query[end + 1 : end + 1 + length].decode())
             end += 1 + length
@@ -58,7 +61,8 @@ class NameServer(threading.Thread):
         if name in self.hanging:
             self.dropped.add(name)
             return None
-        known, wants_ipv4 = self.addresses.get(name, []), query[end + 1 : end + 3] == b"\0\1"
+        known = self.addresses.get(name, [])
+        wants_ipv4 = query[end + 1 : end + 3] == b"\0\1"
         records = [
             struct.pack("!HHHIH4s", 0xC00C, 1, 1, 0, 4, socket.inet_aton(address)) for address in known if wants_ipv4
         ]
@@ -85,7 +89,8 @@ class NamedCluster(Cluster):
     """Members whose peer URLs have names that resolve to `address` at first."""
 
     def __init__(self, dns, address, flags=(), network=None, size=3):
-        self.dns, self.address = dns, address
+        self.dns = dns
+        self.address = address
         super().__init__([KIND] * size, [*STEADY, *flags], network)
 
     def create(self, kind):
@@ -113,7 +118,8 @@ def test_a_silent_name_server_does_not_lock_out_tls_clients(dns):
     cluster = Cluster(
         [KIND] * 3, flags, credentials=grpc.ssl_channel_credentials(Path(folder, "ca.pem").read_bytes())
     ).start()
-    leader, follower = cluster.leader(), cluster.followers()[0]
+    leader = cluster.leader()
+    follower = cluster.followers()[0]
     lease = cluster.ask("LeaseGrant", pb.LeaseGrantRequest(TTL=3600)).ID
 
     # Only the follower's certificate needs a lookup. Otherwise its own lookups could keep it from dialing.
@@ -163,28 +169,11 @@ def test_a_peer_is_accepted_while_other_names_in_its_certificate_hang(dns):
     dns.hanging = {f"dead{number}.test" for number in range(10)}
     dns.addresses["healthy.test"] = ["127.0.0.1"]
     names = ",".join(f"DNS:{name}" for name in [*dns.hanging, "healthy.test"])
-    pem, private_key = f"{work_directory()}/shared.pem", f"{work_directory()}/shared.key"
-    subprocess.run(
-        [
-            "openssl",
-            "req",
-            "-x509",
-            "-newkey",
-            "ec",
-            "-pkeyopt",
-            "ec_paramgen_curve:P-256",
-            "-nodes",
-            "-subj",
-            "/CN=peer",
-            "-addext",
-            f"subjectAltName={names}",
-            "-out",
-            pem,
-            "-keyout",
-            private_key,
-        ],
-        check=True,
-    )
+    pem = f"{work_directory()}/shared.pem"
+    private_key = f"{work_directory()}/shared.key"
+    command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=peer".split()
+    command += ["-addext", f"subjectAltName={names}", "-out", pem, "-keyout", private_key]
+    subprocess.run(command, check=True)
     flags = [
         f"--peer-cert-file={pem}",
         f"--peer-key-file={private_key}",
@@ -199,7 +188,8 @@ def test_a_peer_is_accepted_while_other_names_in_its_certificate_hang(dns):
 
 @pytest.mark.parametrize("first_address", ["refuses", "drops"])
 def test_a_new_member_joins_peers_that_answer_only_at_their_second_address(dns, first_address):
-    dead, alive = "127.0.0.2", "127.0.0.3"
+    dead = "127.0.0.2"
+    alive = "127.0.0.3"
     cluster = NamedCluster(dns, alive, ["--strict-reconfig-check=false"], Network(alive), size=2).start()
     for member in cluster.members:
         if first_address == "drops":
@@ -213,14 +203,16 @@ def test_a_new_member_joins_peers_that_answer_only_at_their_second_address(dns, 
 
 
 def test_a_follower_that_dies_during_a_snapshot_catches_up_at_its_new_address(dns):
-    old, new = "10.0.0.3", "10.0.0.4"
+    old = "10.0.0.3"
+    new = "10.0.0.4"
     for address in old, new:
         subprocess.run(["ip", "address", "add", f"{address}/32", "dev", "lo"], check=True)
     network = Network("0.0.0.0")
     cluster = NamedCluster(
         dns, "127.0.0.1", ["--snapshot-count=100", "--experimental-snapshot-catchup-entries=10"], network
     ).start()
-    leader, (follower, other) = cluster.leader(), cluster.followers()
+    leader = cluster.leader()
+    follower, other = cluster.followers()
     dns.addresses[follower.peer_host] = [old]
     follower.kill()
     put_all(leader, lambda number: (key(number), bytes(100_000 if IS_LONG else 10_000)), 500, batch=1)

@@ -56,10 +56,8 @@ def test_a_killed_leader_loses_no_write_while_clients_and_members_check_certific
 
 @pytest.mark.etcd
 def test_members_of_both_programs_create_their_own_certificates():
-    with cluster_under_load(["ours", "ours", "real"], flags=["--peer-auto-tls"], peer_scheme="https") as (
-        cluster,
-        load,
-    ):
+    kinds = ["ours", "ours", "real"]
+    with cluster_under_load(kinds, flags=["--peer-auto-tls"], peer_scheme="https") as (cluster, load):
         for member in cluster.members:
             cluster.move_leader(member)
             load.wait_for_replies(SOME)
@@ -72,23 +70,17 @@ def test_members_of_both_programs_create_their_own_certificates():
 def test_a_member_accepts_others_only_from_the_addresses_in_their_certificates(folder, kind, skips):
     """Or from the addresses to which the names in them resolve. A flag skips the check."""
     accepted = {"server": True, "named": True, "bare": True, "alice": skips, "moved": skips}
-    server = Server(
-        kind,
-        flags=[
-            f"--peer-{name}"
-            for name in (
-                f"cert-file={folder}/server.pem",
-                f"key-file={folder}/server.key",
-                f"trusted-ca-file={folder}/ca.pem",
-            )
-        ],
-    )
+    flags = [
+        f"--peer-cert-file={folder}/server.pem",
+        f"--peer-key-file={folder}/server.key",
+        f"--peer-trusted-ca-file={folder}/ca.pem",
+    ]
+    server = Server(kind, flags=flags)
     server.flags += [f"--listen-peer-urls=https://127.0.0.1:{server.peer_port}"]
     server.flags += ["--experimental-peer-skip-client-san-verification"] * skips
     server.start()
-    assert {
-        name: is_accepted(server.peer_port, f"{folder}/{name}.pem", f"{folder}/{name}.key") for name in accepted
-    } == accepted
+    found = {name: is_accepted(server.peer_port, f"{folder}/{name}.pem", f"{folder}/{name}.key") for name in accepted}
+    assert found == accepted
 
 
 @pytest.mark.etcd

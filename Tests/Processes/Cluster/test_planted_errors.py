@@ -95,25 +95,24 @@ def test_each_rule_about_a_history_finds_the_replies_that_violate_it():
         request = pb.RangeRequest(key=b"a", range_end=b"z", revision=revision)
         return lambda: history.check_range(request, pb.RangeResponse(kvs=pairs, count=len(pairs)), 5)
 
-    def watch(*responses, compacted=0, **options):
+    def as_response(shorthand):
         """A list is a response with these events, and a number is a bookmark."""
-        request = pb.WatchCreateRequest(
-            **{"key": b"a", "range_end": b"z", "start_revision": 2, "prev_kv": True} | options
-        )
-        responses = [
-            pb.WatchResponse(events=one)
-            if isinstance(one, list)
-            else pb.WatchResponse(header={"revision": one})
-            if isinstance(one, int)
-            else one
-            for one in responses
-        ]
-        return lambda: history.check_watch(Watch(request, [(response, compacted) for response in responses]))
+        if isinstance(shorthand, list):
+            return pb.WatchResponse(events=shorthand)
+        if isinstance(shorthand, int):
+            return pb.WatchResponse(header={"revision": shorthand})
+        return shorthand
 
-    a2, b3, a5 = (
-        pb.Event(kv=kv)
-        for kv in (pair(b"a", b"1", 2, 2, 1), pair(b"b", b"2", 3, 3, 1), pair(b"a", b"3", 5, 5, 1, lease=7))
-    )
+    def watch(*responses, compacted=0, **options):
+        defaults = {"key": b"a", "range_end": b"z", "start_revision": 2, "prev_kv": True}
+        request = pb.WatchCreateRequest(**defaults | options)
+        received = [(as_response(response), compacted) for response in responses]
+        return lambda: history.check_watch(Watch(request, received))
+
+    # Each event is named after its key and revision.
+    a2 = pb.Event(kv=pair(b"a", b"1", 2, 2, 1))
+    b3 = pb.Event(kv=pair(b"b", b"2", 3, 3, 1))
+    a5 = pb.Event(kv=pair(b"a", b"3", 5, 5, 1, lease=7))
     a3 = pb.Event(kv=pair(b"a", b"2", 2, 3, 2), prev_kv=a2.kv)
     a4 = pb.Event(type=DELETE, kv=pair(b"a", b"", 0, 4, 0), prev_kv=a3.kv)
     end = pb.WatchResponse(canceled=True, compact_revision=4)

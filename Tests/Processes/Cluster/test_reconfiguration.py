@@ -151,7 +151,8 @@ def test_a_member_with_an_empty_disk_stops_instead_of_losing_a_write():
 
 
 def test_members_that_are_restored_beside_their_old_cluster_say_so():
-    cluster, file = Cluster(OURS).start(), os.path.join(work_directory(), "snapshot.db")
+    cluster = Cluster(OURS).start()
+    file = os.path.join(work_directory(), "snapshot.db")
     old, *restored = cluster.members
     retry(lambda: old.ask("Put", pb.PutRequest(key=b"a")), "a put")
     tool(program("etcdctl"), f"--endpoints={old.address}", "--dial-timeout=60s", "snapshot", "save", file)

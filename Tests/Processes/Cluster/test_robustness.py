@@ -40,7 +40,8 @@ def test_reads_and_watches_agree_with_one_history_despite_faults(mix, kinds, nee
     and all messages are slow.
     """
     cluster = cluster_with_short_logs(kinds)
-    load, network = traffic.Traffic(cluster, mix).start(), cluster.network
+    load = traffic.Traffic(cluster, mix).start()
+    network = cluster.network
     ours, *others = cluster.members
     for member in (ours, others[-1]):
         cluster.move_leader(member)

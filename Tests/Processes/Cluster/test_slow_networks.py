@@ -77,7 +77,9 @@ def test_a_follower_catches_up_under_load_with_one_snapshot():
     link = network.link(leader, follower)
     with open_loop(leader, "Put", put(0), rate) as puts:
         wait_for(lambda: sum(bool(one.end) for one in puts) > snapshot_count // 2, "steady load")
-        link.bytes, snapshot_bytes, first = 0, leader.ask("Status").dbSize, revision(leader)
+        link.bytes = 0
+        snapshot_bytes = leader.ask("Status").dbSize
+        first = revision(leader)
         network.limit(20 * MBIT, [leader], [follower])
         network.open_links([follower], [leader, other])
         # The follower needs the snapshot, then the entries written during the transfer, and then it has to keep up.
@@ -109,7 +111,8 @@ def test_reconnecting_to_a_lagging_follower_does_not_multiply_the_traffic(stream
     link = network.link(leader, follower)
     network.limit(8 * MBIT, [leader], [follower])
     write_megabytes(leader, megabytes)
-    target, allowed = revision(leader), 1.2 * megabytes * MB
+    target = revision(leader)
+    allowed = 1.2 * megabytes * MB
 
     network.limit(100 * MBIT, [leader], [follower])
     for _ in range(2):
@@ -264,7 +267,8 @@ def test_leases_renewed_at_a_distant_follower_do_not_expire():
 
 
 def test_forwarded_renewals_reuse_their_tls_connections():
-    leases, bursts = 50, 40 if IS_LONG else 15
+    leases = 50
+    bursts = 40 if IS_LONG else 15
     network, leader, follower, _ = start(tls=True)
     network.delay(0.01, [leader, follower], [leader, follower])
     link = network.link(follower, leader)

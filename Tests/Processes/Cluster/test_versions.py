@@ -79,7 +79,8 @@ def test_a_late_founder_with_etcd_3_4_lowers_the_version():
 def test_status_hash_and_version_page_have_the_fields_of_the_announced_version(kind, wanted):
     with set_up([kind]) as cluster:
         cluster.ask("Put", pb.PutRequest(key=b"a"))
-        reply, hashed = cluster.ask("Status"), cluster.ask("HashKV")
+        reply = cluster.ask("Status")
+        hashed = cluster.ask("HashKV")
         assert (
             reply.version,
             reply.storageVersion,
@@ -171,23 +172,22 @@ def test_a_forced_migration_warns_instead_of_promising_a_usable_directory():
 
 def test_max_learners_counts_from_3_6_on_and_a_lower_value_removes_no_learner():
     def add(cluster, port):
+        request = pb.MemberAddRequest(peerURLs=[f"http://127.0.0.1:{port}"], isLearner=True)
         try:
-            return (
-                cluster.leader()
-                .ask("MemberAdd", pb.MemberAddRequest(peerURLs=[f"http://127.0.0.1:{port}"], isLearner=True), PATIENCE)
-                .member.ID
-            )
+            return cluster.leader().ask("MemberAdd", request, PATIENCE).member.ID
         except grpc.RpcError as error:
             assert "too many learner" in error.details(), error.details()
 
     with set_up(["ours@3.5"], ["--max-learners=2"]) as cluster:
-        member, first = cluster.members[0], add(cluster, 1)
+        member = cluster.members[0]
+        first = add(cluster, 1)
         assert first and not add(cluster, 2), "a cluster of 3.5 has accepted a second learner"
         # A member that does not reply prevents an upgrade.
         cluster.ask("MemberRemove", pb.MemberRemoveRequest(ID=first), already="etcdserver: member not found")
         replace(cluster, None, "ours@3.6")
         wait_for_version(cluster, "3.6")
-        first, second = add(cluster, 1), add(cluster, 2)
+        first = add(cluster, 1)
+        second = add(cluster, 2)
         assert second and not add(cluster, 3), "a cluster of 3.6 has not accepted exactly two learners"
         member.stop()
         member.flags = ["--max-learners=1"]
@@ -208,7 +208,8 @@ def test_max_learners_counts_from_3_6_on_and_a_lower_value_removes_no_learner():
 
 def test_the_leader_of_a_cluster_of_3_5_sends_entries_to_3_6_but_not_to_3_7():
     with set_up(["ours@3.5"]) as cluster:
-        leader, refusal = cluster.members[0], "its version of etcd would panic"
+        leader = cluster.members[0]
+        refusal = "its version of etcd would panic"
         added = cluster.ask("MemberAdd", pb.MemberAddRequest(peerURLs=["http://127.0.0.1:1"], isLearner=True))
         header = added.header
         # The reply of an empty member to the first MsgApp: type, to, from, term, reject.
@@ -268,7 +269,8 @@ def pages(replies):
 @pytest.mark.parametrize("release", ["3.6.14", "3.7.1"])
 def test_it_takes_the_place_of_a_learner_in_a_recording_of_etcd(release):
     """It joins, receives a snapshot and entries, and is promoted."""
-    recording, replies = Recording(f"{GOLDEN}/peer-{release}.pcap.xz"), {}
+    recording = Recording(f"{GOLDEN}/peer-{release}.pcap.xz")
+    replies = {}
     with set_up(["ours"], STEADY, starts=False) as cluster, pages(replies) as port:
         member = cluster.members[0]
         fields, body = recording.last_reply("/members")

@@ -45,7 +45,8 @@ class Stream:
     """A call with many messages. It reads only in `next`."""
 
     def __init__(self, client, call, metadata=()):
-        self.method, self.requests = METHODS[call], queue.Queue()
+        self.method = METHODS[call]
+        self.requests = queue.Queue()
         self.call = client.channel.stream_stream(self.method.path)(
             iter(self.requests.get, None), timeout=3 * PATIENCE, metadata=client.metadata + list(metadata)
         )
@@ -97,7 +98,7 @@ def metric(server, name, path="/metrics"):
     )
 
 
-def own(proxy, name):
+def proxy_metric(proxy, name):
     """A metric of the proxy itself."""
     return metric(proxy, "etcd_grpc_proxy_" + name, "/proxy/metrics")
 

@@ -27,7 +27,8 @@ def serves(port):
 def wait_for_servers(helpers):
     """The tests sleep for two seconds after each start and each kill. This makes them wait for what they need."""
     helpers.time = types.SimpleNamespace(sleep=lambda seconds: None)
-    start, kill = helpers.EtcdProcessHelper.run, helpers.EtcdProcessHelper.kill_one
+    start = helpers.EtcdProcessHelper.run
+    kill = helpers.EtcdProcessHelper.kill_one
 
     def run_and_wait(helper, number=1, proc_args=()):
         start(helper, number, list(proc_args))
@@ -40,7 +41,8 @@ def wait_for_servers(helpers):
         process.wait()
         kill(helper, slot)
 
-    helpers.EtcdProcessHelper.run, helpers.EtcdProcessHelper.kill_one = run_and_wait, kill_and_wait
+    helpers.EtcdProcessHelper.run = run_and_wait
+    helpers.EtcdProcessHelper.kill_one = kill_and_wait
 
 
 def wait_for_watchers(test_simple):
@@ -52,7 +54,8 @@ def wait_for_watchers(test_simple):
         wait_idle(seconds, *(process.pid for process in multiprocessing.active_children() + servers))
 
     test_simple.time = types.SimpleNamespace(sleep=sleep)
-    get, join = multiprocessing.queues.Queue.get, multiprocessing.Process.join
+    get = multiprocessing.queues.Queue.get
+    join = multiprocessing.Process.join
     multiprocessing.queues.Queue.get = lambda queue, timeout=None: get(queue, timeout=PATIENCE)
     multiprocessing.Process.join = lambda process, timeout=None: join(process, PATIENCE)
 

@@ -18,7 +18,7 @@ from types import SimpleNamespace
 
 import grpc
 import pytest
-from proxy_clients import Client, Stream, Watch, etcdctl, metric, own, page, watchers
+from proxy_clients import Client, Stream, Watch, etcdctl, metric, page, proxy_metric, watchers
 
 from harness.api import METHODS, pb
 from harness.members import PATIENCE, STEADY, Cluster, retry, wait_for
@@ -72,7 +72,7 @@ def test_2000_equal_watchers_are_one_at_the_members_and_each_receives_each_event
         assert [stream.next().watch_id for _ in range(499)] == list(range(1, 500))
     different = Watch(client, b"equal", prev_kv=True)
     wait_for(lambda: watchers(cluster) == 2, "one watch of each kind")
-    assert own(proxy, "watchers_coalescing_total") == 1999
+    assert proxy_metric(proxy, "watchers_coalescing_total") == 1999
     revisions = [client.put(b"equal", b"1"), client.put(b"equal", b"2")]
     for stream in streams:
         received = {}
@@ -83,7 +83,7 @@ def test_2000_equal_watchers_are_one_at_the_members_and_each_receives_each_event
             )
         assert received == {number: [(revision, False) for revision in revisions] for number in range(500)}
         stream.close()
-    assert own(proxy, "events_coalescing_total") == 2 * 1999
+    assert proxy_metric(proxy, "events_coalescing_total") == 2 * 1999
     events = different.next().events
     assert (events[1] if len(events) > 1 else different.next().events[0]).prev_kv.value == b"1"
     different.close()
@@ -121,7 +121,8 @@ def test_watch_requests_are_answered_as_by_a_member(cluster, start):
             (reply.watch_id, reply.created, reply.canceled, reply.cancel_reason, len(reply.events)) for reply in replies
         ]
 
-    direct, proxied = conversation(cluster.members[0], b"direct"), conversation(start(cluster.members), b"proxied")
+    direct = conversation(cluster.members[0], b"direct")
+    proxied = conversation(start(cluster.members), b"proxied")
     assert direct == proxied
 
 
@@ -130,12 +131,12 @@ def test_a_watcher_that_reads_nothing_delays_no_other_is_not_buffered_for_and_mi
     client = Client(proxy)
     slow = Watch(Client(proxy, options=[("grpc.http2.bdp_probe", 0)]), b"slow")
     fast = Watch(client, b"slow")
-    wait_for(lambda: own(proxy, "watchers_coalescing_total") == 1, "a shared watch")
+    wait_for(lambda: proxy_metric(proxy, "watchers_coalescing_total") == 1, "a shared watch")
     revisions = []
     for _ in range(24):
         revisions.append(client.put(b"slow", b"x" * 500_000))
         assert fast.until(revisions[-1]) == revisions[-1:]
-    assert own(proxy, "watchers_coalescing_total") == 0, "the slow watcher has not left the watch"
+    assert proxy_metric(proxy, "watchers_coalescing_total") == 0, "the slow watcher has not left the watch"
     assert slow.until(revisions[-1]) == revisions
     last = client.put(b"slow")
     assert slow.until(last) == fast.until(last) == [last]
@@ -148,7 +149,8 @@ def test_a_watcher_neither_repeats_nor_misses_events_when_it_moves_between_watch
     for member in cluster.members:
         member.ask("Range", pb.RangeRequest(key=b"lag"), PATIENCE)
     now = Watch(client, b"lag")
-    past, future = Watch(client, b"lag", start_revision=old[1]), Watch(client, b"lag", start_revision=old[-1] + 3)
+    past = Watch(client, b"lag", start_revision=old[1])
+    future = Watch(client, b"lag", start_revision=old[-1] + 3)
     assert past.until(old[-1]) == old[1:]
     wait_for(lambda: watchers(cluster) == 1, "one watch")
     new = [client.put(b"lag") for _ in range(4)]
@@ -187,7 +189,8 @@ def test_600_keep_alives_cause_few_renewals_and_a_lease_expires_when_they_stop(s
 def test_serializable_reads_come_from_the_cache_until_a_write_or_their_expiry(cluster, start):
     member = cluster.members[0]
     proxy = start([member], "--cache-ttl=1h")
-    client, direct = Client(proxy), Client(member)
+    client = Client(proxy)
+    direct = Client(member)
 
     def read():
         return client.values(b"cache/", range_end=b"cache0", serializable=True)
@@ -196,7 +199,7 @@ def test_serializable_reads_come_from_the_cache_until_a_write_or_their_expiry(cl
     before = metric(member, "etcd_mvcc_range_total")
     assert [read() for _ in range(100)] == [[b"1"]] * 100
     assert metric(member, "etcd_mvcc_range_total") - before == 1
-    assert [own(proxy, f"cache_{name}_total") for name in ("hits", "misses", "keys")] == [99, 1, 1]
+    assert [proxy_metric(proxy, f"cache_{name}_total") for name in ("hits", "misses", "keys")] == [99, 1, 1]
     direct.put(b"cache/a", b"2")
     client.put(b"cache0")
     assert read() == [b"1"] and client.values(b"cache/", range_end=b"cache0") == [b"2"]
@@ -214,18 +217,19 @@ def test_serializable_reads_come_from_the_cache_until_a_write_or_their_expiry(cl
         assert read() == wanted, call
     for number in range(2100):
         client.values(b"%d" % number, serializable=True)
-    assert own(proxy, "cache_keys_total") == 2048
+    assert proxy_metric(proxy, "cache_keys_total") == 2048
     client = Client(start([member]))
     assert read() == [b"4"]
     direct.put(b"cache/c", b"5")
     wait_for(lambda: read() == [b"5"], "the entry to expire")
 
 
-class Puppet:
+class FakeMember:
     """A member whose replies the test chooses: each call waits in `calls` until `reply` is called."""
 
     def __init__(self):
-        self.calls, self.clients = queue.Queue(), ThreadPoolExecutor()
+        self.calls = queue.Queue()
+        self.clients = ThreadPoolExecutor()
         self.server = grpc.server(ThreadPoolExecutor(4))
         handlers = dict.fromkeys(("Range", "Put"), grpc.unary_unary_rpc_method_handler(self.wait))
         self.server.add_generic_rpc_handlers([grpc.method_handlers_generic_handler("etcdserverpb.KV", handlers)])
@@ -253,7 +257,7 @@ class Puppet:
 
 
 def test_the_cache_keeps_no_reply_that_a_write_has_overtaken_or_that_lacks_a_write(start):
-    member = Puppet()
+    member = FakeMember()
     client = Client(start([member], "--cache-ttl=1h"))
     overtaken = member.clients.submit(client.ask, "Range", key=b"a", serializable=True)
     read = member.take()
@@ -265,7 +269,7 @@ def test_the_cache_keeps_no_reply_that_a_write_has_overtaken_or_that_lacks_a_wri
 
 
 def test_serializable_reads_can_be_kept_in_order(start):
-    member = Puppet()
+    member = FakeMember()
     client = Client(start([member], "--cache-ttl=1h", "--experimental-serializable-ordering"))
     assert [member.ask(client, "Range", 7, serializable=True), member.ask(client, "Range", 9)] == [7, 9]
     ordered = member.clients.submit(client.ask, "Range", key=b"a", serializable=True)
@@ -277,7 +281,8 @@ def test_serializable_reads_can_be_kept_in_order(start):
 
 def test_a_client_that_reads_none_of_60_long_lists_delays_no_other_and_most_of_them_wait_for_memory(cluster, start):
     proxy = start(cluster.members[:1], "--max-client-memory-bytes=200000000")
-    client, slow = Client(proxy), Client(proxy, options=[("grpc.http2.bdp_probe", 0)])
+    client = Client(proxy)
+    slow = Client(proxy, options=[("grpc.http2.bdp_probe", 0)])
     for number in range(2):
         client.put(b"list/%d" % number, b"x" * 500_000)
     request = pb.RangeRequest(key=b"list/", range_end=b"list0").SerializeToString()
@@ -295,7 +300,8 @@ def test_a_client_that_reads_none_of_60_long_lists_delays_no_other_and_most_of_t
 def test_a_client_with_more_streams_than_a_member_allows_on_a_connection_blocks_no_other(start):
     member = Server("ours", flags=["--max-concurrent-streams=25"]).start()
     proxy = start([member])
-    greedy, client = Client(proxy), Client(proxy)
+    greedy = Client(proxy)
+    client = Client(proxy)
 
     def descriptors():
         return len(os.listdir(f"/proc/{member.pid}/fd"))
@@ -321,14 +327,14 @@ def test_a_client_with_more_streams_than_a_member_allows_on_a_connection_blocks_
 
 def test_a_namespace_has_its_own_keys_watches_locks_and_elections(cluster, start):
     proxy = start(cluster.members, "--namespace=app/")
-    client, direct = Client(proxy), Client(cluster.members[0])
+    client = Client(proxy)
+    direct = Client(cluster.members[0])
     lease = client.ask("LeaseGrant", TTL=1000).ID
     watch = Watch(client, b"", range_end=b"\0", prev_kv=True, start_revision=direct.put(b"app", b"before"))
     direct.put(b"app0", b"after", lease=lease)
     client.put(b"a", b"1", lease=lease)
-    assert client.ask("Put", key=b"a", value=b"2", lease=lease, prev_kv=True).prev_kv.key == b"a" and direct.values(
-        b"app/a"
-    ) == [b"2"]
+    assert client.ask("Put", key=b"a", value=b"2", lease=lease, prev_kv=True).prev_kv.key == b"a"
+    assert direct.values(b"app/a") == [b"2"]
     events = []
     while len(events) < 2:
         events += [(event.kv.key, event.prev_kv.key) for event in watch.next().events]
@@ -336,28 +342,25 @@ def test_a_namespace_has_its_own_keys_watches_locks_and_elections(cluster, start
     assert etcdctl(proxy, "get", "", "--from-key") == "a\n2\n"
     assert etcdctl(proxy, "txn", text='value("a") = "2"\n\nput b 3\nget a c\n\n\n') == "SUCCESS\n\nOK\n\na\n2\nb\n3\n"
     assert client.ask("LeaseTimeToLive", ID=lease, keys=True).keys == [b"a"]
-    assert "key is not provided" in client.error("Range", range_end=b"z") and "key is not provided" in client.error(
-        "Put"
-    )
+    assert "key is not provided" in client.error("Range", range_end=b"z")
+    assert "key is not provided" in client.error("Put")
     lock = client.ask("Lock", name=b"lock", lease=lease).key
     assert lock.startswith(b"lock/") and direct.values(b"app/" + lock) == [b""]
     client.ask("Unlock", key=lock)
     leader = client.ask("Campaign", name=b"vote", lease=lease, value=b"me").leader
     client.ask("Proclaim", leader=leader, value=b"still me")
-    assert client.ask("Leader", name=b"vote").kv.key == leader.key and direct.values(b"app/" + leader.key) == [
-        b"still me"
-    ]
+    assert client.ask("Leader", name=b"vote").kv.key == leader.key
+    assert direct.values(b"app/" + leader.key) == [b"still me"]
     client.ask("Resign", leader=leader)
-    assert [pair.key for pair in client.ask("DeleteRange", key=b"\0", range_end=b"\0", prev_kv=True).prev_kvs] == [
-        b"a",
-        b"b",
-    ]
+    deleted = client.ask("DeleteRange", key=b"\0", range_end=b"\0", prev_kv=True).prev_kvs
+    assert [pair.key for pair in deleted] == [b"a", b"b"]
     assert direct.values(b"app", range_end=b"app1") == [b"before", b"after"]
 
 
 def test_snapshots_limits_and_malformed_requests_pass_through(cluster, start):
     proxy = start(cluster.members, "--max-send-bytes=1000000")
-    client, file = Client(proxy), os.path.join(work_directory(), "snapshot.db")
+    client = Client(proxy)
+    file = os.path.join(work_directory(), "snapshot.db")
     for _ in range(8):
         client.put(b"large", b"x" * 900_000)
     assert "Snapshot saved" in etcdctl(proxy, "snapshot", "save", file)
@@ -485,11 +488,10 @@ def test_watches_renewals_and_reads_continue_when_the_leader_is_killed(start):
     # The shared cluster takes long to notice that its leader is gone.
     cluster = Cluster(["ours"] * 3).start()
     proxy = start(cluster.members)
-    client, keys = Client(proxy), [b"kill%d" % number for number in range(6)]
-    lease, first = (
-        retry(lambda: client.ask("LeaseGrant", TTL=1000).ID, "a grant"),
-        retry(lambda: client.put(b"start"), "a write") + 1,
-    )
+    client = Client(proxy)
+    keys = [b"kill%d" % number for number in range(6)]
+    lease = retry(lambda: client.ask("LeaseGrant", TTL=1000).ID, "a grant")
+    first = retry(lambda: client.put(b"start"), "a write") + 1
     for member in cluster.members:
         member.wait_until_ready(PATIENCE)
     renewals = Stream(client, "LeaseKeepAlive")
@@ -551,7 +553,8 @@ def test_watches_renewals_and_reads_continue_when_the_leader_is_killed(start):
 def test_neither_the_cache_nor_a_shared_watch_shows_data_to_a_client_that_may_not_read_it(start):
     cluster = Cluster(["ours"] * 3, ["--bcrypt-cost=4", *STEADY]).start()
     proxy = start(cluster.members, "--cache-ttl=1h")
-    nobody, direct = Client(proxy), Client(cluster.leader())
+    nobody = Client(proxy)
+    direct = Client(cluster.leader())
     direct.put(b"private", b"1")
     # This watch began before auth was enabled. No later client may share it.
     Watch(nobody, b"private")
@@ -574,7 +577,7 @@ def test_neither_the_cache_nor_a_shared_watch_shows_data_to_a_client_that_may_no
     for _ in range(2):
         Watch(alice, b"private")
     assert alice.values(b"private", serializable=True) == alice.values(b"private", serializable=True) == [b"1"]
-    assert own(proxy, "cache_hits_total") == 1
+    assert proxy_metric(proxy, "cache_hits_total") == 1
     for client, error in (
         (bob, "permission denied"),
         (nobody, "user name is empty"),
@@ -582,10 +585,9 @@ def test_neither_the_cache_nor_a_shared_watch_shows_data_to_a_client_that_may_no
     ):
         assert error in client.error("Range", key=b"private", serializable=True), error
         assert Watch(client, b"private").created.canceled, error
-    assert own(proxy, "watchers_coalescing_total") == 1, "only alice's watchers share a watch"
+    assert proxy_metric(proxy, "watchers_coalescing_total") == 1, "only alice's watchers share a watch"
     root.ask("RoleRevokePermission", role="alice", key=b"private")
     settle()
-    assert Watch(alice, b"private").created.canceled and "permission denied" in alice.error(
-        "Range", key=b"private", serializable=True
-    )
+    assert Watch(alice, b"private").created.canceled
+    assert "permission denied" in alice.error("Range", key=b"private", serializable=True)
     assert etcdctl(proxy, "--user=root:pw", "get", "private") == "private\n1\n"

@@ -105,10 +105,11 @@ def test_chosen_requests_get_the_responses_of_etcd_3_4():
 def test_random_requests_cause_the_responses_and_events_of_etcd_3_4():
     count, first = wanted_seeds(1, 50)
     for seed in range(first, first + count):
-        servers, chance = pair(), random.Random(seed)
+        servers = pair()
+        rng = random.Random(seed)
         for step in range(1200):
             index = int(send(servers[1], "HEAD", "").headers["X-Etcd-Index"])
-            line = random_request(chance, index)
+            line = random_request(rng, index)
             compare(servers, line)
             if step % 50 == 0:
                 compare(servers, "GET ?recursive=true&sorted=true")
@@ -168,10 +169,8 @@ def event_of(response):
 
 def test_a_ttl_is_a_lease_and_an_expired_directory_takes_its_children_with_it():
     server = ours()
-    everything, child = (
-        send(server, "GET", "?wait=true&recursive=true&stream=true"),
-        send(server, "GET", "d/e/kept?wait=true&waitIndex=6"),
-    )
+    everything = send(server, "GET", "?wait=true&recursive=true&stream=true")
+    child = send(server, "GET", "d/e/kept?wait=true&waitIndex=6")
     ask(server, "PUT", "d/e/kept", "value=1&ttl=1000")
     ask(server, "PUT", "d/e/kept?refresh=true&ttl=2000")
     wait_for(lambda: len(v3(server, "lease/leases")["leases"]) == 1, "the end of the replaced lease")
@@ -217,7 +216,8 @@ def test_the_history_survives_a_restart_and_ends_after_1000_events_or_at_a_compa
     assert idle.read() == b""
     server.start()
     assert [ask(server, "GET", f"a?wait=true&waitIndex={index}") for index in (1, 3)] == [first, second]
-    patient, leaving = send(server, "GET", "rare?wait=true"), send(server, "GET", "rare?wait=true")
+    patient = send(server, "GET", "rare?wait=true")
+    leaving = send(server, "GET", "rare?wait=true")
     leaving.close()
     wait_for(
         lambda: ask(server, "GET", "/v2/stats/store")["watchers"] == 1, "the end of a watcher whose client has left"
@@ -288,7 +288,8 @@ def test_the_history_is_compacted_near_the_quota_and_no_earlier():
 
 
 def test_writes_continue_without_an_operator_after_a_deletion_from_a_full_database():
-    server, value = ours(f"--quota-backend-bytes={4 << 20}", *STEADY), "value=" + "v" * 100_000
+    server = ours(f"--quota-backend-bytes={4 << 20}", *STEADY)
+    value = "value=" + "v" * 100_000
     count = next(number for number in range(100) if "errorCode" in ask(server, "PUT", f"d/{number}", value))
     assert count > 30, count
     assert ask(server, "DELETE", "d?recursive=true").get("action") == "delete"
@@ -386,7 +387,8 @@ def busy_time(server):
 
 
 def test_other_threads_convert_a_long_listing_and_a_large_deletion():
-    server, count = ours(), 51_200
+    server = ours()
+    count = 51_200
     ask(server, "PUT", "big?dir=true")
     for start in range(0, count, 128):
         keys = (base64.b64encode(b"/_v2/keys/big//%06d" % number).decode() for number in range(start, start + 128))
@@ -400,7 +402,8 @@ def test_other_threads_convert_a_long_listing_and_a_large_deletion():
 
     before = busy_time(server), all_threads()
     assert len(ask(server, "GET", "?recursive=true")["node"]["nodes"][0]["nodes"]) == count
-    loop, total = busy_time(server) - before[0], all_threads() - before[1]
+    loop = busy_time(server) - before[0]
+    total = all_threads() - before[1]
     assert loop < total / 2, f"the event loop has done {loop:.3f} s of {total:.3f} s"
     watcher = send(server, "GET", "big/000007?wait=true")
     ask(server, "DELETE", "big?recursive=true")

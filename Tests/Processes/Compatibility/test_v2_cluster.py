@@ -15,7 +15,11 @@ pytestmark = pytest.mark.prerelease
 
 CLIENTS = 18
 #: What a client sees if its member is killed.
-LOST = (OSError, http.client.HTTPException, json.JSONDecodeError)
+CONNECTION_ERRORS = (OSError, http.client.HTTPException, json.JSONDecodeError)
+#: v2 error codes.
+KEY_NOT_FOUND = 100
+COMPARE_FAILED = 101
+RAFT_INTERNAL = 300
 
 
 class Client:
@@ -25,20 +29,22 @@ class Client:
     """
 
     def __init__(self, number, cluster):
-        self.number, self.cluster = number, cluster
+        self.number = number
+        self.cluster = cluster
         #: The values that it has swapped in, and the name of each job that it has appended.
-        self.counted, self.appended = [], {}
+        self.counted = []
+        self.appended = {}
         self.unknown = collections.Counter()
 
     def ask(self, *request):
         members = self.cluster.running
         try:
             answer = ask(members[self.number % len(members)], *request)
-        except LOST:
-            answer = {"errorCode": 300}
+        except CONNECTION_ERRORS:
+            answer = {"errorCode": RAFT_INTERNAL}
             # The member counts as running until the system has ended its process.
             time.sleep(0.2)
-        if answer.get("errorCode") == 300:
+        if answer.get("errorCode") == RAFT_INTERNAL:
             self.unknown[request[0]] += 1
         return answer
 
@@ -48,11 +54,12 @@ class Client:
                 new = int(old["value"]) + 1
                 condition = f"prevIndex={old['modifiedIndex']}" if self.number % 2 else f"prevValue={old['value']}"
                 answer = self.ask("PUT", f"counter?{condition}", f"value={new}")
-                assert answer.get("errorCode") in (None, 101, 300), answer
-                self.counted += [new] * ("node" in answer)
+                assert answer.get("errorCode") in (None, COMPARE_FAILED, RAFT_INTERNAL), answer
+                if "node" in answer:
+                    self.counted.append(new)
             job = f"{self.number}-{len(self.appended) + self.unknown['POST']}"
             answer = self.ask("POST", "queue", f"value={job}")
-            assert answer.get("errorCode") in (None, 300), answer
+            assert answer.get("errorCode") in (None, RAFT_INTERNAL), answer
             if "node" in answer:
                 self.appended[job] = answer["node"]["key"]
 
@@ -72,10 +79,8 @@ def test_no_swap_or_job_is_lost_or_repeated_when_the_leader_is_killed():
     leader.start()
     nodes = wait_for(lambda: ask(leader, "GET", "queue?quorum=true").get("node"), "the queue")["nodes"]
     counter = int(wait_for(lambda: ask(leader, "GET", "counter?quorum=true").get("node"), "the counter")["value"])
-    counted, unknown = (
-        [value for client in clients for value in client.counted],
-        sum((client.unknown for client in clients), collections.Counter()),
-    )
+    counted = [value for client in clients for value in client.counted]
+    unknown = sum((client.unknown for client in clients), collections.Counter())
     assert len(set(counted)) == len(counted), "two clients have swapped in the same value"
     assert len(counted) <= counter <= len(counted) + unknown["PUT"] and counter >= 10, (counter, len(counted), unknown)
     names = {node["value"]: node["key"] for node in nodes}
@@ -89,17 +94,17 @@ def test_no_swap_or_job_is_lost_or_repeated_when_the_leader_is_killed():
 
 def test_a_member_without_a_majority_cannot_know_that_a_key_is_missing():
     cluster = Cluster(["ours"] * 3, ["--enable-v2"]).start()
-    lonely, other = cluster.followers()
+    isolated, other = cluster.followers()
     absent = [other, cluster.leader()]
     for member in absent:
         member.pause()
     with ThreadPoolExecutor(1) as pool:
-        answer = pool.submit(ask, lonely, "PUT", "missing?prevExist=true")
+        answer = pool.submit(ask, isolated, "PUT", "missing?prevExist=true")
         time.sleep(0.5)
-        assert not answer.done() or answer.result()["errorCode"] == 300, answer.result()
+        assert not answer.done() or answer.result()["errorCode"] == RAFT_INTERNAL, answer.result()
         for member in absent:
             member.resume()
-    wait_for(lambda: ask(lonely, "PUT", "missing?prevExist=true")["errorCode"] == 100, "the rejection")
+    wait_for(lambda: ask(isolated, "PUT", "missing?prevExist=true")["errorCode"] == KEY_NOT_FOUND, "the rejection")
 
 
 def test_members_report_statistics_and_are_added_changed_and_removed():

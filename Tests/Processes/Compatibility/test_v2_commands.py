@@ -176,7 +176,8 @@ def test_commands_for_members_do_the_same_also_after_one_has_failed():
 )
 def test_a_backup_has_the_v2_keys_and_the_others_only_with_a_flag(flag, wanted):
     (member,) = start(1, *QUICK_ELECTION).members
-    url, copy = url_of(member), os.path.join(work_directory(), "copy")
+    url = url_of(member)
+    copy = os.path.join(work_directory(), "copy")
     shell("ours", "e set /saved old; ETCDCTL_API=3 $TOOL put saved new; ETCDCTL_API=3 $TOOL put /_v2/saved kept", url)
     if flag:
         member.stop()
@@ -194,7 +195,8 @@ def test_a_backup_has_the_v2_keys_and_the_others_only_with_a_flag(flag, wanted):
 
 
 def test_with_tls_only_a_server_of_the_trusted_ca_gets_a_request():
-    folder, url = certificates(), f"https://127.0.0.1:{free_ports(1)[0]}"
+    folder = certificates()
+    url = f"https://127.0.0.1:{free_ports(1)[0]}"
     server = Server(
         "old",
         flags=[

@@ -12,11 +12,11 @@ from harness.members import PATIENCE, STEADY, Cluster, wait_for
 from harness.servers import Server, program, work_directory
 
 #: As earlier versions wrote the key /_v2/auth. Even this one, in which guests may do everything, must be refused.
-ENABLED = (
+V2_AUTH_ENABLED = (
     b'{"enabled":true,"users":[{"user":"root","password":"$2a$04$","roles":["root"]}],'
     b'"roles":[{"role":"guest","permissions":{"kv":{"read":["/*"],"write":["/*"]}}}]}\n'
 )
-WAY_OUT = "etcdctl del /_v2/auth"
+REMEDY = "etcdctl del /_v2/auth"
 
 
 def tool(line, server=None, status=0, **variables):
@@ -54,7 +54,7 @@ def check_is_refused(server, **credentials):
         ("POST", "/v2/members", '{"peerURLs":["http://127.0.0.1:1"]}'),
     ):
         response = send(server, *request, **credentials)
-        assert response.status == 401 and WAY_OUT in response.read().decode(), request
+        assert response.status == 401 and REMEDY in response.read().decode(), request
 
 
 def test_requests_and_commands_for_v2_users_name_those_of_v3():
@@ -78,13 +78,13 @@ def test_requests_and_commands_for_v2_users_name_those_of_v3():
 
 def test_data_with_v2_auth_is_refused_until_the_operator_follows_the_advice():
     server = ours()
-    v3(server, "kv/put", key=b"/_v2/auth", value=ENABLED.replace(b"true", b"false"))
+    v3(server, "kv/put", key=b"/_v2/auth", value=V2_AUTH_ENABLED.replace(b"true", b"false"))
     assert "node" in ask(server, "PUT", "a", "value=secret"), "users alone protect nothing"
-    v3(server, "kv/put", key=b"/_v2/auth", value=ENABLED)
+    v3(server, "kv/put", key=b"/_v2/auth", value=V2_AUTH_ENABLED)
     server.stop()
     check_is_refused(server.start())
-    wait_for(lambda: WAY_OUT in server.tail(100), "the advice in the log")
-    assert WAY_OUT in tool("etcdctl --no-sync get a", server, status=4, ETCDCTL_API="2")
+    wait_for(lambda: REMEDY in server.tail(100), "the advice in the log")
+    assert REMEDY in tool("etcdctl --no-sync get a", server, status=4, ETCDCTL_API="2")
     for line in (
         "user add root:r",
         "user add app:p",
@@ -96,7 +96,7 @@ def test_data_with_v2_auth_is_refused_until_the_operator_follows_the_advice():
         tool("etcdctl " + line, server)
     token = {"Authorization": v3(server, "auth/authenticate", name="app", password="p")["token"]}
     check_is_refused(server, fields=token)
-    tool(WAY_OUT + " --user=root:r", server)
+    tool(REMEDY + " --user=root:r", server)
     assert send(server, "GET", "a").status == 401
     assert ask(server, "GET", "a", fields=token)["node"]["value"] == "secret"
 
@@ -108,7 +108,7 @@ def test_v2_auth_that_arrives_in_an_entry_or_a_snapshot_also_stops_clients_that_
     present, absent = cluster.followers()
     watcher = send(present, "GET", "a?wait=true")
     absent.kill()
-    for key, value in [(b"/_v2/auth", ENABLED)] + [(b"/_v2/keys//a", b"secret")] * 30:
+    for key, value in [(b"/_v2/auth", V2_AUTH_ENABLED)] + [(b"/_v2/keys//a", b"secret")] * 30:
         wait_for(lambda: "header" in v3(present, "kv/put", key=key, value=value), "a write")
     assert watcher.read() == b""
     for member in (present, absent.start()):
@@ -162,7 +162,8 @@ def test_a_v2_store_of_etcd_is_refused_unchanged_and_a_snapshot_leaves_it_out(wr
 
 def test_a_discovery_url_stops_a_new_member_but_not_one_with_data():
     (member,) = Cluster(["ours"]).members
-    url, listed = "http://127.0.0.1:1/v2/keys/token", member.initial
+    url = "http://127.0.0.1:1/v2/keys/token"
+    listed = member.initial
     file = Path(work_directory(), "etcd.yaml")
     file.write_text(
         f"discovery: {url}\ndata-dir: {member.directory}\nlisten-peer-urls: {member.peer_url}\n"

@@ -71,7 +71,6 @@ def netserver(certificate_folder, monkeypatch):
 
     yield start
     for server in servers:
-        assert not server.lines("WARNING: ThreadSanitizer|ERROR: (Thread|Address)Sanitizer"), Path(
-            server.log
-        ).read_text(errors="replace")
+        reports = server.lines("WARNING: ThreadSanitizer|ERROR: (Thread|Address)Sanitizer")
+        assert not reports, Path(server.log).read_text(errors="replace")
         assert server.process.poll() is None, f"the server has ended:\n{server.tail()}"

@@ -19,6 +19,11 @@ from harness.servers import IS_LONG, JUDGES_TIMES, SANITIZE, at_end
 
 GET = b"GET /fixed HTTP/1.1\r\nHost: x\r\n\r\n"
 PING = frame(6, 0, 0, b"12345678")
+#: HTTP/2 frame types and flags.
+DATA, HEADERS, PRIORITY, RST_STREAM, GOAWAY, WINDOW_UPDATE, CONTINUATION = 0, 1, 2, 3, 7, 8, 9
+END_STREAM, END_HEADERS = 1, 4
+#: The payload of an RST_STREAM frame with the error code CANCEL.
+CANCEL = b"\0\0\0\x08"
 ENHANCE_YOUR_CALM = 11
 #: In seconds. The time limits of these servers are at most 3 s, and most default ones at least 30 s.
 LONG_AFTER_THE_LIMITS = 20
@@ -52,10 +57,13 @@ def counters(server):
 @contextlib.contextmanager
 def attack_on(server, limit=None, count=1):
     """The block is the attack. It must reach this limit at least `count` times."""
-    before, memory, stop = counters(server), server.memory(), threading.Event()
+    before = counters(server)
+    memory = server.memory()
+    stop = threading.Event()
 
     def ask():
-        begin, data = time.monotonic(), b""
+        begin = time.monotonic()
+        data = b""
         normal.sendall(GET)
         while b"ok\n" not in data:
             assert (part := normal.recv(65536)), "the server has closed the connection of the normal client"
@@ -88,7 +96,7 @@ def attack_on(server, limit=None, count=1):
     assert growth < 100_000 or SANITIZE
 
 
-def crowd(server, count, first):
+def send_from_many(server, count, first):
     """Opens connections that all send the same bytes, and waits until the server closes them.
 
     Returns what each one has received.
@@ -108,10 +116,11 @@ def crowd(server, count, first):
 
 def goaway(data):
     """The error code and the debug data of the last GOAWAY in the received bytes, or None."""
-    offset, found = 0, None
+    offset = 0
+    found = None
     while len(data) - offset >= 9:
         length = int.from_bytes(data[offset : offset + 3], "big")
-        if data[offset + 3] == 7 and length >= 8:
+        if data[offset + 3] == GOAWAY and length >= 8:
             found = (
                 int.from_bytes(data[offset + 13 : offset + 17], "big"),
                 data[offset + 17 : offset + 9 + length].decode(),
@@ -125,7 +134,10 @@ def flood(server, make):
 
     Returns the code of its GOAWAY.
     """
-    data, pending, stream, deadline = b"", b"", 1, time.monotonic() + 10
+    data = b""
+    pending = b""
+    stream = 1
+    deadline = time.monotonic() + 10
     with server.connect() as client:
         client.sendall(START)
         client.setblocking(False)
@@ -154,17 +166,23 @@ def flood(server, make):
 #: A header block that decompresses to 39 MB.
 BOMB = b"\x82\x86\x84\x01\x01x\x40\x01a\x7f\xb9\x16" + b"b" * 3000 + b"\xbe" * 13000
 FLOODS = {
-    "rapid-reset": ("reset_flood", lambda stream: get(stream, b"/echo", 4) + frame(3, 0, stream, b"\0\0\0\x08")),
+    "rapid-reset": (
+        "reset_flood",
+        lambda stream: get(stream, b"/echo", END_HEADERS) + frame(RST_STREAM, 0, stream, CANCEL),
+    ),
     "rapid-reset-of-earlier-streams": (
         "reset_flood",
-        lambda stream: get(stream, b"/echo", 4) + frame(3, 0, max(1, stream - 20), b"\0\0\0\x08"),
+        lambda stream: get(stream, b"/echo", END_HEADERS) + frame(RST_STREAM, 0, max(1, stream - 20), CANCEL),
     ),
     "ping": ("too_many_pings", lambda stream: PING),
     "settings": ("settings_flood", lambda stream: SETTINGS),
-    "empty-data": ("useless_frames", lambda stream: get(1, b"/echo", 4) if stream == 1 else frame(0, 0, 1)),
-    "priority": ("useless_frames", lambda stream: frame(2, 0, stream, b"\0\0\0\0\1")),
-    "window-update": ("window_update_flood", lambda stream: frame(8, 0, 0, b"\0\0\0\1")),
-    "header-bomb": ("header_list", lambda stream: frame(1, 5, stream, BOMB)),
+    "empty-data": (
+        "useless_frames",
+        lambda stream: get(1, b"/echo", END_HEADERS) if stream == 1 else frame(DATA, 0, 1),
+    ),
+    "priority": ("useless_frames", lambda stream: frame(PRIORITY, 0, stream, b"\0\0\0\0\1")),
+    "window-update": ("window_update_flood", lambda stream: frame(WINDOW_UPDATE, 0, 0, b"\0\0\0\1")),
+    "header-bomb": ("header_list", lambda stream: frame(HEADERS, END_STREAM | END_HEADERS, stream, BOMB)),
 }
 
 
@@ -176,7 +194,7 @@ def test_a_flood_of_frames_ends_with_enhance_your_calm(server, limit, make):
 
 def test_endless_continuation_frames_end_with_an_error(server):
     with attack_on(server, "malformed"):
-        assert flood(server, lambda stream: frame(1 if stream == 1 else 9, 0, 1, b"\x82")) != 0
+        assert flood(server, lambda stream: frame(HEADERS if stream == 1 else CONTINUATION, 0, 1, b"\x82")) != 0
 
 
 def test_a_ping_after_each_response_is_no_attack(server):
@@ -191,20 +209,20 @@ def test_a_ping_after_each_response_is_no_attack(server):
 
 def test_tls_handshakes_on_a_plain_port_are_closed(server):
     with attack_on(server, "tls_on_plain_port", 200):
-        crowd(server, 200, b"\x16\x03\x01\x00\x05\x01\x00\x00\x01\x00")
+        send_from_many(server, 200, b"\x16\x03\x01\x00\x05\x01\x00\x00\x01\x00")
 
 
 def test_a_huge_request_head_gets_the_status_431(server):
     with attack_on(server, "header_list"):
-        assert crowd(server, 1, b"GET / HTTP/1.1\r\nX: " + b"x" * 100_000)[0].startswith(b"HTTP/1.1 431")
+        assert send_from_many(server, 1, b"GET / HTTP/1.1\r\nX: " + b"x" * 100_000)[0].startswith(b"HTTP/1.1 431")
 
 
 def test_random_bytes_do_no_harm(server):
-    chance = random.Random(7)
+    rng = random.Random(7)
     with attack_on(server):
         for first in [b"", START, b"GET / HTTP/1.1\r\n", b"\x16\x03\x01"] * 75:
             with server.connect() as client, contextlib.suppress(OSError):
-                client.sendall(first + chance.randbytes(2000))
+                client.sendall(first + rng.randbytes(2000))
                 client.settimeout(0.01)
                 client.recv(4096)
 
@@ -214,17 +232,17 @@ def test_random_bytes_do_no_harm(server):
 
 @pytest.mark.parametrize(
     "first",
-    [b"", b"GET / HTTP/1.1\r\nHos", PREFACE[:10], START + frame(1, 0, 1, b"\x82")],
+    [b"", b"GET / HTTP/1.1\r\nHos", PREFACE[:10], START + frame(HEADERS, 0, 1, b"\x82")],
     ids=["nothing", "half-a-request", "half-a-preface", "half-a-header-block"],
 )
 def test_a_client_that_does_not_finish_its_head_is_closed(server, first):
     with attack_on(server, "head_time"):
-        crowd(server, 1, first)
+        send_from_many(server, 1, first)
 
 
 def test_500_connections_that_send_nothing_are_closed(server):
     with attack_on(server, "head_time", 500):
-        crowd(server, 500, b"")
+        send_from_many(server, 500, b"")
 
 
 def test_a_client_that_does_not_read_reaches_the_time_limit(server):
@@ -246,33 +264,35 @@ def test_1000_streams_of_a_megabyte_that_are_not_read_need_limited_memory(server
 
 
 @pytest.fixture
-def hasty(netserver):
+def short_timeouts(netserver):
     return netserver(
         "--limit", "idle=1200", "--limit", "body=1500", "--limit", "ping-interval=2000", "--limit", "ping-timeout=1000"
     )
 
 
-def test_idle_connections_of_http_1_are_closed(hasty):
-    with attack_on(hasty, "idle_time", 200):
-        crowd(hasty, 200, GET)
+def test_idle_connections_of_http_1_are_closed(short_timeouts):
+    with attack_on(short_timeouts, "idle_time", 200):
+        send_from_many(short_timeouts, 200, GET)
 
 
-def test_idle_connections_of_http_2_end_without_an_error(hasty):
-    with attack_on(hasty, "idle_time", 200):
-        assert set(map(goaway, crowd(hasty, 200, START + get(1, b"/fixed")))) == {(0, "")}
+def test_idle_connections_of_http_2_end_without_an_error(short_timeouts):
+    with attack_on(short_timeouts, "idle_time", 200):
+        assert set(map(goaway, send_from_many(short_timeouts, 200, START + get(1, b"/fixed")))) == {(0, "")}
 
 
-def test_bodies_that_do_not_arrive_get_the_status_408(hasty):
-    with attack_on(hasty, "body_time", 200):
-        assert {
-            data[:12] for data in crowd(hasty, 200, b"POST /echo HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nabc")
-        } == {b"HTTP/1.1 408"}
+def test_bodies_that_do_not_arrive_get_the_status_408(short_timeouts):
+    with attack_on(short_timeouts, "body_time", 200):
+        replies = send_from_many(
+            short_timeouts, 200, b"POST /echo HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\nabc"
+        )
+        assert {data[:12] for data in replies} == {b"HTTP/1.1 408"}
 
 
-def test_clients_that_have_disappeared_are_pinged_and_closed(hasty):
+def test_clients_that_have_disappeared_are_pinged_and_closed(short_timeouts):
     """The stream stays open, so the connection is not idle."""
-    with attack_on(hasty, "ping_timeout", 200):
-        assert all(PING[:9] in data for data in crowd(hasty, 200, START + get(1, b"/echo", 4)))
+    with attack_on(short_timeouts, "ping_timeout", 200):
+        replies = send_from_many(short_timeouts, 200, START + get(1, b"/echo", END_HEADERS))
+        assert all(PING[:9] in data for data in replies)
 
 
 # ---- Too many connections
@@ -315,7 +335,7 @@ def test_a_client_is_served_while_another_host_has_all_connections(netserver):
 
 
 @pytest.fixture
-def secure(netserver):
+def tls_server(netserver):
     return netserver("--limit", "handshake=1500", certificate="server")
 
 
@@ -333,48 +353,48 @@ def has_alert(data):
     return len(data) >= 7 and (data[0] == 21 or has_alert(data[5 + int.from_bytes(data[3:5], "big") :]))
 
 
-def test_random_bytes_instead_of_a_handshake_fail(secure):
-    chance = random.Random(11)
-    with attack_on(secure, "handshake_failed", 250):
+def test_random_bytes_instead_of_a_handshake_fail(tls_server):
+    rng = random.Random(11)
+    with attack_on(tls_server, "handshake_failed", 250):
         for _ in range(300):
-            reply_to(secure.connect_without_tls(), b"\x80" + chance.randbytes(600))
+            reply_to(tls_server.connect_without_tls(), b"\x80" + rng.randbytes(600))
 
 
-def test_a_handshake_record_of_random_bytes_gets_an_alert(secure):
-    chance = random.Random(11)
-    with attack_on(secure, "handshake_failed", 290):
-        replies = [reply_to(secure.connect_without_tls(), HELLO + chance.randbytes(600)) for _ in range(300)]
+def test_a_handshake_record_of_random_bytes_gets_an_alert(tls_server):
+    rng = random.Random(11)
+    with attack_on(tls_server, "handshake_failed", 290):
+        replies = [reply_to(tls_server.connect_without_tls(), HELLO + rng.randbytes(600)) for _ in range(300)]
         assert any(map(has_alert, replies))
 
 
-def test_random_bytes_end_an_established_connection(secure):
-    chance = random.Random(11)
+def test_random_bytes_end_an_established_connection(tls_server):
+    rng = random.Random(11)
     # If the bytes arrive together with the end of the handshake, they count as a failed handshake.
-    with attack_on(secure, "malformed", 70):
+    with attack_on(tls_server, "malformed", 70):
         for _ in range(100):
-            raw = socket.socket(fileno=secure.connect().detach())  # bypasses OpenSSL
+            raw = socket.socket(fileno=tls_server.connect().detach())  # bypasses OpenSSL
             raw.settimeout(PATIENCE)
-            reply_to(raw, b"\x17\x03\x03\x00\x40" + chance.randbytes(64))
+            reply_to(raw, b"\x17\x03\x03\x00\x40" + rng.randbytes(64))
 
 
-def test_connections_that_end_during_the_handshake_are_counted(secure):
-    chance = random.Random(11)
-    with attack_on(secure, "handshake_failed", 300):
+def test_connections_that_end_during_the_handshake_are_counted(tls_server):
+    rng = random.Random(11)
+    with attack_on(tls_server, "handshake_failed", 300):
         for _ in range(300):
-            reply_to(secure.connect_without_tls(), HELLO + b"\x03\x03" + chance.randbytes(100), shuts_down=True)
+            reply_to(tls_server.connect_without_tls(), HELLO + b"\x03\x03" + rng.randbytes(100), shuts_down=True)
 
 
-def test_handshakes_that_never_continue_are_closed(secure):
-    with attack_on(secure, "handshake_time", 200):
-        crowd(secure, 200, HELLO[:6])
+def test_handshakes_that_never_continue_are_closed(tls_server):
+    with attack_on(tls_server, "handshake_time", 200):
+        send_from_many(tls_server, 200, HELLO[:6])
 
 
-def test_plain_http_on_a_tls_port_gets_the_status_400(secure):
-    with attack_on(secure, "plain_on_tls_port", 200):
-        assert {data[:12] for data in crowd(secure, 200, GET)} == {b"HTTP/1.0 400"}
+def test_plain_http_on_a_tls_port_gets_the_status_400(tls_server):
+    with attack_on(tls_server, "plain_on_tls_port", 200):
+        assert {data[:12] for data in send_from_many(tls_server, 200, GET)} == {b"HTTP/1.0 400"}
 
 
-def test_many_handshakes_in_succession_do_no_harm(secure):
-    with attack_on(secure):
+def test_many_handshakes_in_succession_do_no_harm(tls_server):
+    with attack_on(tls_server):
         for _ in range(300 if IS_LONG else 100):
-            secure.connect().close()
+            tls_server.connect().close()

@@ -33,9 +33,9 @@ class Client:
         at_end(self.channel.close)
         self.echo = self.channel.unary_unary("/test.Test/Unary")
         self.fail = self.channel.unary_unary("/test.Test/Fail")
-        self.feed = self.channel.unary_stream("/test.Test/ServerStream")
-        self.gather = self.channel.stream_unary("/test.Test/ClientStream")
-        self.talk = self.channel.stream_stream("/test.Test/Bidi")
+        self.server_stream = self.channel.unary_stream("/test.Test/ServerStream")
+        self.client_stream = self.channel.stream_unary("/test.Test/ClientStream")
+        self.bidi_stream = self.channel.stream_stream("/test.Test/Bidi")
         self.sleep = self.channel.stream_stream("/test.Test/Sleep")
 
 
@@ -82,22 +82,24 @@ def test_an_unknown_method_is_named(client):
 
 
 def test_streams_of_all_three_kinds_carry_all_messages(client):
-    assert [len(message) for message in client.feed(b"1000 100")] == [100] * 1000
-    assert sum(map(len, client.feed(b"50 1000000"))) == 50_000_000
-    assert client.gather(iter([b"x" * 10] * 1000)) == b"1000 10000"
+    assert [len(message) for message in client.server_stream(b"1000 100")] == [100] * 1000
+    assert sum(map(len, client.server_stream(b"50 1000000"))) == 50_000_000
+    assert client.client_stream(iter([b"x" * 10] * 1000)) == b"1000 10000"
     messages = [bytes([number]) for number in range(200)]
-    assert list(client.talk(iter(messages))) == messages
+    assert list(client.bidi_stream(iter(messages))) == messages
 
 
 def test_client_and_server_can_take_turns(client):
-    messages, received, turn = [b"%d" % number for number in range(20)], [], threading.Semaphore(0)
+    messages = [b"%d" % number for number in range(20)]
+    received = []
+    turn = threading.Semaphore(0)
 
     def one_by_one():
         for message in messages:
             yield message
             turn.acquire()
 
-    for message in client.talk(one_by_one(), timeout=PATIENCE):
+    for message in client.bidi_stream(one_by_one(), timeout=PATIENCE):
         received.append(message)
         turn.release()
     assert received == messages
@@ -124,7 +126,7 @@ def test_2000_concurrent_calls_get_their_own_replies(client):
 
 
 def test_a_slow_reader_delays_no_other_call_and_receives_everything(client):
-    slow = client.feed(b"200 100000")
+    slow = client.server_stream(b"200 100000")
     next(slow)
     assert client.echo(b"quick", timeout=PATIENCE) == b"quick"
     assert sum(1 for _ in slow) == 199

@@ -66,20 +66,16 @@ def cost(server, protocol, concurrency):
     what the server needs.
     """
     name = f"{protocol}-{'tls' if server.context else 'plain'}-c{concurrency}m{concurrency}"
-    requests = (100_000 if JUDGES_TIMES else 3000) if concurrency == 1 else (400_000 if JUDGES_TIMES else 20_000)
+    if concurrency == 1:
+        requests = 100_000 if JUDGES_TIMES else 3000
+    else:
+        requests = 400_000 if JUDGES_TIMES else 20_000
     command = ["h2load", f"-n{requests}", f"-c{concurrency}", f"-m{concurrency}", "-t1"]
     if protocol == "grpc":
         body = Path(work_directory(), "request")
         body.write_bytes(b"\0\0\0\0\5hello")
-        command += [
-            "-d",
-            body,
-            "-H",
-            "content-type: application/grpc",
-            "-H",
-            "te: trailers",
-            server.url + "/test.Test/Fixed",
-        ]
+        command += ["-d", body, "-H", "content-type: application/grpc", "-H", "te: trailers"]
+        command += [server.url + "/test.Test/Fixed"]
     else:
         command += [server.url + "/fixed"]
     if concurrency == 1:
@@ -90,7 +86,8 @@ def cost(server, protocol, concurrency):
         command = ["taskset", "-c", str(processor), *command]
         for thread in threads(server):
             os.sched_setaffinity(int(thread.name), {processor})
-    costs, report = [], ""
+    costs = []
+    report = ""
     for _ in range(5 if JUDGES_TIMES else 1):
         before = cpu_time(server)
         printed = subprocess.check_output(command, text=True)
@@ -99,7 +96,8 @@ def cost(server, protocol, concurrency):
         report += f"{costs[-1]:.2f} us of CPU time per request; load average {os.getloadavg()[0]:.2f}\n{printed}"
     if folder := os.environ.get("ETCD_BENCH_DIR"):
         # The test has changed its directory, and a relative path begins where pytest was started.
-        (folder := Path(os.environ["PWD"], folder)).mkdir(parents=True, exist_ok=True)
+        folder = Path(os.environ["PWD"], folder)
+        folder.mkdir(parents=True, exist_ok=True)
         (folder / f"h2load-{name}.txt").write_text(report)
     print(f"{name}: {min(costs):.2f} us of CPU time per request, median {statistics.median(costs):.2f}")
     return min(costs)

@@ -172,7 +172,8 @@ def test_new_certificate_files_are_used_without_a_restart(netserver):
 
 
 def test_a_self_signed_certificate_is_accepted_by_the_clients_that_trust_its_file(netserver):
-    server, file = netserver("--self-signed", work_directory()), f"{work_directory()}/cert.pem"
+    server = netserver("--self-signed", work_directory())
+    file = f"{work_directory()}/cert.pem"
     assert is_served(server, ca=file) and is_served(server, ca=file, host="localhost")
     assert "Verify return code: 0" in openssl(server, ca=file)
     assert "certificate" in curl(server).stdout
@@ -182,9 +183,8 @@ def test_a_self_signed_certificate_is_accepted_by_the_clients_that_trust_its_fil
 
 
 def test_an_advertised_host_that_the_certificate_lacks_causes_one_warning(netserver):
-    (warning,) = netserver("--advertise", "127.0.0.1", "--advertise", "db.example", certificate="server").lines(
-        "^warning:"
-    )
+    server = netserver("--advertise", "127.0.0.1", "--advertise", "db.example", certificate="server")
+    (warning,) = server.lines("^warning:")
     assert "connect to db.example will refuse" in warning
 
 
