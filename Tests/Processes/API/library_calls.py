@@ -1,5 +1,6 @@
-"""library_calls.py: calls a server through a client library, and prints the results as JSON, for
-test_client_libraries.py.
+"""library_calls.py: exercises a server through a client library, for test_client_libraries.py.
+
+The results are printed as JSON. To run it by hand:
 
 PYTHONPATH=.venv/clients/etcd3 python3 Tests/Processes/API/library_calls.py etcd3 PORT
 """
@@ -11,7 +12,7 @@ import sys
 
 
 def use_etcd3(port):
-    """Makes calls, and yields a name and the results of each."""
+    """Exercises the synchronous library. Yields each step's name, followed by its results."""
     import etcd3
 
     client, other = (etcd3.client(port=port, timeout=60) for _ in range(2))

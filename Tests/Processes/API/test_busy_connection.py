@@ -1,8 +1,8 @@
-"""test_busy_connection.py: one client may do much on one connection.
+"""test_busy_connection.py: heavy but legitimate use of a single connection doesn't trip the server's limits.
 
-The server limits what a single connection can cost it (HTTPLimits.swift). An API server of Kubernetes uses only one
-connection for everything, so these limits must not stop it. Each test also runs with etcd, which shows that a client
-may expect this.
+The server limits what one connection can cost it (HTTPLimits.swift). A Kubernetes API server sends everything over one
+connection, so the limits mustn't get in its way. Each test also runs against etcd, to show that clients can reasonably
+expect this.
 """
 
 import contextlib
@@ -25,9 +25,9 @@ WATCHES = 3000
 LISTS = 300
 ERRORS = 2000
 CANCELS = 4000
-#: How many files the servers may have open.
+#: The servers' file descriptor limit.
 FILES = 300
-#: The types of HTTP/2 frames.
+#: HTTP/2 frame types.
 DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY, WINDOW_UPDATE = 0, 1, 3, 4, 7, 8
 END_STREAM, END_HEADERS = 1, 4
 #: The payload of an RST_STREAM frame with the error code CANCEL.
@@ -60,7 +60,7 @@ def with_few_files(kind):
 
 
 class Connection:
-    """An HTTP/2 connection whose frames are sent as the tests need them."""
+    """A raw HTTP/2 connection, so that a test controls each frame that's sent."""
 
     def __init__(self, server):
         self.socket = socket.create_connection(("127.0.0.1", server.client_port), 60)
@@ -217,5 +217,5 @@ def test_a_shutdown_does_not_wait_for_a_watch_that_begins_during_it(kind):
         pass
     with contextlib.suppress(OSError):  # etcd has closed the connection.
         connection.call(3, "Watch", request, is_end=False)
-    # A server that waits for the watch is idle for 7 s, the time that requests have.
+    # A server that waited for the watch would sit idle for the 7 s request timeout.
     assert wait_idle(4, server.pid, until=lambda: server.process.poll() is not None)

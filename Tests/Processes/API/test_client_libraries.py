@@ -1,8 +1,7 @@
-"""test_client_libraries.py: two client libraries that we did not write get the same results from etcd and from our
-server.
+"""test_client_libraries.py: two third-party client libraries get the same results from etcd and our server.
 
-They are `etcd3` and `aetcd`, which uses asyncio. Each needs other versions of grpcio and protobuf than these tests, so
-it has a folder of its own in .venv/clients, and library_calls.py uses it in another process.
+They are `etcd3` and the asyncio-based `aetcd`. Each needs different versions of grpcio and protobuf than these tests
+do, so it has its own directory in .venv/clients and runs in a separate process (library_calls.py).
 """
 
 import json

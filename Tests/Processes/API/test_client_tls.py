@@ -1,4 +1,4 @@
-"""test_client_tls.py: TLS works with our server as with etcd, and its error messages say more.
+"""test_client_tls.py: client TLS behaves as it does in etcd, with more helpful error messages.
 
 As in test_etcdctl_output.py, each line of client_tls.txt runs with two servers, and the output must be equal. Here the
 servers use TLS. The script configures them with these commands:

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.etcd
 
 
 def compare(workload, seeds, steps=3000):
-    """Raises Difference at the first one. Returns what the runs have covered."""
+    """Runs the workload against both servers and returns its coverage. Raises Difference at the first mismatch."""
     coverage = Coverage()
     for seed in seeds:
         with contextlib.closing(Run(["real", "ours"], seed, coverage, make=workload)) as run:
@@ -57,7 +57,7 @@ def test_the_calls_of_kubernetes_have_the_replies_of_etcd():
 
 
 def summary(raws):
-    """The time of a progress notification varies, so repeated responses count once."""
+    """Describes each watch response. Repeats are collapsed, since the timing of progress notifications varies."""
     responses = map(pb.WatchResponse.FromString, raws)
     lines = (
         f"{'created' if one.created else 'event' if one.events else 'progress'} at {one.header.revision}"

@@ -1,6 +1,4 @@
-"""test_differential_mutants.py: the comparison of test_differential.py detects servers with a planted mistake
-(mutant.py).
-"""
+"""test_differential_mutants.py: test_differential.py's comparison catches deliberately injected bugs (mutant.py)."""
 
 import pytest
 

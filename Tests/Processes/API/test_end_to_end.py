@@ -1,4 +1,4 @@
-"""test_end_to_end.py: runs etcd's own end-to-end tests with our programs.
+"""test_end_to_end.py: runs etcd's own end-to-end tests against our binaries.
 
     # Only these tests, with their output:
     ETCD_END_TO_END="TestCtlV3Put TestGateway" pytest Tests/Processes/API/test_end_to_end.py -s
@@ -13,10 +13,9 @@ and files, so each one runs in namespaces and a folder of its own, several at th
     folder/TEST/fixtures    certificates, which it finds at ../fixtures
     folder/TEST/tmp/        its temporary files
 
-end_to_end.txt lists the tests that our programs fail, with the reasons. A test on the list that passes is an error,
-too.
+end_to_end.txt lists the expected failures and their reasons. It's also an error if a listed test passes.
 
-The tests have time limits for an idle machine, such as one second for a new process. `CORRECTIONS` makes them longer.
+The tests' timeouts assume an idle machine, such as one second to start a process. `CORRECTIONS` extends them.
 """
 
 import fnmatch
@@ -51,7 +50,7 @@ SERVER_VERSION = "3.5.33"
 #: Most tests wait for elections and timers, so more of them can run than there are processors.
 CONCURRENCY = 3 * (os.cpu_count() or 1)
 TIMEOUT = 180 * int(os.environ.get("ETCD_TEST_SLOWER", "1"))
-#: The same for a test that is known to fail. Some of them would wait forever.
+#: The timeout for a test that's known to fail. Some of them would wait forever.
 TIMEOUT_IF_FAILING = 30
 #: Patterns in the sources of the tests, and their replacements.
 CORRECTIONS = [
@@ -66,16 +65,16 @@ CORRECTIONS = [
         r'(err := etcdctl\.Set\("a", "1"\)\s+)assert\.NoError\(t, err\)',
         r'\1assert.ErrorContains(t, err, `VALUE\\n1", expected "1"`)',
     ),
-    # The time for a whole test of etcdctl, usually 15 s.
+    # The timeout for a whole etcdctl test, usually 15 s.
     (r"timeout = (2\*cx\.dialTimeout \+ |30 \* )time\.Second", "timeout = 150 * time.Second"),
     (r"withTestTimeout\(20\*time\.Second\)", "withTestTimeout(150*time.Second)"),
-    # The time for one step, after which a test gives up.
+    # The timeouts for individual steps.
     (r"time\.After\((\d+ \* )?time\.Second\)(?=:\s+\S*(Fatal|Error))", "time.After(time.Minute)"),
     (r"(CloseWithTimeout\(\w+, |DialTimeout: +|watchTimeout := )[^,\n]*?time\.Second", r"\1time.Minute"),
-    # A test first looks for goroutines of earlier tests, for 10 ms. If it gets no processor in that time, it reports a
-    # leak and skips itself.
+    # A test first spends 10 ms looking for goroutines left over from earlier tests. If it isn't scheduled in that time,
+    # it reports a leak and skips itself.
     (r"for (?=time\.Since\(begin\) < d )", 'for stacks == "" || '),
-    # The time for its own goroutines to end.
+    # How long it waits for its own goroutines to exit.
     (r"CheckAfterTest\(1 \* ", "CheckAfterTest(20 * "),
 ]
 
@@ -85,7 +84,7 @@ CORRECTIONS = [
 
 @pytest.fixture(scope="module")
 def compiled():
-    """The program with all tests. Compiles it if it does not exist yet, which needs minutes of CPU time."""
+    """The path of the test binary. Compiling it takes minutes of CPU time, so it's cached."""
     # Some tests compare the version of the server with their own one.
     build = ["test", "-c", "-vet=off", "-ldflags", f"-s -w -X go.etcd.io/etcd/api/version.Version={SERVER_VERSION}"]
     changed = {}
@@ -97,7 +96,7 @@ def compiled():
             corrected = re.sub(pattern, replacement, corrected)
         if corrected != text:
             changed[name] = corrected
-    # The folder is replaced when its packages change, and the program with it.
+    # The directory is replaced when its packages change, which also discards the cached binary.
     digest = hashlib.sha256(json.dumps([build, changed]).encode()).hexdigest()[:12]
     result = f"{RELEASE}/endtoend-{digest}"
     if os.path.exists(result):
@@ -140,14 +139,11 @@ class Exceptions:
         return any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns)
 
     def unexpected(self, result):
-        """What failed although it is not on the list."""
+        """The failed tests and subtests that aren't on the list."""
         return [part for part in result.failed if not self.expected(part)]
 
     def expected(self, part):
-        """The entry for a test or a part of it, such as TestA/part.
-
-        An entry also applies to all parts of what it names.
-        """
+        """The list entry that covers a test or a subtest (TestA/part), or None. An entry includes its subtests."""
         while part not in self.reasons["fails"] and "/" in part:
             part = part.rpartition("/")[0]
         return part if part in self.reasons["fails"] else None
@@ -157,7 +153,7 @@ class Exceptions:
 
 
 class Result:
-    """The output of one test, and the names of its smallest parts that failed. A skipped test counts as failed, too."""
+    """One test's output, and the names of its innermost failed subtests. A skipped test counts as failed too."""
 
     def __init__(self, name, output, status):
         self.name = name
@@ -166,15 +162,15 @@ class Result:
         self.failed = [part for part in failed if not any(other.startswith(part + "/") for other in failed)]
         if not failed and (status != 0 or f"--- SKIP: {name} " in output):
             self.failed = [name]
-        # A part skips itself if a goroutine of the failed part before it is still running.
+        # A subtest skips itself if a goroutine from the failed subtest before it is still running.
         self.skipped = re.findall(r"^ *--- SKIP: (\S+)", output, re.MULTILINE)
 
 
 def make_programs():
-    """The folder of programs to test. `etcd-last-release` is the release to upgrade from."""
+    """Creates the directory of binaries to test. `etcd-last-release` is the release to upgrade from."""
     folder = os.path.join(work_directory(), "programs")
     os.mkdir(folder)
-    # Most of the time of a test with users would be spent on hashes of passwords.
+    # At the default bcrypt cost, the auth tests would spend most of their time hashing passwords.
     variables = "ETCD_CLUSTER_VERSION=3.5" + ("" if IS_LONG else " ETCD_BCRYPT_COST=4")
     with open(f"{folder}/etcd", "w") as script:
         script.write(f'#!/bin/sh\n{variables} exec {shlex.quote(os.path.abspath(program("etcd")))} "$@"\n')
@@ -186,7 +182,7 @@ def make_programs():
 
 
 def run(compiled, name, programs, seconds):
-    """Runs a test, which may take this long."""
+    """Runs one test in its own namespaces and directory, with a timeout of `seconds`."""
     folder = os.path.join(work_directory(), name)
     for part in ("e2e", "tmp"):
         os.makedirs(f"{folder}/{part}")

@@ -45,7 +45,7 @@ def frame(payload, kind=TEXT, is_last=True, has_mask=True):
 
 
 class WebSocket:
-    """A client without a library, so that it can also break the rules."""
+    """A hand-written WebSocket client, so that tests can also violate the protocol."""
 
     def __init__(self, server, path="/v3/watch", fields=None, tls=None):
         self.socket = socket.create_connection(("127.0.0.1", server.client_port), 60)
@@ -178,7 +178,7 @@ def transcript(server, path, fields, messages):
             wait_idle(0.05, server.pid)  # Otherwise, etcd may mix the responses to different requests.
         wait_idle(0.3, server.pid)
         frames = [readable(one) for one in client.until_silent()]
-    # etcd ends the connection after the last response. We say first that this is no error.
+    # etcd just closes the connection after the last response, while we send a normal close frame first.
     if frames[-2:] == ["close 1000", "end"] and not any(isinstance(message, bytes) for message in messages):
         del frames[-2]
     # Events of the past may come before or after a pong, and before or after the response for another watcher.
@@ -271,7 +271,7 @@ def test_a_client_that_does_not_read_fills_no_memory_and_misses_no_event(server)
 
 @pytest.mark.benchmark
 def test_many_requests_in_one_packet_do_not_stop_other_clients(server):
-    """Their delay is judged with ETCD_BENCH=1."""
+    """Their latency is only checked with ETCD_BENCH=1."""
     slowest = 0
     with WebSocket(server) as client:
         client.socket.sendall(frame(watch("nothing")) * 20_000)

@@ -1,4 +1,4 @@
-"""test_http_pages.py: the HTTP pages of our server are the same as those of etcd.
+"""test_http_pages.py: our server's HTTP endpoints respond exactly like etcd's.
 
 Both servers get the same requests from curl. The status, the header fields and the body must be equal. DIFFERENCES
 lists what may differ, with the reasons. test_etcdctl_output.py compares the gateway with more requests.
@@ -15,9 +15,9 @@ from harness.servers import Server, free_ports
 
 pytestmark = [pytest.mark.etcd, pytest.mark.releases]
 
-#: Port, arguments of curl. `client` also serves gRPC, `metrics` is that of --listen-metrics-urls. `gateway` is the same
-#: as `client`, but ours is compared with etcd 3.4: its package has the gateway of etcd itself, which writes these
-#: errors as text (see GATEWAY in differences.py).
+#: Each line has a port name and curl's arguments. `client` also serves gRPC, and `metrics` is the --listen-metrics-urls
+#: port. `gateway` is the client port too, but is compared with etcd 3.4, whose package has etcd's own gateway, which
+#: writes these errors as text (see GATEWAY in differences.py).
 REQUESTS = """
 client  /health
 client  /health -I

@@ -1,8 +1,8 @@
-"""test_newer_releases.py: our server and tools print what those of etcd 3.6 and 3.7 have printed.
+"""test_newer_releases.py: compares our server and tools with recorded output from etcd 3.6 and 3.7.
 
-No package has these versions, so the tests cannot run them. The recordings in newer_releases/ contain the output of
-each line of commands.txt, and the names of all flags and metrics. This command records them again, with the programs in
-FOLDER/3.6 and FOLDER/3.7:
+These versions aren't packaged, so the tests can't run them. Instead, newer_releases/ has the output of each line of
+commands.txt, and the names of all flags and metrics. To record them again from the binaries in FOLDER/3.6 and
+FOLDER/3.7:
 
     ETCD_REFRESH=1 ETCD_RELEASES=FOLDER pytest Tests/Processes/API/test_newer_releases.py
 """
@@ -32,12 +32,12 @@ MASKS = [
     (r"Member +[0-9a-f]+ added", "Member ID added"),
     (r"127\.0\.0\.1:\d{5}", "ENDPOINT"),
 ]
-#: Flags whose default is another one here, on purpose.
+#: Flags whose default deliberately differs from etcd's, with the reason.
 OWN_DEFAULTS = {"v2-deprecation": "--enable-v2 has to work without a second flag"}
 
 
 class Side:
-    """A server of a version, and the tools in the folder of its program."""
+    """A server running at a given version, and a shell with the tools that ship next to its binary."""
 
     def __init__(self, kind, version):
         self.version = version
@@ -58,7 +58,7 @@ class Side:
         return "".join(f"{row}\n" for row in text.splitlines() if row) + (f"[exit {status}]\n" if status else "")
 
     def tool_names(self, command):
-        """A command, its flags, and the same for all commands below it."""
+        """The names of a command, its flags and, recursively, its subcommands and their flags."""
         text = self.run(f"{command} --help" + ("; etcdctl options" if command == "etcdctl" else ""))
         listed = "".join(re.findall(r"(?im)^[\w -]*commands:?\n((?:[ \t].*\n)+)", text[0]))
         below = set(re.findall(r"(?m)^\s+([a-z][a-z-]+)\s", listed)) - {"help", "completion"}
@@ -69,7 +69,7 @@ class Side:
         )
 
     def names(self):
-        """The flags of all programs, those of the server with their defaults; and the metrics with their types."""
+        """Every binary's flags, the server's flag defaults, and the metrics with their types."""
         found = self.tool_names("etcdctl") | self.tool_names("etcdutl") | self.tool_names("etcd grpc-proxy start")
         for name, default in re.findall(r"(?m)^ +--([a-z0-9-]+)(?: '(.*?)')?", "".join(self.run("etcd --help")[:2])):
             default = re.sub(r"(?<=[hm])(0m)?0s$|^0s$", "", default.replace("math.MaxUint32", "4294967295"))
@@ -143,7 +143,7 @@ def test_etcdutl_waits_for_the_lock_until_its_timeout():
 
 @pytest.mark.etcd_tools
 def test_a_learner_rejects_calls_with_the_code_of_3_6():
-    """test_reconfiguration.py checks that of 3.5."""
+    """In a 3.7 cluster, etcdctl prints the status code that etcd has used since 3.6."""
     cluster = Cluster(["ours"], STEADY)
     cluster.members[0].version = "3.7"
     wait_for_version(cluster.start(), "3.7")

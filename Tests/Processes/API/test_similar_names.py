@@ -1,6 +1,6 @@
 """test_similar_names.py: names that only look the same belong to different users, members and hosts, as in etcd.
 
-Swift's `String` takes the two names of each pair below for equal (ExactText.swift).
+Swift's `String` considers the two names in each pair below equal (ExactText.swift).
 """
 
 import contextlib
@@ -24,7 +24,7 @@ DECOMPOSED = "e\u0301"
 
 
 def test_a_certificate_with_a_similar_common_name_is_rejected():
-    """As a user at the client port, and by --peer-cert-allowed-cn."""
+    """Checks both user authentication on the client port and --peer-cert-allowed-cn."""
 
     def create(name, *more):
         path = os.path.join(work_directory(), name.encode().hex())

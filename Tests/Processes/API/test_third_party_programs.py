@@ -55,7 +55,7 @@ def test_each_part_of_etcd3gw_works(cluster):
 
 @pytest.fixture
 def systemd(monkeypatch):
-    """The socket on which systemd waits for the report of a program that it has started. Its name can begin with @."""
+    """Stands in for systemd's readiness notification socket. A leading @ marks an abstract socket name."""
     name = f"etcd-{os.getpid()}"
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as supervisor:
         supervisor.bind("\0" + name)

@@ -1,4 +1,4 @@
-"""test_users_and_tokens.py: users and tokens, with etcd, with our server, and between them.
+"""test_users_and_tokens.py: users, permissions and auth tokens behave like etcd's and are compatible with them.
 
 etcdctl_output.txt compares what clients see. Here the servers use each other's files and tokens.
 """
@@ -59,7 +59,7 @@ def send(channel, name, request, token=None):
 
 
 def call(server, *request):
-    """The same on a new connection."""
+    """Like `send`, on a new connection."""
     with grpc.insecure_channel(server.address) as channel:
         return send(channel, *request)
 
@@ -86,7 +86,7 @@ def permission(kind, key, end=b""):
     return pb.AuthRoleGrantPermissionRequest(name="web", perm=pb.Permission(permType=kind, key=key, range_end=end))
 
 
-#: Changes after which all buckets have records of every form.
+#: Requests that leave every kind of record in the auth buckets.
 CHANGES = [
     ("UserAdd", pb.AuthUserAddRequest(name="root", password="r")),
     ("UserAdd", pb.AuthUserAddRequest(name="alice", password="a", options=pb.UserAddOptions())),
@@ -175,7 +175,7 @@ def test_a_token_is_valid_on_every_member_until_the_password_changes():
 
 
 def test_a_member_whose_snapshot_skips_a_new_password_rejects_the_old_token():
-    """The member is separated while the password changes, and never applies that entry."""
+    """The member is partitioned while the password changes, and never applies that entry."""
     flags = ["--snapshot-count=50", "--experimental-snapshot-catchup-entries=5", FAST_LOGINS, *STEADY]
     cluster = Cluster(["ours"] * 3, flags=flags, network=Network()).start()
     leader = enable_auth(cluster.leader())
@@ -190,8 +190,7 @@ def test_a_member_whose_snapshot_skips_a_new_password_rejects_the_old_token():
         call(leader, "Put", pb.PutRequest(key=b"a"), root)
     time.sleep(1)
     cluster.network.heal()
-    # This waits until the member has received everything. It does so with a new token, because it may not know any old
-    # one.
+    # This read waits for the member to catch up. It uses a new token, since the member might not know the old ones.
     succeed(late, *READ, log_in(late, "root", "r"))
     assert "receiving database snapshot" in late.tail(1000), (
         "the member has not received a snapshot, so this test shows nothing"
@@ -200,7 +199,7 @@ def test_a_member_whose_snapshot_skips_a_new_password_rejects_the_old_token():
 
 
 def test_a_client_that_may_not_write_cannot_raise_the_alarm_that_stops_all_writes():
-    """In etcd, it can."""
+    """etcd does allow this."""
     server = create("ours", FAST_LOGINS, f"--quota-backend-bytes={16 << 20}")
     root = log_in(server, "root", "r")
     alice = log_in(server, "alice", "new")
@@ -230,7 +229,7 @@ def test_a_full_member_raises_no_alarm_for_a_forbidden_write_through_another_mem
 
 
 def fetch(port, path, method="GET", body=None, **headers):
-    """Returns the response, also if its status is an error."""
+    """Returns the response, even if its status is an error."""
     try:
         return urllib.request.urlopen(
             urllib.request.Request(f"http://127.0.0.1:{port}{path}", body, headers, method=method), timeout=PATIENCE
@@ -253,7 +252,7 @@ def test_only_root_promotes_a_learner_at_the_peer_port_and_a_follower_forwards_t
     alice = log_in(leader, "alice", "new")
     for member in cluster.members:
         member.metadata = [("token", root)]
-    # The ID of no member shows whether the user has passed the check: then the status is 404.
+    # There's no member with ID 1, so a 404 means that the user passed the auth check.
     for headers, status in (
         ({}, 500),
         ({"Authorization": "forged.1"}, 500),
@@ -307,10 +306,7 @@ def test_abandoned_logins_do_not_delay_the_next_one():
             return sum(map(int, file.read().split()[13:15])) / os.sysconf("SC_CLK_TCK")
 
     def measure():
-        """The server's work until a login succeeds.
-
-        Nearly all of it is spent on passwords, so it counts the comparisons.
-        """
+        """The server's CPU time until a login succeeds. Nearly all of it goes into comparing password hashes."""
         begin = cpu_seconds()
         log_in(server, "root", "r")
         return cpu_seconds() - begin

@@ -1,10 +1,10 @@
-"""test_wrong_requests.py: wrong requests for every call, with the answers of etcd and of our server next to each other.
+"""test_wrong_requests.py: sends invalid requests for every RPC, and compares our server's responses with etcd's.
 
     pytest Tests/Processes/API/test_wrong_requests.py -k answers -s    prints the table
 
-Both servers receive the requests in the order of the table. Their codes and texts must be equal, except in the rows
-with another expected answer for our server, which also contain the reason. Some requests crash etcd. It is then started
-again. Ours must never stop: at the end, it must still be the same process and serve a request.
+Both servers receive the requests in table order. Their status codes and messages must match, unless a row gives a
+different expected response for our server, along with the reason. Some requests crash etcd, which is then restarted.
+Ours must never crash: at the end, the same process must still be serving requests.
 """
 
 import struct
@@ -205,7 +205,7 @@ ROWS += [
         "FAILED_PRECONDITION: etcdserver: no inflight downgrade job",
         "no downgrade was started",
     ),
-    # After this one, etcd has no majority.
+    # This one makes etcd lose quorum.
     Row(
         "MemberAdd",
         "a socket without a port",
@@ -252,7 +252,7 @@ def prepare(server):
 
 
 def wait_for_crash(server):
-    """Waits until the process has ended. Its connections end earlier, with one of several errors."""
+    """Waits for the process to exit. Its connections fail earlier, with one of several errors."""
     try:
         server.process.wait(timeout=60)
         return "(crashes)"
@@ -289,7 +289,7 @@ def test_wrong_requests_get_the_answers_of_etcd():
 
 
 def corrupt(message, random):
-    """Removes the end of the message, or changes some bytes."""
+    """Truncates the message, or changes a few bytes."""
     if not message or random.random() < 0.3:
         return message[: random.randrange(len(message) + 1)]
     changed = bytearray(message)
@@ -301,7 +301,7 @@ def corrupt(message, random):
 
 
 def send_all(cluster, credentials, random):
-    """Sends each request and two damaged copies, each to another member, with or without credentials."""
+    """Sends each request and two corrupted copies, each to a different member, with or without credentials."""
     channels = [member.channel() for member in cluster.members]
     calls = [
         channel.stream_stream(METHODS[row.call].path)(

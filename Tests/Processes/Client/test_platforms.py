@@ -1,7 +1,6 @@
-"""test_platforms.py: what can be known about macOS and arm64 without having either.
+"""test_platforms.py: the portability checks for macOS and arm64 that can run without either.
 
-Tests/Modules/Architecture checks that the pure layers import no module of a platform. No Swift is compiled for another
-system here.
+Tests/Modules/Architecture checks that the pure layers import no platform modules. No Swift is cross-compiled here.
 """
 
 import json

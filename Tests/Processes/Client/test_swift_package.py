@@ -1,10 +1,12 @@
 """test_swift_package.py: other Swift packages can use the products Raft and EtcdClient.
 
-Every example of the documentation is taken from its page or comment, and runs twice against the same cluster. The
-examples and Tests/Processes/Client/trials are packages of their own. Each is built with a tag of this checkout as its
-dependency, and with the documented aliases. They share one build folder, so each module is compiled once. With
-ETCD_TEST_SANITIZE, they are built with that sanitizer. With ETCD_BENCH=1, they are optimized and compared with etcd's
-Go client.
+Every example in the documentation is extracted from its page or comment, and runs twice against the same cluster.
+
+The examples and Tests/Processes/Client/trials are separate packages. Each one depends on a tag of this checkout and
+uses the documented module aliases. They share a build directory, so each module is compiled once.
+
+With ETCD_TEST_SANITIZE, they're built with that sanitizer. With ETCD_BENCH=1, they're release builds and are compared
+with etcd's Go client.
 """
 
 import functools
@@ -49,9 +51,9 @@ def run(*command, **variables):
 
 @functools.cache
 def tag_dependency():
-    """A dependency on a tag that has the sources of this checkout.
+    """Tags this checkout's sources, and returns a package dependency on that tag.
 
-    The same files get the same tag, and need no new build.
+    Identical files get the same tag, so they aren't rebuilt.
     """
     repository = SCRATCH.parent / "tags/etcd.git"
     when = "2026-01-01T00:00Z"
@@ -78,9 +80,9 @@ def tag_dependency():
 
 
 def copy_as_dependent(package):
-    """A copy that depends on the tag, and has targets `Files` and `JSON` of its own.
+    """Copies a package, making it depend on the tag and giving it its own `Files` and `JSON` targets.
 
-    Other aliases would compile all modules again.
+    Every copy uses the documented aliases, since different ones would recompile all modules.
     """
     copy = shutil.copytree(
         package, Path(work_directory(), "packages", package.name), ignore=shutil.ignore_patterns(".build")
@@ -291,7 +293,7 @@ def test_a_rejected_write_has_a_kind_and_has_not_happened(kind):
 
 
 def start_busy_client(until):
-    """A cluster, a program whose only thread for tasks computes until it is canceled, and the lease of that program."""
+    """Starts a client whose only task thread stays busy until it's canceled. Returns the cluster, client and lease."""
     program = built(TRIALS)
     cluster = Cluster(["ours"]).start()
     trial = Program(
@@ -460,8 +462,7 @@ def documented(language):
 
 
 def package_of_examples():
-    """The package that the first article describes, with a second program for the examples that are not whole
-    programs."""
+    """Writes the first article's package, plus a second executable for the examples that are only fragments."""
     manifest, program, *fragments = (block for block in documented("swift") if "moduleAliases" not in block)
     manifest += """package.targets.append(.executableTarget(
         name: "fragments", dependencies: ["EtcdClient", "Raft"].map { .product(name: $0, package: "etcd") }))"""

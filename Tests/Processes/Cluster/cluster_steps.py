@@ -1,4 +1,4 @@
-"""cluster_steps.py: steps that several tests take with a cluster under load (load.py)."""
+"""cluster_steps.py: steps shared by the tests that run a cluster under load (load.py)."""
 
 from harness.faults.network import Network
 from harness.members import PATIENCE, Cluster, wait_for
@@ -50,10 +50,10 @@ def cluster_with_short_logs(kinds):
 
 
 def fall_behind(cluster, load, member):
-    """Lets a member miss so many entries that it needs a snapshot.
+    """Makes a member miss so many entries that it needs a snapshot.
 
-    The member is only paused, so that its watchers continue when the snapshot replaces its data. Its connections are
-    closed, because the leader can have thousands of entries in flight, which it would still receive.
+    The member is paused rather than killed, so that its watchers continue when the snapshot replaces its data. Its
+    connections are closed too, or it would still receive the thousands of entries that the leader can have in flight.
     """
 
     def needed_snapshot():

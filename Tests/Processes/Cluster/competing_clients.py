@@ -48,7 +48,7 @@ class Holder(threading.Thread):
             time.sleep(0.2)
 
     def stop(self):
-        """Stops renewing. Returns when the client can no longer rely on the lease."""
+        """Stops renewing. Returns the time until which the client can rely on the lease."""
         self.stopping = True
         self.join()
         return self.alive_until
@@ -59,7 +59,7 @@ class Holder(threading.Thread):
 
 
 class Worker(threading.Thread):
-    """A client that needs a lock to change a counter, which is read and written in two steps."""
+    """A client that increments a counter with a separate read and write, which is only safe under the lock."""
 
     def __init__(self, cluster, turns):
         super().__init__(daemon=True)
@@ -99,10 +99,7 @@ class Worker(threading.Thread):
 
 
 class Candidate(Worker):
-    """A client that wants to lead an election.
-
-    Its turn begins and ends with the revisions at which it has proclaimed a value.
-    """
+    """A client that campaigns in an election. Its turn is the revision range between its two proclamations."""
 
     def turn(self):
         leader = self.ask("Campaign", pb.CampaignRequest(name=b"app", lease=self.holder.lease)).leader
@@ -144,9 +141,9 @@ def wait_for_turns(clients, what):
 
 
 def take_turns(cluster, kind, failures=2):
-    """Six clients compete while leaders of the cluster are killed.
+    """Runs six competing clients while the cluster's leaders are killed. Returns each turn's start and end.
 
-    Each of them gets its turn, and two never have it at the same time. Returns the begin and the end of each turn.
+    Every client must get a turn, and no two turns may overlap.
     """
     turns = queue.Queue()
     clients = [kind(cluster, turns) for _ in range(6)]

@@ -1,16 +1,15 @@
-"""mixed_verdicts.py: a table of the requests that releases of etcd judge differently, and of the members that execute
-them.
+"""mixed_verdicts.py: the requests that etcd releases disagree about, and which members execute each one.
 
-The cluster has two members of etcd 3.5.30 or later, and one of this server. The first etcd receives the requests. Each
-row says which members execute it:
+The cluster has two members running etcd 3.5.30 or later, and one running our server. The first etcd receives the
+requests. Each row says which members execute its request:
 
     all, none     they agree, as they do about every other request (test_mixed_agreement.py)
     etcd          both members of etcd, and not this server
     follower      only the other etcd. The one that received the request rejects it.
 
-The first part are the rules that etcd has changed up to 3.5.30 (StateMachine/Rules.swift). In the second part, etcd's
-members disagree with each other, or newer ones with older ones. Tutorials/reference/differences.md explains these rows,
-and test_mixed_agreement.py leaves them out.
+RULES covers the rules that etcd changed up to 3.5.30 (StateMachine/Rules.swift). In DISAGREEMENTS, etcd's members
+disagree with each other, or newer releases with older ones. Tutorials/reference/differences.md explains those rows, and
+the random test in test_mixed_agreement.py avoids them.
 """
 
 import re
@@ -151,7 +150,7 @@ NAMES = {method.request: name for name, method in reversed(METHODS.items())}
 
 
 class Table:
-    """The cluster, and what its members do with a row."""
+    """Runs the mixed cluster, and checks which of its members execute each row."""
 
     def __init__(self):
         version = subprocess.run([PROGRAMS["newest"], "--version"], capture_output=True, text=True, check=True).stdout
@@ -179,7 +178,7 @@ class Table:
         for key, lease in keys.items():
             self.send(pb.PutRequest(key=key, value=b"old", lease=lease))
         for member in self.cluster.members:
-            # A token of the future is valid for everything except reads.
+            # A token with a future auth revision is valid for everything except reads.
             member.metadata = token("root", 1 << 40)
         self.cluster.move_leader(self.first)
 
@@ -195,9 +194,9 @@ class Table:
             return None
 
     def changed(self, key):
-        """The members that have changed this key, or None if the users of a member differ, so that it rejects the read.
+        """The members that have changed this key, or None if one rejects the read because its users differ.
 
-        A linearizable read waits until the member has applied all entries.
+        The read is linearizable, so it waits until the member has applied all entries.
         """
         replies = {member: self.send(pb.RangeRequest(key=key), member=member) for member in self.cluster.members}
         if None in replies.values():
@@ -205,7 +204,7 @@ class Table:
         return [member for member, reply in replies.items() if not reply.kvs or reply.kvs[0].value != b"old"]
 
     def mismatch(self, row):
-        """Sends the request of a row. Returns None if the expected members execute it, and otherwise a text."""
+        """Sends a row's request. Returns an error message, or None if the expected members execute it."""
         self.send(row.request, row.user, self.ours if row.is_ours else self.first)
         wanted = "none" if self.version >= row.until else row.executed_by
         found = self.changed(row.key)
@@ -217,8 +216,9 @@ class Table:
         return None if found == self.groups[wanted] else f"{row.what} should be executed by {wanted}, but {how}"
 
     def check_restart(self):
-        """An etcd is killed before its database contains the last entries, and this server starts with its directory,
-        so it judges them again.
+        """Checks that our server rejects the same entries when it replays etcd's WAL.
+
+        An etcd member is killed before its database has the last entries, and our server starts on its data directory.
         """
         rejected = [row for row in RULES if row.executed_by == "none"]
         for row in rejected:

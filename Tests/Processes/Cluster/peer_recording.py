@@ -1,6 +1,4 @@
-"""peer_recording.py: reads what members of etcd have sent each other, from a file of tcpdump (IPv4 on the loopback
-interface).
-"""
+"""peer_recording.py: parses etcd's peer traffic from a tcpdump capture (IPv4 on the loopback interface)."""
 
 import io
 import lzma
@@ -61,7 +59,7 @@ def http_messages(data):
 
 
 def appends(body, sender, receiver):
-    """The messages in a stream of the type msgappv2, which leaves out what follows from the message before."""
+    """Yields the messages in a msgappv2 stream, restoring the fields that are implied by the previous message."""
     stream = io.BytesIO(body)
     term = 0
     index = 0

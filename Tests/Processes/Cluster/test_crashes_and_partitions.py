@@ -1,9 +1,8 @@
-"""test_crashes_and_partitions.py: clusters of processes whose members crash, hang, or cannot reach each other.
+"""test_crashes_and_partitions.py: real clusters survive members that crash, hang or can't reach each other.
 
-A test with clients ends with the checks of consistency.py: no acknowledged write was lost, all members have the same
-data, each watcher received all events, and the clients cannot tell the cluster from a single server. Most faults among
-members of this server are left to the simulator (Tests/Processes/WholeServer), which tries thousands of them in the
-same time.
+Tests with clients end with the checks in consistency.py: no acknowledged write was lost, all members have the same
+data, each watcher received every event, and the history is linearizable. Most fault scenarios among our own members are
+left to the simulator (Tests/Processes/WholeServer), which can try thousands in the same time.
 """
 
 import math
@@ -59,8 +58,7 @@ def counts_late_heartbeats(leader):
 @pytest.mark.debug_build
 @pytest.mark.both_builds
 def test_partitions_lose_no_write():
-    """The leader is isolated, cannot send, or cannot receive; a follower loses its connections; all messages are
-    slow."""
+    """Covers a leader that's isolated, can't send or can't receive, a disconnected follower, and slow links."""
     network = Network()
     never = math.inf
     faults = {
@@ -96,7 +94,7 @@ def test_members_on_different_continents_form_a_cluster():
 
 
 def test_a_member_without_a_majority_closes_the_connections_of_clients_that_gave_up():
-    """Without a free file descriptor, it could not reach the others any more."""
+    """If it ran out of file descriptors, it could no longer reach its peers."""
     member, *others = Cluster(OURS).members
     member.spawn()
 
@@ -208,7 +206,7 @@ def test_a_suspended_leader_that_wakes_up_without_a_network_does_not_renew_a_rev
 
 
 class Expected(NamedTuple):
-    """What a member without a majority must reply, and after how many seconds."""
+    """How a member without a quorum must reply to a request, and after how many seconds."""
 
     name: str
     request: object
@@ -218,7 +216,7 @@ class Expected(NamedTuple):
     latest: float
 
     def delay(self, member):
-        """Calls the member. Returns None if the reply is as expected, and a text if it is only too late."""
+        """Calls the member and checks its reply. Returns a message if the reply was late, and None otherwise."""
         begin = time.monotonic()
         code = "OK"
         text = ""
@@ -238,7 +236,7 @@ class Expected(NamedTuple):
 
 
 def read_while_there_is_a_leader(member, name, request):
-    """Reads a stream with the metadata of clients that want an error when there is no leader."""
+    """Reads a stream with the `hasleader` metadata, which asks for an error when there's no leader."""
     ended = threading.Event()
 
     def requests():
@@ -253,7 +251,7 @@ def read_while_there_is_a_leader(member, name, request):
 
 
 def health_delay(member, limit):
-    """Runs `etcdctl endpoint health` with a time limit. Returns a text if it takes longer, and None otherwise."""
+    """Runs `etcdctl endpoint health` with a timeout. Returns a message if it overruns, and None otherwise."""
     begin = time.monotonic()
     done = subprocess.run(
         [program("etcdctl"), f"--endpoints={member.address}", f"--command-timeout={limit}s", "endpoint", "health"],
@@ -275,7 +273,7 @@ def test_a_member_without_a_quorum_replies_like_etcd_and_recovers_when_another_r
 
 
 def lose_quorum(cluster, load):
-    """Returns the replies that were late."""
+    """Kills two members, checks the survivor's replies and restarts them. Returns a message per late reply."""
     key = pb.RangeRequest(key=b"marker")
     add = pb.MemberAddRequest(peerURLs=["http://127.0.0.1:1"])
     watch = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"nothing"))

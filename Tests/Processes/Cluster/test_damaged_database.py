@@ -1,4 +1,4 @@
-"""test_damaged_database.py: the other members notice if the database of one member was damaged while it was stopped."""
+"""test_damaged_database.py: the cluster detects a member whose database was corrupted while it was stopped."""
 
 import time
 
@@ -13,7 +13,7 @@ pytestmark = pytest.mark.usefixtures("repeated_at_night")
 CORRUPT = 2
 RIGHT = b"one letter of this changes"
 WRONG = b"one better of this changes"
-#: The text of etcd's error at the start of a damaged member.
+#: etcd's error message when a corrupt member starts.
 REFUSAL = "found data inconsistency with peers"
 
 

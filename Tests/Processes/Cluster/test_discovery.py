@@ -1,7 +1,7 @@
-"""test_discovery.py: members that find each other in DNS or through another cluster, and the gateway.
+"""test_discovery.py: member discovery through DNS or another cluster, and the `etcd gateway` TCP proxy.
 
-The tests need SRV records, and members that all use the usual ports, so each has a network and a resolv.conf of its
-own. There, dnsmasq serves the domain cluster.test:
+The tests need SRV records and members that all use the default ports, so each has its own network namespace and
+resolv.conf. There, dnsmasq serves the domain cluster.test:
 
     m1, m2, m3      127.0.1.1 to 127.0.1.3      the members, found with --discovery-srv; m3 is an etcd
     service         127.0.2.1                   an etcd, through which d1, d2 and d3 find each other
@@ -33,7 +33,7 @@ GATEWAY = "127.0.0.1:23790"
 
 
 def start(command, name):
-    """Starts a program that ends with the test. Its output is in a file."""
+    """Starts a process that logs to a file and is killed when the test ends."""
     environment = {key: value for key, value in os.environ.items() if not key.startswith("ETCD")}
     with open(os.path.join(work_directory(), name + ".log"), "wb") as log:
         process = subprocess.Popen(
@@ -67,7 +67,7 @@ def gateway(*flags):
 
 
 def etcdctl(endpoints, *words):
-    """Runs etcd's etcdctl, again and again until it succeeds or the patience ends. Returns its output."""
+    """Runs etcd's etcdctl, retrying for up to PATIENCE seconds. Returns its output."""
     end = time.monotonic() + PATIENCE
     while True:
         result = subprocess.run(
@@ -170,7 +170,7 @@ def test_the_gateway_continues_when_a_member_fails_and_finds_members_in_dns(memb
 
 def test_the_gateway_avoids_a_member_that_does_not_reply_to_a_connection(members):
     busy = socket.create_server(("127.0.1.9", 2379), backlog=0)
-    # These connections fill the queue of the listener, so the system ignores all others.
+    # These connections fill the listener's accept queue, so the kernel ignores any others.
     waiting = [socket.socket() for _ in range(4)]
     for client in waiting:
         client.setblocking(False)

@@ -1,4 +1,4 @@
-"""test_election_time.py: measures how long clients cannot write after the leader was killed, with default timings.
+"""test_election_time.py: measures the write downtime after the leader is killed, with default timeouts.
 
 ETCD_BENCH=1 pytest Tests/Processes/Cluster/test_election_time.py -s      kills 20 leaders, and judges the median
 """
@@ -27,7 +27,7 @@ def test_writes_continue_after_a_killed_leader_as_soon_as_with_etcd():
 
 
 def median_outage(kind):
-    """The seconds from a kill until the first successful put."""
+    """The median time in seconds from killing the leader to the first successful put."""
     cluster = Cluster([kind] * 3).start()
     times = []
     for _ in range(KILLS):
@@ -45,9 +45,9 @@ def median_outage(kind):
 
 
 def first_put(members):
-    """Returns when a put succeeded.
+    """Returns the time of the first successful put.
 
-    Puts are sent to all members every 20 ms, because a lost one waits for its timeout.
+    A lost put only fails at its timeout, so new ones are sent to all members every 20 ms.
     """
     pending = []
     deadline = time.monotonic() + PATIENCE

@@ -1,5 +1,6 @@
-"""test_exchanged_programs.py: etcd 3.4, 3.5 and this server continue with each other's directories, while clients use
-the cluster.
+"""test_exchanged_programs.py: rolling swaps between etcd 3.4, etcd 3.5 and our server, under load.
+
+Each binary has to continue from the data directory that the previous one left behind.
 """
 
 import pytest
@@ -18,7 +19,7 @@ pytestmark = [
 
 
 def exchange(cluster, load, members, kind):
-    """Another program continues with the directory of each of these members, and leads."""
+    """Restarts each of these members with the binary `kind`, and has it lead for a while."""
     for member in members:
         member.stop()
         member.become(kind).wait_until_ready()
@@ -34,9 +35,7 @@ def test_no_request_fails_from_etcd_3_5_30_to_this_server_and_back():
 
 
 def test_etcd_3_4_takes_over_while_the_cluster_has_its_version():
-    """A member of etcd 3.4.23 keeps the cluster at version 3.4, so etcd 3.4.23 can continue with the directories of
-    this server.
-    """
+    """One etcd 3.4.23 member holds the cluster at version 3.4, so that release can use our data directories."""
     with cluster_under_load(["ours", "ours", "old"], flags=["--snapshot-count=100"]) as (cluster, load):
         lead(cluster, load, cluster.members[0])
         exchange(cluster, load, cluster.members[:2], "old")
@@ -45,9 +44,9 @@ def test_etcd_3_4_takes_over_while_the_cluster_has_its_version():
 
 @pytest.mark.etcd
 def test_the_version_rises_when_the_last_etcd_3_4_has_left_and_it_cannot_return():
-    """A member goes down to etcd 3.4.23, and all come up to this server.
+    """One member rolls back to etcd 3.4.23, and then all of them move to our server.
 
-    At version 3.5, one can go to 3.5.16 and back, not to 3.4.
+    That raises the cluster version to 3.5, so a member can switch to 3.5.16 and back, but no longer to 3.4.
     """
     with cluster_under_load(["ours", "ours", "old"], flags=["--snapshot-count=100"]) as (cluster, load):
         first, _, last = cluster.members

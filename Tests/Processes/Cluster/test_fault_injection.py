@@ -1,5 +1,4 @@
-"""test_fault_injection.py: members break their own network and disk on request (/debug/faults), and the cluster
-continues.
+"""test_fault_injection.py: the cluster survives network and disk faults injected through /debug/faults.
 
 Clients and watchers use the cluster all the time. At the end, consistency.py checks that no acknowledged write was lost
 and that all members have the same data.
@@ -37,7 +36,7 @@ def load():
 
 @pytest.fixture
 def cluster(load):
-    """One cluster has the faults of many tests, one after the other."""
+    """The cluster that most tests share. Its faults are healed after each test."""
     yield load.cluster
     for member in load.cluster.running:
         heal(member)
@@ -54,7 +53,7 @@ def put_latency(member, load):
 
 
 def depose_leader(cluster, load, fault, **fields):
-    """The leader has a fault, and another member leads. Returns the old leader and how long that took."""
+    """Injects a fault into the leader and waits for a new one. Returns the old leader and the failover time."""
     old = cluster.leader()
     start = time.monotonic()
     others = [member for member in cluster.members if member is not old]

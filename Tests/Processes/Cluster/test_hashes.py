@@ -1,4 +1,4 @@
-"""test_hashes.py: equal members report equal hashes, so that comparing them raises no false alarm.
+"""test_hashes.py: members with the same data report the same hash, so corruption checks raise no false alarms.
 
 etcd's hash has special cases where a store has hardly any keys (MVCC/KeyspaceHash.swift). The random calls of
 test_differential.py seldom reach them, so these tests use one or two keys.
@@ -24,7 +24,7 @@ def delete(key):
 
 
 def delete_and_put(key):
-    """Only a deletion without an end may be in one transaction with a put of its key."""
+    """A transaction can only delete and put the same key if the deleted range is open-ended."""
     return "Txn", pb.TxnRequest(
         success=[
             pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(key=key, range_end=b"\0")),

@@ -22,7 +22,7 @@ from harness.servers import SANITIZE, at_end
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("repeated_at_night")]
 
-#: How many seconds after its time a lease may end if the leader does not change, on a busy machine.
+#: How many seconds late a lease may expire on a busy machine, if the leader doesn't change.
 EXPIRY_SLACK = 3
 ELECTION_TIMEOUT = 1
 
@@ -60,7 +60,7 @@ def test_renewed_leases_outlive_killed_and_paused_leaders_and_then_end_in_time(f
         return len(gone) == len(holders)
 
     wait_for(all_are_gone, "the end of all leases")
-    # After an election, which a busy machine can cause, each lease gets its whole time again.
+    # A busy machine can cause an election, which resets each lease to its full TTL.
     extension = 0 if cluster.ask("Status").raftTerm == term else max(holder.ttl for holder in holders)
     for holder in holders:
         assert 0 <= gone[holder] - ends[holder] <= EXPIRY_SLACK + ELECTION_TIMEOUT + extension
@@ -88,9 +88,9 @@ def wait_for_queue(member, name, length, patience=PATIENCE):
 
 
 def check_disconnected_waiters(member):
-    """A client waits for a lock through the JSON gateway, and closes its connection, and so does a candidate.
+    """A lock waiter and an election candidate each disconnect from the JSON gateway while they're queued.
 
-    Afterwards, they must not be in the queue: they would get the lock or lead, and never give that up.
+    They must leave the queue, or they would eventually win and never let go.
     """
     for call, path, name in (("Lock", "/v3/lock/lock", "left"), ("Campaign", "/v3/election/campaign", "withdrawn")):
         member.ask(call, METHODS[call].request(name=name.encode()))
@@ -102,9 +102,9 @@ def check_disconnected_waiters(member):
 
 
 def check_shutdown(member):
-    """A member is shut down while a client waits for a lock, and others open one stream after the other.
+    """Shuts down a member while one client waits for a lock and others keep opening streams.
 
-    The member does not wait for them, and their errors say that they can continue at another one.
+    The member mustn't wait for them, and their errors must tell them that they can fail over.
     """
 
     def connect():
@@ -158,9 +158,9 @@ def test_2000_clients_that_give_up_on_a_lock_cost_no_memory():
 
 
 def time_out_on_lock(member, leases):
-    """500 clients wait for the lock.
+    """Makes 500 lock requests that time out.
 
-    They share a connection, but not for long: the server limits how many calls end early on one.
+    Each batch of 500 gets a new connection, because the server limits how many calls can end early on one.
     """
     with member.direct_channel() as channel:
         lock = channel.unary_unary(METHODS["Lock"].path)

@@ -1,6 +1,4 @@
-"""test_linearizability_checker.py: linearizable.py, which judges the clients of all clusters, judges known histories
-correctly.
-"""
+"""test_linearizability_checker.py: tests linearizable.py on histories that are known to be good or bad."""
 
 import re
 
@@ -8,8 +6,7 @@ import pytest
 
 from harness.checkers.linearizable import NEVER, Operation, contradiction
 
-#: Each line of a drawing is a client, and the columns are times. A question mark instead of the end: there was no
-#: reply.
+#: Each line of a timeline is a client, and time runs left to right. An operation ending in `?` got no reply.
 TIMELINES = """
 good: one client
     |-put 1-| |-get 1-| |-delete-| |-get nothing-|
@@ -69,7 +66,7 @@ def parse_timeline(lines):
     return history
 
 
-#: With these, no drawing is judged differently, and the search must not take longer.
+#: Adding these unanswered writes mustn't change any verdict or slow down the search.
 LOST_WRITES = [Operation(0, NEVER, "put", f"lost {number}") for number in range(40)]
 
 

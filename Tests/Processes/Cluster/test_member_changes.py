@@ -1,7 +1,7 @@
-"""test_member_changes.py: three members of etcd, and three of ours, respond to the requests in member_changes.txt as
-written there.
+"""test_member_changes.py: etcd and our server both answer the requests in member_changes.txt as listed there.
 
-MemberChangeTests sends the same requests to three members in memory, without processes and without waiting.
+These tests use three-member clusters of real processes. MemberChangeTests sends the same requests to in-memory members,
+without any waiting.
 """
 
 import base64
@@ -42,9 +42,9 @@ def call(server, path, request):
 
 
 def settle(servers):
-    """Waits until all members have applied the whole log, and know its leader.
+    """Waits until all members have applied the whole log and agree on the leader.
 
-    A leader drops a change of the membership while it has not applied the one before.
+    A leader drops a membership change if it hasn't applied the previous one yet.
     """
 
     def agree():
@@ -67,10 +67,7 @@ def message(words, ids):
 
 
 def send(member, path, request, expected):
-    """On a busy machine, connections between members can be opened late, or again.
-
-    Until then, the cluster is unhealthy.
-    """
+    """Retries on "unhealthy cluster", since peers on a busy machine can connect late or have to reconnect."""
     deadline = time.monotonic() + PATIENCE
     while True:
         reply, found = call(member, path, request)

@@ -1,12 +1,10 @@
-"""test_mixed_agreement.py: clusters of etcd 3.5.30 and this server, whose members must have the same data after each
-random request.
+"""test_mixed_agreement.py: etcd 3.5.30 and our server, in one cluster, have the same data after each random request.
 
     # 20 seeds, beginning with the seventh:
     ETCD_TEST_SEEDS=20 ETCD_TEST_FIRST_SEED=7 pytest Tests/Processes/Cluster/test_mixed_agreement.py
 
-People replace the members of a running cluster one by one. If a member executes an entry of the log that the others
-reject, it gets other data without any error, which is why both programs must follow the same rules
-(StateMachine/Rules.swift).
+Operators replace the members of a running cluster one by one. If one member executes a log entry that the others
+reject, its data silently diverges, so both implementations must follow the same rules (StateMachine/Rules.swift).
 
 The requests come from users with few permissions: nested transactions, `prev_kv`, leases, compactions, changes of users
 and roles, and alarms. In between, members are killed, and the other program continues with their directory. After each
@@ -31,15 +29,15 @@ from harness.workloads.workload import LEASES, Call, operations
 
 pytestmark = pytest.mark.releases
 
-#: The random steps of a seed.
+#: The number of random steps per seed.
 STEPS = 150
-#: Two values of this size fill every database. Otherwise they are much smaller.
+#: Two values of this size exceed the quota. Without them, the databases stay far below it.
 HALF_QUOTA = 1_450_000
 FLAGS = [*STEADY, "--unsafe-no-fsync", f"--quota-backend-bytes={2 * HALF_QUOTA}"]
 
 
 class Replace:
-    """A member is killed, and the other program continues with its directory."""
+    """A member is killed, and the other implementation starts on its data directory."""
 
 
 class MoveLeader:
@@ -51,7 +49,7 @@ class FreeSpace:
 
 
 class Requests(Secured):
-    """The random steps."""
+    """Generates the random steps: requests, leadership transfers and member replacements."""
 
     def __init__(self, seed):
         super().__init__(seed)
@@ -157,7 +155,7 @@ class Requests(Secured):
         return steps
 
     def by_root(self):
-        """A write during an alarm. Then etcd checks no permissions, and before 3.5.33 it executes nested puts."""
+        """A write to send during an alarm, when etcd checks no permissions and, before 3.5.33, executes nested puts."""
         while True:
             call = self.pick(self.put, self.delete, self.txn, self.lease, self.compact)()
             if call.name != "Txn" or not any(one.HasField("request_txn") for one in operations(call.request)):
@@ -182,8 +180,8 @@ class Requests(Secured):
         ]
 
 
-#: What to compare: a call, and the part of its reply that all members must have. The first one is an entry of the log.
-#: When a member replies, it has applied all earlier ones.
+#: What to compare: a call, and the part of its reply that must match on all members. The first call goes through the
+#: Raft log, so a member that replies to it has applied all earlier entries.
 AUTH = {"auth": ("AuthStatus", pb.AuthStatusRequest(), lambda reply: (reply.enabled, reply.authRevision))}
 NAMES = {
     "users": ("UserList", pb.AuthUserListRequest(), lambda reply: list(reply.users)),
@@ -202,11 +200,11 @@ DATA = {
 
 
 class Divergence(Exception):
-    """The members differ. The text says in what."""
+    """The members have diverged. The message says how."""
 
 
 class MixedRun:
-    """A cluster with both programs, and the steps of a seed."""
+    """Runs one seed's steps on a mixed cluster, comparing the members after each one."""
 
     def __init__(self, seed, counts):
         self.seed = seed
@@ -279,7 +277,7 @@ class MixedRun:
         member.become("newest" if member.kind == "ours" else "ours").wait_until_ready(PATIENCE)
         return member.kind
 
-    # ---- What the members have
+    # ---- Comparing the members
 
     def compare(self):
         """Waits until all members are equal: one can raise an alarm, or compact, a moment after the others."""

@@ -1,6 +1,4 @@
-"""test_mixed_crashes.py: members of etcd and of this server repair each other's logs, and send each other snapshots,
-under load.
-"""
+"""test_mixed_crashes.py: etcd and our server repair each other's logs and exchange snapshots, under load."""
 
 import contextlib
 import re
@@ -33,8 +31,8 @@ def truncate(cluster, load, leader):
         load.wait_for_replies(SOME)
         cluster.network.heal()
         leader.wait_until_ready()
-        # A log file is only appended to, so it contains the put, and later another entry with the same index. The
-        # member can be writing at the end of the file, so an error there does not matter.
+        # The WAL is append-only, so it has the put and, later, another entry with the same index. The member may still
+        # be writing at the end of the file, so an error there doesn't matter.
         _, log, _ = snapshots.run("ours", "wal", "dump", leader.directory)
         found = re.search(r'entry (\d+)@(\d+)  put "lost"(?s:.*) entry \1@(\d+)', log)
         return found and int(found[3]) > int(found[2])

@@ -1,4 +1,4 @@
-"""test_mixed_members.py: members of this server join a cluster of etcd, and take it over, while clients use it."""
+"""test_mixed_members.py: our members join an etcd cluster and take it over, under load."""
 
 import grpc
 import pytest

@@ -1,5 +1,6 @@
-"""test_mixed_requests.py: in a cluster of one etcd and two of our members, it does not matter which one a client asks,
-or which leads.
+"""test_mixed_requests.py: in a mixed cluster, it doesn't matter which member a client asks or which one leads.
+
+The cluster has one etcd member and two of ours.
 """
 
 import contextlib
@@ -64,8 +65,7 @@ def put_error(member, token, key):
             error = None
         except grpc.RpcError as rejection:
             error = rejection.details()
-        # The index in a token is that before the login, so a member of etcd can receive the token before it has applied
-        # the login.
+        # A token carries the index from before the login, so an etcd member can see it before applying the login.
         if error != "etcdserver: invalid auth token" or time.monotonic() > deadline:
             break
         time.sleep(0.05)
@@ -141,8 +141,7 @@ class SpreadRun(Run):
         super().compare(call, *(reply.SerializeToString() for reply in replies))
 
     def compare_buckets(self):
-        """Compares keys, leases, users, roles and alarms in the files of all members with those of the single
-        server."""
+        """Compares the keys, leases, users, roles and alarms in each member's database with the single server's."""
 
         def buckets(server):
             with server.direct_channel() as channel:

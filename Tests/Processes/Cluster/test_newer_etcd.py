@@ -1,6 +1,7 @@
-"""test_newer_etcd.py: clusters of this server with etcd 3.6 and 3.7, under load.
+"""test_newer_etcd.py: mixed clusters of our server and etcd 3.6 or 3.7, under load.
 
-No package has these, so they run only at night.
+These releases aren't packaged, so the tests only run nightly. FOLDER/3.6 and FOLDER/3.7 must each contain etcd, etcdctl
+and etcdutl:
 
     ETCD_RELEASES=FOLDER pytest Tests/Processes/Cluster/test_newer_etcd.py
 

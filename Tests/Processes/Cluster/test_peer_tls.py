@@ -1,4 +1,4 @@
-"""test_peer_tls.py: members that use TLS with each other."""
+"""test_peer_tls.py: TLS between members, including certificate checks and how their failures are logged."""
 
 import os
 import re
@@ -68,7 +68,7 @@ def test_members_of_both_programs_create_their_own_certificates():
 @pytest.mark.parametrize("kind", ["ours", pytest.param("real", marks=pytest.mark.etcd)])
 @pytest.mark.parametrize("skips", [False, True], ids=["checked", "skipped"])
 def test_a_member_accepts_others_only_from_the_addresses_in_their_certificates(folder, kind, skips):
-    """Or from the addresses to which the names in them resolve. A flag skips the check."""
+    """The addresses that its DNS names resolve to count too. A flag skips the check."""
     accepted = {"server": True, "named": True, "bare": True, "alice": skips, "moved": skips}
     flags = [
         f"--peer-cert-file={folder}/server.pem",

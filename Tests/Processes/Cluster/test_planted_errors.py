@@ -1,7 +1,7 @@
-"""test_planted_errors.py: the checks in consistency.py, history.py and competing_clients.py find errors that are
-planted for them.
+"""test_planted_errors.py: the cluster tests' checkers catch deliberately injected errors.
 
-The clusters run etcd, so a bug of this server cannot hide or cause an error.
+The checkers are in consistency.py, history.py and competing_clients.py. The clusters run etcd, so a bug in our server
+can't hide or cause an error.
 """
 
 import os
@@ -33,7 +33,7 @@ def test_stale_reads_are_found():
 
 @pytest.mark.etcd
 def test_forgotten_writes_are_found():
-    """All disks return to the state of a moment ago."""
+    """Every member's data directory is rolled back to an earlier copy."""
     with cluster_under_load(["real"] * 3) as (cluster, load):
         restart_all(cluster, lambda directory: shutil.copytree(directory, directory + ".copy"))
         load.wait_for_replies(2 * SOME)

@@ -121,10 +121,10 @@ def contents(cluster):
 
 
 def test_a_member_with_an_empty_disk_stops_instead_of_losing_a_write():
-    """After all members have stopped, the first one to start has an empty disk.
+    """After a full outage, the first member to start has an empty disk.
 
-    With one that missed a write, it would be a majority, and the write would be lost. It stops instead, and says how to
-    replace it.
+    It could form a quorum with a member that missed a write, and that write would be lost. Instead, it exits and
+    explains how to replace it.
     """
     cluster = Cluster(OURS).start()
     leader = cluster.leader()

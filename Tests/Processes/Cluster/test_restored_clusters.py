@@ -1,5 +1,4 @@
-"""test_restored_clusters.py: a restored cluster works whichever tool restores each member, whichever server runs it,
-and whoever leads.
+"""test_restored_clusters.py: a restored cluster works with any mix of restore tools, servers and leaders.
 
 With ETCD_RELEASES (see test_newer_etcd.py), Go etcd is 3.7 instead of Debian's 3.5. Only 3.6 and later keep the
 backup's version without announcing it, so in CI it's VersionTests that covers such a leader.

@@ -1,5 +1,6 @@
-"""test_robustness.py: the four kinds of traffic in etcd's robustness tests, on members of several versions
-(Tests/robustness.md).
+"""test_robustness.py: the four traffic mixes from etcd's robustness tests, on mixed-version clusters.
+
+See Tests/robustness.md.
 """
 
 import pytest

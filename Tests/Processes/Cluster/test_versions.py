@@ -1,7 +1,7 @@
-"""test_versions.py: this server as etcd 3.5, 3.6 and 3.7: upgrades, downgrades, and what those programs have written.
+"""test_versions.py: upgrades and downgrades between 3.5, 3.6 and 3.7, and compatibility with those releases' data.
 
-No package has etcd 3.6 or 3.7, so these tests use recordings of them in Golden/versions. test_newer_etcd.py runs the
-programs themselves.
+etcd 3.6 and 3.7 aren't packaged, so these tests use recordings of them in Golden/versions. test_newer_etcd.py runs the
+real binaries.
 """
 
 import contextlib
@@ -61,8 +61,7 @@ def test_a_new_cluster_has_the_lowest_version_of_its_first_members(other, versio
 
 @pytest.mark.releases
 def test_a_late_founder_with_etcd_3_4_lowers_the_version():
-    """etcd 3.4 starts after the others have announced themselves in the form of 3.7, and never receives those
-    entries."""
+    """etcd 3.4 starts after the others have announced themselves in 3.7's format, and never gets those entries."""
     with set_up(["ours", "ours", "old"], starts=False) as cluster:
         for member in [member.spawn() for member in cluster.members[:2]]:
             member.wait_until_ready()

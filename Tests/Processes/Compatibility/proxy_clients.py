@@ -1,4 +1,4 @@
-"""proxy_clients.py: the clients of test_grpc_proxy.py. Their connections and calls end with the test."""
+"""proxy_clients.py: clients for test_grpc_proxy.py. Their connections and calls are closed when the test ends."""
 
 import queue
 import re
@@ -42,7 +42,7 @@ class Client:
 
 
 class Stream:
-    """A call with many messages. It reads only in `next`."""
+    """A bidirectional stream. It only reads when `next` is called."""
 
     def __init__(self, client, call, metadata=()):
         self.method = METHODS[call]

@@ -1,7 +1,7 @@
 """python_etcd_suite.py: runs the tests that come with python-etcd against the `etcd` in PATH, for test_v2_programs.py.
 
-It is a program of its own, because these tests fork and need changes to Python's library. Its last line is JSON: the
-number of tests, and the names of those that have failed.
+It runs as a separate process, because those tests fork and need patches to Python's standard library. Its last line of
+output is JSON: the number of tests, and the names of those that failed.
 """
 
 import http.client
@@ -46,8 +46,7 @@ def wait_for_servers(helpers):
 
 
 def wait_for_watchers(test_simple):
-    """The tests of watches sleep until a new process has begun to watch, and give it only a few seconds for its
-    result."""
+    """Relaxes the watch tests, which sleep while a new process starts watching and then wait only a few seconds."""
 
     def sleep(seconds):
         servers = [process for _, process in test_simple.TestWatch.processHelper.processes.values()]

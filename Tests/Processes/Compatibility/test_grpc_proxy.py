@@ -1,4 +1,4 @@
-"""test_grpc_proxy.py: clients get the same through `etcd grpc-proxy`, and the members have less to do.
+"""test_grpc_proxy.py: `etcd grpc-proxy` gives clients the same results while taking load off the members.
 
 Three members are behind most proxies. Their own metrics show how many watches, renewals and reads have reached them.
 test_client_libraries.py uses two client libraries through a proxy.
@@ -40,7 +40,7 @@ from harness.servers import (
 def cluster():
     """Shared by the tests, which use different keys.
 
-    Tests with short leases use `server`, because here a lease outlasts an election.
+    Tests that need short leases use `server`, because here every lease outlasts the long election timeout.
     """
     return Cluster(["ours"] * 3, STEADY).start()
 
@@ -484,7 +484,7 @@ def test_tls_works_with_client_certificates_on_both_sides_and_with_auto_tls(star
 
 @pytest.mark.etcd_tools
 def test_watches_renewals_and_reads_continue_when_the_leader_is_killed(start):
-    """Without a majority, the proxy reports that it is unhealthy."""
+    """Also checks that the proxy reports itself unhealthy once quorum is lost."""
     # The shared cluster takes long to notice that its leader is gone.
     cluster = Cluster(["ours"] * 3).start()
     proxy = start(cluster.members)

@@ -1,4 +1,4 @@
-"""test_v2_api.py: one server answers requests of the old API, version 2, as etcd 3.4 with --enable-v2 does.
+"""test_v2_api.py: a single server answers v2 API requests like etcd 3.4 with --enable-v2.
 
 Both servers begin at the same index, and each write takes one, so status, header fields, body and indexes must be
 equal, except for what `comparable` in v2.py removes. The other tests check what Tutorials/reference/v2-api.md
@@ -115,7 +115,7 @@ def test_random_requests_cause_the_responses_and_events_of_etcd_3_4():
                 compare(servers, "GET ?recursive=true&sorted=true")
         compare(servers, "PUT last value=1")
         events = [list(history(server)) for server in servers]
-        # Only in its history, etcd shows hidden nodes to the watchers of a directory.
+        # etcd shows hidden nodes to a directory's watchers, but only when it replays history.
         assert events[1] == [event for event in events[0] if "/_" not in event[1]], f"the events of seed {seed}"
         for server in servers:
             server.kill()
@@ -233,7 +233,7 @@ def test_the_history_survives_a_restart_and_ends_after_1000_events_or_at_a_compa
 
 
 def test_a_watcher_ends_when_its_client_has_gone():
-    """That holds before the response has begun, too. A client that only stops sending gets an old event."""
+    """Even if the response hasn't started. A client that only half-closes its socket still gets a past event."""
     server = ours()
     event = ask(server, "PUT", "a")
 
@@ -378,10 +378,7 @@ def test_requests_beyond_the_limits_and_keys_that_a_v3_client_has_damaged_do_no_
 
 
 def busy_time(server):
-    """The processor time of the event loop in seconds.
-
-    Unlike the time on a clock, it does not depend on other processes.
-    """
+    """The event loop's CPU time in seconds. Unlike wall-clock time, it doesn't depend on other processes."""
     with open(f"/proc/{server.pid}/task/{server.pid}/schedstat") as file:
         return int(file.read().split()[0]) / 1e9
 

@@ -1,4 +1,4 @@
-"""test_v2_cluster.py: the old API, version 2, with several members, and together with etcd."""
+"""test_v2_cluster.py: the v2 API in multi-member clusters, including ones shared with etcd."""
 
 import collections
 import http.client
@@ -23,10 +23,7 @@ RAFT_INTERNAL = 300
 
 
 class Client:
-    """Increments a counter and appends to a queue.
-
-    After an error of the cluster, it cannot know whether the write was made.
-    """
+    """Increments a counter and appends to a queue. After a cluster error, a write's outcome is unknown."""
 
     def __init__(self, number, cluster):
         self.number = number
@@ -72,7 +69,7 @@ def test_no_swap_or_job_is_lost_or_repeated_when_the_leader_is_killed():
         work = pool.map(lambda client: client.work(40), clients)
         wait_for(lambda: sum(len(client.appended) for client in clients) > 10 * CLIENTS, "the first jobs")
         leader = cluster.leader()
-        # Each listing must be the beginning of the final one.
+        # Any listing must be a prefix of the final one.
         early = ask(cluster.followers()[0], "GET", "queue")["node"]["nodes"]
         leader.kill()
         list(work)

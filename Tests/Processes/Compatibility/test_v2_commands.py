@@ -1,8 +1,8 @@
-"""test_v2_commands.py: with ETCDCTL_API=2, our etcdctl does the same as etcdctl 3.4.
+"""test_v2_commands.py: with ETCDCTL_API=2, our etcdctl behaves like etcdctl 3.4.
 
-Both tools run the same command lines, each against an etcd 3.4 with `--enable-v2` of its own. Their output, errors and
-exit codes must be equal, except for ports, IDs and times. The responses have indexes, so a request with another effect
-makes later lines differ, too.
+Both tools run the same command lines, each against its own etcd 3.4 with `--enable-v2`. Their output, errors and exit
+codes must match, except for ports, IDs and times. Responses include indexes, so a request with a different effect makes
+later lines differ too.
 """
 
 import os

@@ -1,4 +1,4 @@
-"""test_v2_programs.py: programs that were written for the old API, version 2, work with a cluster of ours.
+"""test_v2_programs.py: third-party programs written for the v2 API work with our cluster.
 
     python-etcd    the library's own integration tests, which come with its package
     Patroni        keeps its leader key with a TTL and compare-and-swap
@@ -26,8 +26,7 @@ ADDRESS = "10.9.9.9"
 
 
 def test_python_etcd_passes_its_own_tests():
-    """Without those for v2 users, and for TLS, of which etcd 3.4.23 passes only three that expect a connection to
-    fail."""
+    """Skips the v2 auth tests, and the TLS tests, of which etcd 3.4.23 only passes three that expect a failure."""
     folder = work_directory()
     etcd = Path(folder, "etcd")
     etcd.write_text(f'#!/bin/sh\nexec {" ".join(KILLED_WITH_SCRIPT)} {program("etcd")} --enable-v2 "$@" 2>/dev/null\n')

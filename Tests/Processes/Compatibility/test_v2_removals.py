@@ -1,4 +1,4 @@
-"""test_v2_removals.py: each removed part of the old API names its replacement, and its removal makes no data public."""
+"""test_v2_removals.py: each removed v2 feature names its replacement, and no removal exposes protected data."""
 
 import hashlib
 import os
@@ -11,7 +11,7 @@ from harness.clients.v2 import ask, ours, send, v3
 from harness.members import PATIENCE, STEADY, Cluster, wait_for
 from harness.servers import Server, program, work_directory
 
-#: As earlier versions wrote the key /_v2/auth. Even this one, in which guests may do everything, must be refused.
+#: The value of /_v2/auth as earlier versions wrote it. It must be refused even though guests may do everything.
 V2_AUTH_ENABLED = (
     b'{"enabled":true,"users":[{"user":"root","password":"$2a$04$","roles":["root"]}],'
     b'"roles":[{"role":"guest","permissions":{"kv":{"read":["/*"],"write":["/*"]}}}]}\n'

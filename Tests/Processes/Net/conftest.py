@@ -1,5 +1,4 @@
-"""conftest.py: the tests of this folder use `netserver`, a small server that is built with our network modules
-alone."""
+"""conftest.py: fixtures for `netserver`, a small test server built from our network modules alone."""
 
 import re
 import socket

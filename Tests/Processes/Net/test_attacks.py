@@ -25,7 +25,7 @@ END_STREAM, END_HEADERS = 1, 4
 #: The payload of an RST_STREAM frame with the error code CANCEL.
 CANCEL = b"\0\0\0\x08"
 ENHANCE_YOUR_CALM = 11
-#: In seconds. The time limits of these servers are at most 3 s, and most default ones at least 30 s.
+#: In seconds. These servers' timeouts are at most 3 s, while most defaults are at least 30 s.
 LONG_AFTER_THE_LIMITS = 20
 #: The beginning of a TLS record with a ClientHello of 508 bytes.
 HELLO = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc"
@@ -56,7 +56,7 @@ def counters(server):
 
 @contextlib.contextmanager
 def attack_on(server, limit=None, count=1):
-    """The block is the attack. It must reach this limit at least `count` times."""
+    """Runs a normal client during the attack in the `with` block, which must hit `limit` at least `count` times."""
     before = counters(server)
     memory = server.memory()
     stop = threading.Event()
@@ -198,7 +198,7 @@ def test_endless_continuation_frames_end_with_an_error(server):
 
 
 def test_a_ping_after_each_response_is_no_attack(server):
-    """Clients that are written in Go measure the connection in this way."""
+    """Go clients do this to measure the connection."""
     with attack_on(server), server.connect() as client:
         client.sendall(START)
         for stream in range(1, 800, 2):

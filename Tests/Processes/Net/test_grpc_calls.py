@@ -1,4 +1,4 @@
-"""test_grpc_calls.py: calls of all four kinds from the official gRPC client for Python to our network modules.
+"""test_grpc_calls.py: Python's official gRPC client makes all four kinds of calls to our network modules.
 
 The messages are plain bytes, because this tests gRPC itself and not etcd's API.
 """

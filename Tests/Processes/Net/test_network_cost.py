@@ -1,4 +1,4 @@
-"""test_network_cost.py: the memory of an idle connection, and the CPU time of a request.
+"""test_network_cost.py: measures memory per idle connection and CPU time per request.
 
 ETCD_BENCH=1         full size, and the limits for times apply
 ETCD_BENCH_DIR=DIR   keeps the output of h2load in DIR
@@ -60,10 +60,9 @@ def cpu_time(server):
 
 
 def cost(server, protocol, concurrency):
-    """Microseconds of CPU time per request, with so many connections and so many streams on each.
+    """Microseconds of CPU time per request, with `concurrency` connections and as many streams on each.
 
-    Other load on the machine can only increase it (cold caches, context switches), so the minimum of the runs shows
-    what the server needs.
+    Other load on the machine can only increase it (cold caches, context switches), so this returns the best run.
     """
     name = f"{protocol}-{'tls' if server.context else 'plain'}-c{concurrency}m{concurrency}"
     if concurrency == 1:

@@ -1,6 +1,4 @@
-"""test_tls_handshakes.py: what curl and openssl can negotiate with our network modules, and which certificates are
-accepted.
-"""
+"""test_tls_handshakes.py: what curl and openssl can negotiate with our TLS layer, and which certificates it accepts."""
 
 import os
 import re
@@ -110,7 +108,7 @@ def test_an_incomplete_handshake_reaches_its_time_limit(netserver):
         server.wait_for_line("handshake_time")
 
 
-# ---- The certificates of clients
+# ---- Client certificates
 
 
 def test_only_a_certificate_of_the_ca_with_an_allowed_name_is_served(netserver):
@@ -155,7 +153,7 @@ def test_an_optional_certificate_may_be_missing_but_not_invalid(netserver):
     assert_rejected(server, "stranger", "unknown ca", "no CA in the trusted CA file signed it")
 
 
-# ---- The certificate of the server
+# ---- The server certificate
 
 
 def test_new_certificate_files_are_used_without_a_restart(netserver):
