@@ -5,6 +5,8 @@ commands.py. A larger one is a module with `add_arguments(parser)` and `main(opt
 `options.parser.error` to reject arguments that argparse can't validate on its own.
 """
 
+from __future__ import annotations
+
 import argparse
 import signal
 import sys
@@ -29,7 +31,7 @@ def student_name(text: str) -> str:
 
 
 def add_command(
-    subparsers: argparse._SubParsersAction,
+    subparsers: argparse._SubParsersAction[argparse.ArgumentParser],
     name: str,
     handler: Callable[[argparse.Namespace], int],
     summary: str,
@@ -40,7 +42,7 @@ def add_command(
     return parser
 
 
-def add_lab_commands(subparsers: argparse._SubParsersAction) -> None:
+def add_lab_commands(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     start = add_command(
         subparsers,
         "start",
@@ -96,7 +98,7 @@ def add_lab_commands(subparsers: argparse._SubParsersAction) -> None:
     run.add_argument("file", metavar="FILE", help="the script; task.md says where its commands are documented")
 
 
-def add_tool_commands(subparsers: argparse._SubParsersAction) -> None:
+def add_tool_commands(subparsers: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     member = add_command(
         subparsers,
         "member",

@@ -8,6 +8,7 @@ import sys
 import tempfile
 import time
 from argparse import ArgumentParser, Namespace
+from pathlib import Path
 
 from labs import catalog
 from labs.definition import Definition
@@ -47,9 +48,11 @@ def start(options: Namespace) -> int:
         return resume(options)
     # From inside a lab, the next one goes beside it and keeps the student's name.
     if is_workspace("."):
-        directory, student = f"../{options.lab}", Lab(".").student
+        directory = f"../{options.lab}"
+        student = Lab(".").student
     else:
-        directory, student = options.lab, os.environ.get("USER", "student")
+        directory = options.lab
+        student = os.environ.get("USER", "student")
     catalog.find(options.lab).create(options.lab, options.student or student, directory)
     print(f"Your task is in {directory}/task.md. To get started:\n\n    cd {directory}; source ./env; less task.md")
     return 0
@@ -135,7 +138,7 @@ def list_results(directory: str) -> int:
     if not os.path.isdir(directory):
         sys.exit(f"labs: there is no directory {directory}.")
     print(f"{'student':16} {'lab':22} hints  result (self-reported)")
-    for report in submission.lab_reports(directory):
+    for report in submission.lab_reports(Path(directory)):
         print(f"{report.student:16} {report.lab:22} {report.hints:>5}  {report.result}")
     return 0
 
@@ -158,7 +161,8 @@ def member(options: Namespace) -> int:
     known = sorted(name.removesuffix(".flags") for name in os.listdir(lab.directory) if name.endswith(".flags"))
     if unknown := [name for name in options.names if name not in known]:
         options.parser.error(f"there is no member named `{unknown[0]}`. This lab has: {', '.join(known) or 'none'}")
-    action, names = options.action, options.names or known
+    action = options.action
+    names = options.names or known
     for name in names:
         if action in ("stop", "restart", "kill"):
             lab.stop_program(name, signal.SIGKILL if action == "kill" else signal.SIGTERM)
@@ -199,11 +203,13 @@ def test(options: Namespace) -> int:
         for name, definition in definitions.items():
             since = time.monotonic()
             for case, problem in definition.try_cases(name, os.path.join(directory, name), options.solution):
-                print(
-                    f"{'FAILED' if problem else 'ok':6} {name}: {case} ({time.monotonic() - since:.1f} s)", flush=True
-                )
+                seconds = time.monotonic() - since
+                print(f"{'FAILED' if problem else 'ok':6} {name}: {case} ({seconds:.1f} s)", flush=True)
                 if problem:
                     print("       " + problem.replace("\n", "\n       "), flush=True)
-                passed, failed, since = passed + (not problem), failed + bool(problem), time.monotonic()
+                    failed += 1
+                else:
+                    passed += 1
+                since = time.monotonic()
     print(f"{passed} passed, {failed} failed")
     return 1 if failed else 0

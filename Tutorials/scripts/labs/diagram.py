@@ -23,6 +23,8 @@ sets `lab.since` to its start time, which excludes anything earlier.
 The list may start with `revisions of KEY`, which draws that key's history with `visualizer mvcc`.
 """
 
+from __future__ import annotations
+
 import collections
 import datetime
 import glob
@@ -33,19 +35,36 @@ import sys
 import tempfile
 import textwrap
 import time
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
 
 from labs.config import program
 from labs.lab import Lab
 from labs.mistake import Diagram
 
 WIDTH = 80
+TIME_WIDTH = 10
+#: How many events to keep from the start and the end of a run of heartbeats.
+FIRST_HEARTBEATS = 300
+LAST_HEARTBEATS = 30
 STATES = {"█": "leader", "│": "follower", "┊": "learner", "░": "pre-candidate", "▓": "candidate", ":": "not running"}
+
+
+class Row(NamedTuple):
+    """An event, a command or a line from a file."""
+
+    time: float  # Unix time, or 0 for a line from a file.
+    columns: str  # The state of each member, as the visualizer draws it.
+    description: str
+    remark: str = ""
 
 
 def draw(lab: Lab, steps: Diagram) -> str:
     """Returns the diagram, which is empty if none of the steps happened. Finished text is returned as is."""
-    if isinstance(steps, str) or not steps:
-        return steps if isinstance(steps, str) else ""
+    if isinstance(steps, str):
+        return steps
+    if not steps:
+        return ""
     keys = [step.removeprefix("revisions of ") for step in steps if step.startswith("revisions of ")]
     since = time.monotonic()
     while True:
@@ -53,12 +72,12 @@ def draw(lab: Lab, steps: Diagram) -> str:
             members = copy_events(lab, directory)
             names, events = timeline(lab, members, directory)
             tables = [line for key in keys for line in revisions(key, members, directory)]
-        records = [line for line in events + commands(lab) if line[0] >= lab.since]
-        chosen = choose(lab, sorted(records, key=lambda line: line[0]), steps[len(keys) :])
+        records = [line for line in events + commands(lab) if line.time >= lab.since]
+        chosen = match_steps(lab, sorted(records, key=lambda line: line.time), steps[len(keys) :])
         missing = [step for step, line in zip(steps[len(keys) :], chosen) if line is None]
         # It takes a member a few election timeouts to notice its peers are gone, and only then do its events show a lost message.
-        patience = 15 if any("never received" in step for step in missing) else 1
-        if not missing or time.monotonic() > since + patience:
+        timeout = 15 if any("never received" in step for step in missing) else 1
+        if not missing or time.monotonic() > since + timeout:
             return "\n".join(tables + layout(names, [line for line in chosen if line])).strip("\n")
         time.sleep(0.2)  # Servers write their events with a short delay.
 
@@ -66,7 +85,7 @@ def draw(lab: Lab, steps: Diagram) -> str:
 # ---- The records
 
 
-def copy_events(lab, directory):
+def copy_events(lab: Lab, directory: str) -> dict[str, float]:
     """Copies each member's events into one file, dropping most heartbeats. Returns the time of each member's last event.
 
     A member can get a new ID when it starts with different data, and members restored without a name all share one ID.
@@ -78,62 +97,70 @@ def copy_events(lab, directory):
     names = sorted({path.split("/")[-2] for path in paths})
     members = {name: f"{number:x}" for number, name in enumerate(names, 1)}
     owners = {os.path.basename(path).split("-")[0]: members[path.split("/")[-2]] for path in paths}
-    epochs = {name: [] for name in names}
+    epochs: dict[str, list[tuple[str, str]]] = {name: [] for name in names}
     for path in paths:
-        name, (old, epoch, _) = path.split("/")[-2], os.path.basename(path).split("-")
+        name = path.split("/")[-2]
+        old, epoch, _ = os.path.basename(path).split("-")
         if (old, epoch) not in epochs[name]:
             epochs[name].append((old, epoch))
-        identities, number = {**owners, old: members[name]}, len(epochs[name])
+        new_ids = {**owners, old: members[name]}
+        number = len(epochs[name])
         with open(path, encoding="utf-8") as file, open(f"{directory}/{name}", "a", encoding="utf-8") as copy:
-            for line in shortened(line for line in file if line.endswith("\n")):
-                line = re.sub(
-                    r'"([0-9a-f]+)"', lambda found, known=identities: f'"{known.get(found[1], found[1])}"', line
-                )
+            for line in trim_heartbeats(line for line in file if line.endswith("\n")):
+                line = replace_ids(line, new_ids)
                 copy.write(re.sub(r'"epoch":\d+', f'"epoch":{number}', line, count=1))
     return {name: max(os.path.getmtime(path) for path in paths if path.split("/")[-2] == name) for name in names}
 
 
-def shortened(lines):
+def replace_ids(line: str, new_ids: dict[str, str]) -> str:
+    return re.sub(r'"([0-9a-f]+)"', lambda found: f'"{new_ids.get(found[1], found[1])}"', line)
+
+
+def number_field(line: str, name: str) -> int:
+    """Reads one field of an event without parsing the rest of its JSON."""
+    found = re.search(rf'"{name}":(\d+)', line)
+    assert found, f"this event has no `{name}`: {line}"
+    return int(found[1])
+
+
+def trim_heartbeats(lines: Iterable[str]) -> Iterator[str]:
     """Drops the middle of each long run of heartbeats. Keeping both ends shows that nothing is missing next to the other events."""
-    heartbeats, count, last = set(), 0, collections.deque(maxlen=30)
+    heartbeats = set()
+    count = 0
+    last: collections.deque[str] = collections.deque(maxlen=LAST_HEARTBEATS)
     for line in lines:
         if '"heartbeat' in line:
-            heartbeats.add(re.search(r'"seq":(\d+)', line)[1])
-        elif not ("-transmitted" in line and re.search(r'"sent":(\d+)', line)[1] in heartbeats):
+            heartbeats.add(number_field(line, "seq"))
+        elif not ("-transmitted" in line and number_field(line, "sent") in heartbeats):
             yield from (*last, line)
             count = 0
             last.clear()
             continue
         count += 1
-        if count <= 300:
+        if count <= FIRST_HEARTBEATS:
             yield line
         else:
             last.append(line)
     yield from last
 
 
-def visualizer(diagram, members, directory, *options):
+def visualizer(diagram: str, members: dict[str, float], directory: str, *options: str) -> list[str]:
     """Returns the visualizer's output lines, or an empty list if no server has recorded anything."""
     if not members:
         return []
-    command = [
-        program("visualizer"),
-        diagram,
-        *options,
-        "--color",
-        "never",
-        "--from",
-        *(f"{directory}/{name}" for name in members),
-    ]
+    files = [f"{directory}/{name}" for name in members]
+    command = [program("visualizer"), diagram, *options, "--color", "never", "--from", *files]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     if result.returncode == 2:
         sys.exit(f"labs: {result.stderr}")
     return result.stdout.splitlines()
 
 
-def timeline(lab, members, directory):
-    """Returns the header of member names, and every event as (time, columns, description)."""
-    names, events, start = "", [], None
+def timeline(lab: Lab, members: dict[str, float], directory: str) -> tuple[str, list[Row]]:
+    """Returns the header of member names, and a row for every event."""
+    names = ""
+    events = []
+    start = ""
     for name in members:
         with open(f"{directory}/{name}", encoding="utf-8") as file:
             found = re.search(r'"wall":"([^"]{26})', file.readline())
@@ -143,9 +170,8 @@ def timeline(lab, members, directory):
         if line.startswith("    ms  "):
             names = line[8:]
         elif event and "  heartbeat " not in line:
-            moment = (
-                datetime.datetime.strptime(start + "Z", "%Y-%m-%dT%H:%M:%S.%f%z").timestamp() + float(event[1]) / 1000
-            )
+            origin = datetime.datetime.strptime(start + "Z", "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
+            moment = origin + float(event[1]) / 1000
             columns = list(event[2])
             for number, (name, end) in enumerate(members.items()):
                 offset = number * len(columns) // len(members)
@@ -154,16 +180,16 @@ def timeline(lab, members, directory):
             words = re.sub(r"(revision \d+)\.0\b", r"\1", event[3])  # .0 is the first change of a transaction
             # Every server in a lab records a trace, so a member shown by its ID instead of a name never ran.
             words = re.sub(r"(-> \S*[0-9a-f]{4} .*)\(receipt not recorded yet\)", r"\1(never received)", words)
-            events.append((moment, "".join(columns) if len(members) > 1 else "", words))
+            events.append(Row(moment, "".join(columns) if len(members) > 1 else "", words))
     return names, events
 
 
-def commands(lab):
+def commands(lab: Lab) -> list[Row]:
     lines = [line.split("\t") for line in lab.read(".lab/trace").splitlines()]
-    return [(float(line[2]), "", "$ " + line[1].strip()) for line in lines if len(line) == 3]
+    return [Row(float(line[2]), "", "$ " + line[1].strip()) for line in lines if len(line) == 3]
 
 
-def lines_of(lab, name):
+def lines_of(lab: Lab, name: str) -> list[str]:
     """Returns a file as searchable lines: a database's writes, a certificate's names, a log's errors, or else its text."""
     if name.endswith(".db"):
         return lab.run("etcdutl", "db", "keys", name, "key")[1].splitlines()
@@ -176,11 +202,10 @@ def lines_of(lab, name):
     return [line.strip().removeprefix("- ") for line in text.splitlines()]
 
 
-def revisions(key, members, directory):
+def revisions(key: str, members: dict[str, float], directory: str) -> list[str]:
     """Returns a table of a key's revisions, with a shorter legend than the visualizer's."""
-    parts = "\n".join(visualizer("mvcc", members, directory, "--details", "--width", str(WIDTH), "--keys", key)).split(
-        "\n\n"
-    )
+    lines = visualizer("mvcc", members, directory, "--details", "--width", str(WIDTH), "--keys", key)
+    parts = "\n".join(lines).split("\n\n")
     legend = "v3: version 3 of the key   (in parentheses): compacted   ×: deleted\n"
     compaction = re.search(r"revisions before (\d+)", " ".join(parts))
     title = f"The revisions of {key}, " + (f"compacted at {compaction[1]}" if compaction else "not compacted")
@@ -193,36 +218,37 @@ def revisions(key, members, directory):
 # ---- The diagram
 
 
-def choose(lab, records, steps):
-    """Returns (time, columns, description, remark) for each step, or None for a step with no match."""
+def match_steps(lab: Lab, records: list[Row], steps: Sequence[str]) -> list[Row | None]:
+    """Returns the row for each step, or None for a step with no match."""
     chosen = []
     for step in reversed(steps):
         pattern, _, remark = step.partition(" <- ")
         if in_file := re.fullmatch(r"([\w./-]+\.\w+): (.*)", pattern):
             lines = [line for line in lines_of(lab, in_file[1]) if re.search(in_file[2], line)]
-            chosen.append(
-                (None, "", f"{in_file[1].rpartition('/var/log/')[2]}: {lines[-1]}", remark) if lines else None
-            )
+            file = in_file[1].rpartition("/var/log/")[2]
+            chosen.append(Row(0, "", f"{file}: {lines[-1]}", remark) if lines else None)
             continue
-        last = next((index for index in reversed(range(len(records))) if re.search(pattern, records[index][2])), None)
-        chosen.append(None if last is None else (*records[last], remark))
+        newest_first = reversed(range(len(records)))
+        last = next((index for index in newest_first if re.search(pattern, records[index].description)), None)
+        chosen.append(None if last is None else records[last]._replace(remark=remark))
         records = records[:last]
     return chosen[::-1]
 
 
-def layout(names, lines):
+def layout(names: str, lines: list[Row]) -> list[str]:
     """Formats the chosen lines. The member columns appear only if some line uses them."""
-    width = max((len(columns) for _, columns, _, _ in lines), default=0)
-    drawn = "".join(columns for _, columns, _, _ in lines)
+    width = max((len(line.columns) for line in lines), default=0)
+    text_width = WIDTH - TIME_WIDTH - width
+    drawn = "".join(line.columns for line in lines)
     legend = "  ".join(f"{sign} {state}" for sign, state in STATES.items() if sign in drawn)
     result = [f"time      {names.strip():<{width}}{legend}"] if width else []
     for moment, columns, words, remark in lines:
         clock = time.strftime("%H:%M:%S", time.localtime(moment)) if moment else "now"
-        pieces = textwrap.wrap(words, WIDTH - 10 - width, break_on_hyphens=False, max_lines=3, placeholder=" …")
-        if remark and len(f"{pieces[-1]}  <- {remark}") <= WIDTH - 10 - width:
+        pieces = textwrap.wrap(words, text_width, break_on_hyphens=False, max_lines=3, placeholder=" …")
+        if remark and len(f"{pieces[-1]}  <- {remark}") <= text_width:
             pieces[-1] += f"  <- {remark}"
         elif remark:
-            pieces += textwrap.wrap(f"<- {remark}", WIDTH - 10 - width, subsequent_indent="   ")
-        result.append(f"{clock:10}{columns:<{width}}{pieces[0]}")
-        result += [" " * (10 + width) + piece for piece in pieces[1:]]
+            pieces += textwrap.wrap(f"<- {remark}", text_width, subsequent_indent="   ")
+        result.append(f"{clock:<{TIME_WIDTH}}{columns:<{width}}{pieces[0]}")
+        result += [" " * (TIME_WIDTH + width) + piece for piece in pieces[1:]]
     return result

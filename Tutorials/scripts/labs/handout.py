@@ -125,7 +125,7 @@ def without_dead_links(text: str, directory: Path) -> str:
 def without_hints(html: str) -> str:
     """Returns cluster.html without the Hint button or the code behind it. Rebuilding the page would need a WebAssembly toolchain."""
 
-    def strip(module: re.Match) -> str:
+    def strip(module: re.Match[str]) -> str:
         code = HINT_LIST.sub(r"\1hints: [],", urllib.parse.unquote(module[0]))
         return urllib.parse.quote(HINT_HELPER.sub("", code))
 

@@ -10,12 +10,22 @@ import json
 import os
 import re
 from collections.abc import Sequence
-from typing import Any
+from typing import TypedDict
 
 from labs.config import program
 from labs.mistake import Mistake
 from labs.system import free_ports, wait_for
 from labs.workspace import Workspace
+
+
+class MemberStatus(TypedDict, total=False):
+    """Some of the fields in the JSON output of `etcdctl endpoint status`."""
+
+    header: dict[str, int]
+    version: str
+    storageVersion: str
+    dbSize: int
+    dbSizeQuota: int
 
 
 class Lab(Workspace):
@@ -35,24 +45,19 @@ class Lab(Workspace):
             etcdctl_endpoints=",".join(clients.values()),
         )
         for name in names:
-            self.write(
-                f"{name}.flags",
-                "\n".join(
-                    [
-                        f"--name={name}",
-                        f"--data-dir={name}.etcd",
-                        f"--listen-client-urls={clients[name]}",
-                        f"--advertise-client-urls={clients[name]}",
-                        f"--listen-peer-urls={peers[name]}",
-                        f"--initial-advertise-peer-urls={peers[name]}",
-                        f"--initial-cluster={cluster}",
-                        f"--initial-cluster-token={token}",
-                        "--initial-cluster-state=new",
-                        *(flag.replace("NAME", name) for flag in flags),
-                    ]
-                )
-                + "\n",
-            )
+            lines = [
+                f"--name={name}",
+                f"--data-dir={name}.etcd",
+                f"--listen-client-urls={clients[name]}",
+                f"--advertise-client-urls={clients[name]}",
+                f"--listen-peer-urls={peers[name]}",
+                f"--initial-advertise-peer-urls={peers[name]}",
+                f"--initial-cluster={cluster}",
+                f"--initial-cluster-token={token}",
+                "--initial-cluster-state=new",
+                *(flag.replace("NAME", name) for flag in flags),
+            ]
+            self.write(f"{name}.flags", "\n".join(lines) + "\n")
             self.start_member(name)
         self.wait_until_healthy()
 
@@ -80,6 +85,10 @@ class Lab(Workspace):
 
     # ---- Configuration
 
+    def endpoint(self, name: str) -> str:
+        """Returns a member's client URL."""
+        return str(self.values[name])
+
     def flags(self, name: str) -> list[str]:
         """Returns the arguments in a member's .flags file. Drops comments, and the quotes that students paste from `member add`."""
         lines = [line for line in self.read(f"{name}.flags").splitlines() if not line.lstrip().startswith("#")]
@@ -98,15 +107,12 @@ class Lab(Workspace):
             if self.process(name) and flag not in self.read(f".lab/{name}.flags").split()
         }
         if changed:
+            name, flag = next(iter(changed.items()))
             raise Mistake(
                 "changed but not restarted",
                 f"""A server reads its flags only when it starts, so the new ones have no effect yet. Run
                 `member restart {" ".join(changed)}`.""",
-                [
-                    step
-                    for name, flag in changed.items()
-                    for step in (f"{name} starts", f"{name}.flags: ^[^#]*{re.escape(flag)} <- changed later")
-                ][:2],
+                [f"{name} starts", f"{name}.flags: ^[^#]*{re.escape(flag)} <- changed later"],
             )
 
     # ---- Inspecting the cluster
@@ -122,19 +128,21 @@ class Lab(Workspace):
 
     def problem(self, name: str) -> str:
         """Quotes the last error a member logged since it started. Returns an empty string if there was none."""
-        error, last, running = "", "", self.process(name)
+        error = ""
+        previous_line = ""
+        running = self.process(name)
         for line in self.read(f"logs/{name}.log").splitlines():
             entry = json.loads(line) if line.startswith("{") and line.endswith("}") else {}
-            last, before = line, last
             if entry.get("msg") == "Running: ":
                 error = ""
             elif line == "Usage:":
-                error = before  # An unknown flag is reported just before the usage text.
+                error = previous_line  # An unknown flag is reported just before the usage text.
             elif running or entry.get("msg") != "cannot reach a peer":  # An unreachable peer never makes a member exit.
                 error = entry.get("error", error)
+            previous_line = line
         return f"logs/{name}.log says: {error}" if error else ""
 
-    def status_of(self, name: str) -> dict[str, Any]:
+    def status_of(self, name: str) -> MemberStatus:
         """Returns a member's `endpoint status`. Raises a Mistake if it doesn't respond."""
         if not self.process(name) and "permanently removed" in self.problem(name):
             raise Mistake(
@@ -153,7 +161,7 @@ class Lab(Workspace):
                 "a member is not running",
                 f"{name} is not running. Start it with `member start {name}`. {self.problem(name)}",
             )
-        status, output = self.run("etcdctl", "--endpoints", self.values[name], "endpoint", "status", "-w", "json")
+        status, output = self.run("etcdctl", "--endpoints", self.endpoint(name), "endpoint", "status", "-w", "json")
         if status != 0:
             raise Mistake(
                 "a member does not respond", f"{name} is running but isn't responding to etcdctl. {self.problem(name)}"
@@ -162,7 +170,7 @@ class Lab(Workspace):
 
     def keys(self, prefix: str, name: str | None = None) -> dict[str, str]:
         """Returns the key-value pairs under a prefix. Given a member's name, reads that member's local copy."""
-        where = ["--endpoints", self.values[name], "--consistency=s"] if name else []
+        where = ["--endpoints", self.endpoint(name), "--consistency=s"] if name else []
         lines = self.etcdctl(*where, "get", "--prefix", prefix).splitlines()
         return dict(zip(lines[::2], lines[1::2]))
 

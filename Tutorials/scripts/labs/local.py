@@ -29,11 +29,12 @@ from shlex import quote
 
 from labs.config import CONTENT, TIMEOUT, program
 from labs.definition import CaseResults, Definition, Tool
-from labs.diagram import draw
+from labs.diagram import WIDTH, draw
 from labs.lab import Lab
 from labs.mistake import Mistake
 from labs.workspace import is_workspace
 
+MAX_DIAGRAM_LINES = 20
 CLIENTS = ["etcdctl", "etcdutl"]
 #: Runs the real client and records the command, so `labs check` can explain what went wrong. Requests for help aren't recorded,
 #: or `etcdctl defrag --help` would look like a successful defragmentation.
@@ -58,7 +59,10 @@ class LocalLab(Definition):
         check: Callable[[Lab], str | None],
         tools: Sequence[Tool] = (),
     ) -> None:
-        self.hints, self._start, self._check, self.tools = hints, start, check, tools
+        self.hints = hints
+        self.tools = tools
+        self._start = start
+        self._check = check
 
     def check_requirements(self) -> None:
         for client in CLIENTS:
@@ -177,4 +181,6 @@ def diagram_problem(lab: Lab, case: str, diagram: str) -> str | None:
     if not re.search(".*".join(re.escape(part) for part in parts), " ".join(diagram.split())):
         return f"the diagram does not show `{' ... '.join(parts)}`:\n{diagram}"
     lines = diagram.splitlines()
-    return f"the diagram is larger than 80 x 20:\n{diagram}" if len(lines) > 20 or max(map(len, lines)) > 80 else None
+    if len(lines) > MAX_DIAGRAM_LINES or max(map(len, lines)) > WIDTH:
+        return f"the diagram is larger than {WIDTH} x {MAX_DIAGRAM_LINES}:\n{diagram}"
+    return None

@@ -15,4 +15,6 @@ class Mistake(Exception):
 
     def __init__(self, name: str, explanation: str, diagram: Diagram = ()) -> None:
         super().__init__(name)
-        self.name, self.explanation, self.diagram = name, " ".join(explanation.split()), diagram
+        self.name = name
+        self.explanation = " ".join(explanation.split())
+        self.diagram = diagram

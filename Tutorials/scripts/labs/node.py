@@ -16,7 +16,6 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any
 
 from labs.config import CONTENT, TIMEOUT, program
 from labs.definition import CaseResults, Tool
@@ -66,7 +65,7 @@ class KubernetesLab(LocalLab):
 
     def resume(self, lab: Lab) -> None:
         if not lab.process("nodes"):
-            switch_on(lab)
+            start_nodes(lab)
 
     def translate(self, lab: Lab, text: str) -> str:
         """On a system without namespaces, a node can't use the standard paths and ports."""
@@ -92,30 +91,29 @@ class KubernetesLab(LocalLab):
         last_step = max(index for index, part in enumerate(self.tour) if part.isdigit())
         for index, part in enumerate(self.tour):
             if part.isdigit():
-                case, problem = (
-                    f"step {part} of solution.sh",
-                    self.try_case(lab, "solution.sh", int(part), is_checked=index == last_step),
-                )
+                case = f"step {part} of solution.sh"
+                problem = self.try_case(lab, "solution.sh", int(part), is_checked=index == last_step)
             else:
-                case, problem = f"mistakes/{part}.sh", self.try_case(lab, f"mistakes/{part}.sh")
+                case = f"mistakes/{part}.sh"
+                problem = self.try_case(lab, case)
             yield case, problem
             if problem:
                 return
 
 
-def create(lab: Lab, **options: Any) -> Node:
+def create(lab: Lab, count: int = 1, only_api_server: bool = False) -> Node:
     """Creates the nodes, and returns the first one once its control plane is ready."""
-    cluster = installation.create(lab.directory, program("etcd"), **options)
+    cluster = installation.create(lab.directory, program("etcd"), count=count, only_api_server=only_api_server)
     lab.write(".nodes/bin/labs", lab.read("bin/labs"), executable=True)
     lab.write("bin/nodes", lab.read(".nodes/bin/nodes"), executable=True)
     # Outside a node, the student's own kubectl must not reach a cluster that matters.
     lab.values.update(kubeconfig=lab.path("kubectl-works-only-on-a-node"))
-    switch_on(lab)
+    start_nodes(lab)
     installation.install(cluster)
     return cluster.first
 
 
-def switch_on(lab: Lab) -> None:
+def start_nodes(lab: Lab) -> None:
     lab.start_program("nodes", [*PROGRAM, f"--dir={lab.directory}", "switch"])
     wait_for(lambda: all(node.status() for node in nodes(lab).values()), "the kubelets run")
 
@@ -163,7 +161,7 @@ def kubectl(node: Node, *arguments: str, text: str = "") -> str:
 def manifest_of(node: Node, name: str) -> Manifest:
     """Returns a pod's manifest, once the kubelet has seen the student's latest edits."""
 
-    def is_seen():
+    def is_seen() -> bool:
         if not (status := node.status()):
             raise Mistake("the nodes are switched off", "Run `labs start`.")
         return status["manifests"] == kubelet.digest(node.manifests())
@@ -171,12 +169,9 @@ def manifest_of(node: Node, name: str) -> Manifest:
     wait_for(is_seen, "the kubelet reads the manifests")
     files = node.manifests()
     for file, text in files.items():
-        if (
-            not file.endswith(".yaml")
-            and f"\n  name: {name}\n" in text
-            or file != f"{name}.yaml"
-            and file.startswith(name)
-        ):
+        defines_pod = not file.endswith(".yaml") and f"\n  name: {name}\n" in text
+        has_similar_name = file != f"{name}.yaml" and file.startswith(name)
+        if defines_pod or has_similar_name:
             raise Mistake(
                 "a copy next to the manifest",
                 f"""The kubelet reads every file in {MANIFESTS}, including {file}. If two files define
@@ -195,12 +190,12 @@ def manifest_of(node: Node, name: str) -> Manifest:
         ) from None
 
 
-def require_ready(node: Node, name: str) -> dict[str, Any]:
-    """Waits for a pod to be ready and returns its status. Earlier failures are ignored, since the student may have fixed them."""
+def require_ready(node: Node, name: str) -> None:
+    """Waits for a pod to be ready. Earlier failures are ignored, since the student may have fixed them."""
     manifest_of(node, name)
     since = time.time()
 
-    def outcome():
+    def is_ready() -> bool:
         pod = node.pods().get(name)
         if not pod:
             raise Mistake(
@@ -212,13 +207,12 @@ def require_ready(node: Node, name: str) -> dict[str, Any]:
             and not (pod["problem"] or "was stopped").endswith("was stopped")
         )
         if has_failed:
+            is_misspelled = "unknown flag" in pod["problem"] or "not defined" in pod["problem"]
             raise Mistake(
-                "a misspelled flag"
-                if "unknown flag" in pod["problem"] or "not defined" in pod["problem"]
-                else f"{name} does not run",
+                "a misspelled flag" if is_misspelled else f"{name} does not run",
                 f"The kubelet on {node.name} says: {pod['problem'].rstrip('.')}. `crictl logs {name}` shows more.",
                 [f"{node.name}/var/log/kubelet.log: {name} (has ended|cannot start|was stopped)"],
             )
-        return pod if pod["ready"] else None
+        return pod["ready"]
 
-    return wait_for(outcome, f"{name} on {node.name} is ready. `crictl logs {name}` may say why")
+    wait_for(is_ready, f"{name} on {node.name} is ready. `crictl logs {name}` may say why")

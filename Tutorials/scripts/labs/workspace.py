@@ -29,7 +29,6 @@ import zlib
 from collections.abc import Sequence
 from pathlib import Path
 from shlex import quote
-from typing import Any
 
 from labs.config import CONTENT, TIMEOUT, binaries_directory, program
 from labs.mistake import Mistake
@@ -56,12 +55,12 @@ def initialize(directory: str, name: str, student: str) -> None:
         json.dump({"lab": name, "student": student, "hints": 0, "values": {}, "secrets": scramble({})}, file)
 
 
-def scramble(secrets: dict[str, Any]) -> str:
+def scramble(secrets: dict[str, object]) -> str:
     """Keeps a student from stumbling on the answers. This isn't encryption: whatever the check can read, the student can decode."""
     return base64.b64encode(zlib.compress(json.dumps(secrets).encode())).decode()
 
 
-def unscramble(text: str) -> dict[str, Any]:
+def unscramble(text: str) -> dict[str, object]:
     return json.loads(zlib.decompress(base64.b64decode(text)))
 
 
@@ -74,9 +73,8 @@ class Workspace:
             self.name: str = state["lab"]
             self.student: str = state["student"]
             self.hints_used = int(state["hints"])
-            self.values: dict[str, Any] = dict(
-                state["values"]
-            )  # Shown to the student, in task.md and as variables in `env`.
+            # Shown to the student, in task.md and as variables in `env`.
+            self.values: dict[str, object] = dict(state["values"])
             self.secrets = unscramble(state["secrets"])  # What the check expects.
             self.folder = os.path.join(CONTENT, self.name)  # The lab's content, which all students share.
         except (ValueError, LookupError, TypeError, zlib.error):
@@ -141,26 +139,18 @@ class Workspace:
     def trace(self) -> list[tuple[int, str]]:
         """Returns the exit status and command line of each recorded command, oldest first."""
         self.needs_commands = True
-        return [
-            (int(line.split("\t")[0]), line.split("\t")[1])
-            for line in self.read(".lab/trace").splitlines()
-            if "\t" in line
-        ]
+        records = [line.split("\t") for line in self.read(".lab/trace").splitlines() if "\t" in line]
+        return [(int(status), command) for status, command, *_ in records]
 
     def answers(self, *names: str) -> list[str]:
         """Returns the named answers from answers.txt in lowercase. Raises a Mistake if one is missing."""
         given = dict(re.findall(r"^(\w+):[ \t]*[\"'`]?(.*?)[\"'`]?[ \t]*$", self.read("answers.txt"), re.M))
         for name in names:
             if not given.get(name):
-                raise Mistake(
-                    "no answer",
-                    f"answers.txt has no answer to `{name}`. Write it after the colon. "
-                    + (
-                        "It's fine to guess wrong, but make your prediction before you try it."
-                        if name == "prediction"
-                        else ""
-                    ),
-                )
+                explanation = f"answers.txt has no answer to `{name}`. Write it after the colon."
+                if name == "prediction":
+                    explanation += " It's fine to guess wrong, but make your prediction before you try it."
+                raise Mistake("no answer", explanation)
         return [{"y": "yes", "n": "no"}.get(given[name].lower(), given[name].lower()) for name in names]
 
     def yes_or_no(self, *names: str) -> list[str]:

@@ -27,6 +27,8 @@ from labs.assignments.snapshot import Unreadable, Value, current_keys
 
 SCENARIOS = {"quorum-loss": QuorumLoss, "deleted-orders": DeletedOrders}
 NAMES = tuple(SCENARIOS)
+#: In 32 random bytes, about 29 of the differences between neighbors are distinct.
+MIN_SEED_DIFFERENCES = 18
 
 
 class Criterion(NamedTuple):
@@ -36,7 +38,7 @@ class Criterion(NamedTuple):
     feedback: str
 
 
-def read_seed(path: str | os.PathLike) -> bytes:
+def read_seed(path: str | os.PathLike[str]) -> bytes:
     """Raises ValueError unless the file has a random-looking seed. Students could test guesses offline against their own archive."""
     try:
         with open(path, encoding="utf-8-sig", errors="replace") as file:
@@ -45,7 +47,7 @@ def read_seed(path: str | os.PathLike) -> bytes:
         raise ValueError(f"can't read the seed file {path}: {error.strerror}.") from None
     seed = bytes.fromhex(text) if re.fullmatch(r"([0-9a-fA-F]{2}){32,}", text) else b""
     # Counting distinct differences between neighbors catches both repetition and sequences such as 00 01 02.
-    if len({(a - b) % 256 for a, b in zip(seed, seed[1:])}) < 18 or seed.isascii():
+    if len({(a - b) % 256 for a, b in zip(seed, seed[1:])}) < MIN_SEED_DIFFERENCES or seed.isascii():
         raise ValueError(
             f"the seed in {path} is too weak: it must be 32 or more random bytes in hex. Create one with `openssl rand -hex 32`."
         )
@@ -97,7 +99,8 @@ def matches(value: Value | None, expected: str | None) -> bool:
 
 def score(goals: list[Goal], found: dict[bytes, Value], unknown: int) -> list[Criterion]:
     """Scales all goals by the first one. Otherwise doing nothing would earn the points for doing no harm."""
-    criteria, recovered = [], 1.0
+    criteria = []
+    recovered = 1.0
     for goal in goals:
         values = [(found.get(key.encode()), expected) for key, expected in goal.keys.items()]
         wrong = [value for value, expected in values if not matches(value, expected)]
@@ -161,7 +164,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def main(options: argparse.Namespace) -> int:
     name = options.assignment
     try:
-        seed, students = read_seed(options.seed_file), read_roster(options.roster)
+        seed = read_seed(options.seed_file)
+        students = read_roster(options.roster)
         archive.require_our_etcd()
         (options.output / name).mkdir(mode=0o700, parents=True, exist_ok=True)
         for student in students:

@@ -11,6 +11,8 @@ import labs
 from labs.assignments.scenario import Scenario
 from labs.workspace import initialize
 
+FIXED_TIMESTAMP = 1_700_000_000
+
 
 def require_our_etcd() -> None:
     """Go etcd has no --cluster-version flag, so its members would exit and leave us waiting for a timeout."""
@@ -49,8 +51,10 @@ def pack(directory: Path, sources: list[str], name: str) -> bytes:
         for path in sorted(paths):
             entry = tarfile.TarInfo(f"{name}/{path.relative_to(directory)}")
             data = b"" if path.is_dir() else contents(path)
-            entry.type, entry.mode = (tarfile.DIRTYPE, 0o700) if path.is_dir() else (tarfile.REGTYPE, 0o600)
-            entry.size, entry.mtime = len(data), 1_700_000_000
+            entry.type = tarfile.DIRTYPE if path.is_dir() else tarfile.REGTYPE
+            entry.mode = 0o700 if path.is_dir() else 0o600
+            entry.size = len(data)
+            entry.mtime = FIXED_TIMESTAMP
             archive.addfile(entry, io.BytesIO(data))
     return result.getvalue()
 

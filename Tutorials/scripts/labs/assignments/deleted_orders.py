@@ -11,16 +11,18 @@ from labs.assignments.scenario import FLAGS, Choices, Goal, Scenario, Writes, wr
 class DeletedOrders(Scenario):
     prefix = "/orders/"
 
-    def __init__(self, choose: Choices):
+    def __init__(self, choose: Choices) -> None:
         def orders(keys: list[str]) -> Writes:
             return {key: f"{choose.number(2, 99)}-teas-{choose.token()}" for key in keys}
 
         shops = [choose.token() for _ in range(choose.number(7, 9))]
-        self.victim, closed, untouched = shops[0], shops[1:-3], shops[-3:]
+        self.victim = shops[0]
+        closed = shops[1:-3]
+        untouched = shops[-3:]
         keys = {shop: [f"{self.prefix}{shop}/{choose.token()}" for _ in range(choose.number(9, 13))] for shop in shops}
 
         # Each shop has a cancellation and some updates just before the cleanup job reaches it, so going back too far loses points.
-        self.before_backup = [
+        self.before_backup: list[Writes] = [
             orders([key for shop in sorted(shops) for key in keys[shop][:-2]]),
             {f"/closed/{shop}": "yes" for shop in sorted(closed)},
         ]
@@ -32,8 +34,9 @@ class DeletedOrders(Scenario):
         self.after_backup[keys[untouched[0]][3]] = None
 
         history = [pair for writes in [*self.before_backup, self.after_backup] for pair in writes.items()]
-        present, last_value = dict(history), {key: value for key, value in history if value}
-        lost = {key: last_value[key] for key in keys[self.victim][3:]}
+        present = dict(history)
+        last_value = {key: value for key, value in history if value}
+        lost: Writes = {key: last_value[key] for key in keys[self.victim][3:]}
         rest = {key: value for key, value in present.items() if key not in lost and key not in self.after_backup}
         self.goals = [
             Goal(

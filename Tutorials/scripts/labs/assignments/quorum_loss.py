@@ -17,7 +17,7 @@ MEMBERS = ["n1", "n2", "n3", "n4", "n5"]
 class QuorumLoss(Scenario):
     prefix = "/accounts/"
 
-    def __init__(self, choose: Choices):
+    def __init__(self, choose: Choices) -> None:
         def accounts(count: int) -> list[str]:
             return [self.prefix + choose.token() for _ in range(count)]
 
@@ -59,11 +59,11 @@ class QuorumLoss(Scenario):
         cluster = lab.status_of(current)["header"]["cluster_id"]
         lab.values.update(ticket=self.ticket, cluster_id=cluster, cluster_hex=f"{cluster:x}")
         write(lab, current, self.first)
-        lab.etcdctl("--endpoints", lab.values[current], "snapshot", "save", "backup.db")
+        lab.etcdctl("--endpoints", lab.endpoint(current), "snapshot", "save", "backup.db")
         write(lab, stale, self.second)
         lab.stop_program(stale)
         labs.wait_for(
-            lambda: lab.run("etcdctl", "--endpoints", lab.values[current], "endpoint", "health")[0] == 0,
+            lambda: lab.run("etcdctl", "--endpoints", lab.endpoint(current), "endpoint", "health")[0] == 0,
             "the cluster has a leader",
         )
         write(lab, current, self.third)

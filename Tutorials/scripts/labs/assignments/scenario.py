@@ -29,7 +29,7 @@ class Goal(NamedTuple):
 class Choices:
     """Secret, repeatable choices. We avoid `random` because its algorithms may change between Python versions."""
 
-    def __init__(self, seed: bytes, assignment: str, student: str):
+    def __init__(self, seed: bytes, assignment: str, student: str) -> None:
         self.key = hmac.digest(seed, json.dumps([assignment, student]).encode(), "sha256")
         self.counter = itertools.count()
 
@@ -59,6 +59,5 @@ class Scenario(abc.ABC):
 def write(lab: labs.Lab, member: str, writes: Writes) -> int:
     """Writes in one transaction and returns its revision. The member has applied it by then, so it knows that it is committed."""
     requests = "".join(f"del {key}\n" if value is None else f"put {key} {value}\n" for key, value in writes.items())
-    return json.loads(lab.etcdctl("--endpoints", lab.values[member], "txn", "-w", "json", text=f"\n{requests}\n\n"))[
-        "header"
-    ]["revision"]
+    response = lab.etcdctl("--endpoints", lab.endpoint(member), "txn", "-w", "json", text=f"\n{requests}\n\n")
+    return json.loads(response)["header"]["revision"]

@@ -13,8 +13,25 @@ from typing import NamedTuple
 
 MAX_BYTES = 64 << 20
 MAX_ENTRIES = 100_000
-BRANCH, LEAF = 1, 2
-HEADER = ELEMENT = 16  # sizes in bytes
+BBOLT_MAGIC = 0xED0CDAED
+
+# Page types.
+BRANCH = 1
+LEAF = 2
+
+# Sizes in bytes.
+HEADER = 16
+ELEMENT = 16
+SECTOR = 512
+HASH = 32
+REVISION = 17
+
+# The field numbers in mvccpb.KeyValue, and protobuf's wire types.
+KEY_FIELD = 1
+VALUE_FIELD = 5
+LEASE_FIELD = 6
+VARINT = 0
+LENGTH_DELIMITED = 2
 
 
 class Unreadable(Exception):
@@ -35,12 +52,13 @@ def current_keys(snapshot: bytes) -> dict[bytes, Value]:
     """Returns the keys at the latest revision, or raises Unreadable. A database file without the hash is accepted too."""
     require(len(snapshot) <= MAX_BYTES, f"it is larger than {MAX_BYTES >> 20} MiB, so compact and defragment first")
     try:
-        keys, previous = {}, b""
+        keys: dict[bytes, Value] = {}
+        previous = b""
         for revision, message in Database(snapshot).bucket(b"key"):
-            require(revision > previous and len(revision) in (17, 18), "its revisions are corrupt")
+            require(revision > previous and len(revision) in (REVISION, REVISION + 1), "its revisions are corrupt")
             previous = revision
             key, value = key_value(message)
-            if revision[17:] == b"t":  # a tombstone
+            if revision[REVISION:] == b"t":  # a tombstone
                 keys.pop(key, None)
             elif key:  # --bump-revision leaves an entry without a key
                 keys[key] = value
@@ -50,12 +68,12 @@ def current_keys(snapshot: bytes) -> dict[bytes, Value]:
 
 
 class Database:
-    def __init__(self, snapshot: bytes):
-        require(snapshot[HEADER : HEADER + 4] == struct.pack("<I", 0xED0CDAED), "it isn't an etcd snapshot")
+    def __init__(self, snapshot: bytes) -> None:
+        require(snapshot[HEADER : HEADER + 4] == struct.pack("<I", BBOLT_MAGIC), "it isn't an etcd snapshot")
         self.data = memoryview(snapshot)
-        if len(snapshot) % 512 == 32:
-            self.data = self.data[:-32]
-            require(hashlib.sha256(self.data).digest() == snapshot[-32:], "its hash doesn't match its contents")
+        if len(snapshot) % SECTOR == HASH:
+            self.data = self.data[:-HASH]
+            require(hashlib.sha256(self.data).digest() == snapshot[-HASH:], "its hash doesn't match its contents")
 
         # Pages 0 and 1 are meta pages. The valid one with the higher transaction ID names the root.
         (self.page_size,) = struct.unpack_from("<I", self.data, HEADER + 8)
@@ -64,9 +82,9 @@ class Database:
             root, _, _, pages, transaction, checksum = struct.unpack_from("<6Q", self.data, start + 16)
             if checksum == fnv1a(self.data[start : start + 56]):
                 metas.append((transaction, root, pages))
-        require(metas and self.page_size >= 512, "its meta pages are corrupt")
+        require(metas and self.page_size >= SECTOR, "its meta pages are corrupt")
         _, self.root, pages = max(metas)
-        require(len(self.data) % 512 == 0 and pages * self.page_size <= len(self.data), "it is truncated")
+        require(len(self.data) % SECTOR == 0 and pages * self.page_size <= len(self.data), "it is truncated")
         self.visited: set[int] = set()
 
     def page(self, number: int) -> memoryview:
@@ -76,13 +94,16 @@ class Database:
 
     def bucket(self, name: bytes) -> Iterator[tuple[bytes, memoryview]]:
         value = dict(self.entries(self.page(self.root))).get(name)
-        require(value, "it isn't an etcd snapshot")
+        if not value:
+            raise Unreadable("it isn't an etcd snapshot")
         (root,) = struct.unpack_from("<Q", value)
         return self.entries(self.page(root) if root else value[16:])  # a small bucket is stored inline
 
     def entries(self, root: memoryview) -> Iterator[tuple[bytes, memoryview]]:
         """Yields a tree's keys and values from left to right."""
-        stack, total, size = [root], 0, 0
+        stack = [root]
+        total = 0
+        size = 0
         while stack:
             page = stack.pop()
             kind, count = struct.unpack_from("<HH", page, 8)
@@ -102,17 +123,22 @@ class Database:
 
 
 def key_value(message: memoryview) -> tuple[bytes, Value]:
-    """Decodes an mvccpb.KeyValue. Of its six fields, 1 is the key, 5 the value and 6 the lease."""
-    fields = {}
+    """Decodes an mvccpb.KeyValue."""
+    strings: dict[int, memoryview] = {}
+    numbers: dict[int, int] = {}
     while message:
         field, wire_type = divmod(message[0], 8)
-        require(
-            1 <= field <= 6 and field not in fields and wire_type == (2 if field in (1, 5) else 0),
-            "a key-value pair is corrupt",
-        )
+        expected_type = LENGTH_DELIMITED if field in (KEY_FIELD, VALUE_FIELD) else VARINT
+        is_known = KEY_FIELD <= field <= LEASE_FIELD
+        is_repeated = field in strings or field in numbers
+        require(is_known and not is_repeated and wire_type == expected_type, "a key-value pair is corrupt")
         number, message = varint(message[1:])
-        fields[field], message = split(message, number) if wire_type == 2 else (number, message)
-    return bytes(fields.get(1, b"")), Value(bytes(fields.get(5, b"")), bool(fields.get(6)))
+        if wire_type == LENGTH_DELIMITED:
+            strings[field], message = split(message, number)
+        else:
+            numbers[field] = number
+    value = Value(bytes(strings.get(VALUE_FIELD, b"")), has_lease=bool(numbers.get(LEASE_FIELD)))
+    return bytes(strings.get(KEY_FIELD, b"")), value
 
 
 def varint(data: memoryview) -> tuple[int, memoryview]:

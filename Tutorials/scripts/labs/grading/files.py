@@ -16,6 +16,8 @@ from pathlib import Path, PurePosixPath
 from typing import Optional
 
 MAX_ENTRIES = 100_000
+MAX_PATH_BYTES = 1000
+MAX_NAME_BYTES = 255
 #: Written by the examiner, compilers, package managers and archivers.
 GENERATED = {"last-run", "__pycache__", "target", "node_modules", "venv", "__MACOSX"}
 
@@ -56,7 +58,8 @@ def listing(path: Path) -> Iterator[Listing]:
 
 
 def list_directory(top: Path) -> Listing:
-    found, pending = {}, [top]
+    found: Listing = {}
+    pending = [top]
     for directory in pending:
         for path in directory.iterdir():
             if is_ignored(path.name):
@@ -75,16 +78,16 @@ def list_directory(top: Path) -> Listing:
 class BoundedFile(io.FileIO):
     """zipfile loads an archive's whole index with one read, so this is where an index with millions of entries can be stopped."""
 
-    limit = 16 << 20
+    limit: Optional[int] = 16 << 20
 
-    def read(self, size=-1):
-        if self.limit and size > self.limit:
+    def read(self, size: Optional[int] = -1) -> bytes:
+        if self.limit and size is not None and size > self.limit:
             raise ValueError("it lists too many files")
         return super().read(size)
 
 
 @contextlib.contextmanager
-def zip_errors():
+def zip_errors() -> Iterator[None]:
     try:
         yield
     except Exception as error:  # zipfile and zlib raise a dozen kinds.
@@ -92,7 +95,7 @@ def zip_errors():
 
 
 def list_zip(archive: zipfile.ZipFile) -> Listing:
-    found = {}
+    found: Listing = {}
     for entry in archive.infolist():
         name = entry.filename.replace("\\", "/")  # Windows PowerShell writes backslashes.
         path = PurePosixPath(name)
@@ -101,14 +104,13 @@ def list_zip(archive: zipfile.ZipFile) -> Listing:
         if (
             path.is_absolute()
             or ".." in path.parts
-            or len(name.encode()) > 1000
-            or any(len(part.encode()) > 255 for part in path.parts)
+            or len(name.encode()) > MAX_PATH_BYTES
+            or any(len(part.encode()) > MAX_NAME_BYTES for part in path.parts)
         ):
             raise Unreadable(f"the path {name[:100]} leads outside the zip file, or is too long")
         if not any(map(is_ignored, path.parts)):
-            found[path] = (
-                None if stat.S_ISLNK(entry.external_attr >> 16) else functools.partial(read_entry, archive, entry)
-            )
+            is_symlink = stat.S_ISLNK(entry.external_attr >> 16)  # The high bits hold the Unix file mode.
+            found[path] = None if is_symlink else functools.partial(read_entry, archive, entry)
     return found
 
 

@@ -28,7 +28,7 @@ from labs.grading.scoring import Result
 
 
 class Grader:
-    def __init__(self, options: argparse.Namespace):
+    def __init__(self, options: argparse.Namespace) -> None:
         """Checks the setup that the chosen assignments need, and raises ValueError if something is wrong with it."""
         self.options = options
         self.wanted = list(dict.fromkeys(options.assignment or ["raft"]))
@@ -38,10 +38,10 @@ class Grader:
             )
         self.seed = assignments.read_seed(options.seed_file) if options.seed_file else b""
         self.box = working_sandbox(options) if {"raft", "challenges"} & set(self.wanted) else None
-        self.versions = (
-            f"Compilers used for grading:\n{scoring.compiler_versions(self.box)}" if "raft" in self.wanted else ""
-        )
-        self.challenges = challenge_names(self.box, options.page) if "challenges" in self.wanted else []
+        self.versions = ""
+        if self.box and "raft" in self.wanted:
+            self.versions = f"Compilers used for grading:\n{scoring.compiler_versions(self.box)}"
+        self.challenges = challenge_names(self.box, options.page) if self.box and "challenges" in self.wanted else []
 
     def grade_all(self, students: dict[str, list[Path]]) -> list[Row]:
         rows = []
@@ -69,26 +69,28 @@ class Grader:
             results = [self.score(name, student, work) for name in self.wanted]
         except Exception as error:  # The other rows must not depend on this one.
             return Row(student, [], [f"the grader failed: {error!r}"])
+        # Don't also report work as missing when we couldn't read it.
         problems = [
-            result.problem
-            for result in results
-            if result.problem and not (work.problems and result.problem.startswith("missing"))
+            result.problem for result in results if result.problem and not (work.problems and result.is_missing)
         ]
         return Row(student, results, work.problems + problems, work.notes, work.solved_labs)
 
     def score(self, name: str, student: str, work: submission.Submission) -> Result:
         if name == "raft":
+            assert self.box
             return scoring.score_raft(work.raft, self.box, self.options)
         if name == "challenges":
+            assert self.box
             return scoring.score_challenges(work.urls, self.challenges, self.box, self.options)
         criteria = assignments.grade(name, self.seed, student, work.snapshots.get(name, b""))
-        missing = "" if name in work.snapshots else f"missing: no {name}.db was found, or it is empty"
+        criteria = [each._replace(name=f"{name}: {each.name}") for each in criteria]
+        if name not in work.snapshots:
+            problem = f"missing: no {name}.db was found, or it is empty"
+            return Result([each._replace(feedback=problem) for each in criteria], problem, is_missing=True)
         # A zero can be the teacher's mistake, such as the wrong seed or a file name that isn't on the roster.
-        problem = missing or ("" if any(each.score for each in criteria) else f"no points: {criteria[0].feedback}")
-        return Result(
-            [each._replace(name=f"{name}: {each.name}", feedback=missing or each.feedback) for each in criteria],
-            problem,
-        )
+        if not any(each.score for each in criteria):
+            return Result(criteria, f"no points: {criteria[0].feedback}", problem_reveals_score=True)
+        return Result(criteria)
 
 
 def has_recovery(options: argparse.Namespace) -> bool:
@@ -182,10 +184,10 @@ def sandbox_problem(box: sandbox.Sandbox) -> str:
 
 def challenge_names(box: sandbox.Sandbox, page: Path) -> list[str]:
     """This also shows that the browser works, so its failure won't be blamed on the students."""
-    lines, reason = scoring.replay([], box, page, 10 * labs.TIMEOUT)
-    if not lines:
+    names, _, reason = scoring.replay([], box, page, 10 * labs.TIMEOUT)
+    if not names:
         raise ValueError(f"{page} doesn't open in the sandbox ({reason}). Try `sudo apt-get install chromium`")
-    return lines[0]
+    return names
 
 
 def check_options(options: argparse.Namespace) -> None:
@@ -198,7 +200,8 @@ def check_options(options: argparse.Namespace) -> None:
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    add, identity = parser.add_argument, parser.add_mutually_exclusive_group()
+    add = parser.add_argument
+    identity = parser.add_mutually_exclusive_group()
     add(
         "submissions",
         type=Path,
@@ -276,7 +279,8 @@ def main(options: argparse.Namespace) -> int:
             signal.signal(number, lambda *_: sandbox.interrupted.set())
     try:
         check_options(options)
-        students, grader = find_students(options), Grader(options)
+        students = find_students(options)
+        grader = Grader(options)
         os.umask(0o077)  # Grades are private, and without bubblewrap only file permissions protect them.
         options.out.mkdir(parents=True, exist_ok=True)
     except (ValueError, OSError, RuntimeError) as error:  # A symlink loop is a RuntimeError.
@@ -286,14 +290,11 @@ def main(options: argparse.Namespace) -> int:
     report.write_table(rows, grader.versions, options.out)
     if is_single(options) and rows[0].results:
         # With instant scores, a student could solve a recovery assignment by guessing and resubmitting.
-        report.write_gradescope(
-            rows[0], grader.versions, options.out, "after_published" if has_recovery(options) else "visible"
-        )
-    for rule, count in collections.Counter(
-        filter(None, (row.cells().get("first broken rule") for row in rows))
-    ).most_common():
+        visibility = "after_published" if has_recovery(options) else "visible"
+        report.write_gradescope(rows[0], grader.versions, options.out, visibility)
+    broken_rules = [row.cells().get(scoring.BROKEN_RULE_COLUMN) for row in rows]
+    for rule, count in collections.Counter(filter(None, broken_rules)).most_common():
         print(f"{count:5} broke {rule}")
-    print(
-        f"\nWrote {options.out / 'results.csv'}. Rows with a problem: {sum(bool(row.problems) for row in rows)} of {len(rows)}."
-    )
+    with_problems = sum(bool(row.problems) for row in rows)
+    print(f"\nWrote {options.out / 'results.csv'}. Rows with a problem: {with_problems} of {len(rows)}.")
     return 0 if all(row.results for row in rows) else 1

@@ -16,17 +16,19 @@ START = b'{"type":"start","id":1,"members":[1,2,3],"term":0,"vote":0,"entries":[
 RUN_RAFT = ["sh", "-c", "exec ./run-raft"]
 
 
-def answers_start():
+def answers_start() -> bool:
     process = Popen(RUN_RAFT, stdin=PIPE, stdout=PIPE, stderr=DEVNULL)
+    assert process.stdin and process.stdout
+    output = process.stdout
     with contextlib.suppress(BrokenPipeError):
         os.write(process.stdin.fileno(), START)
         process.stdin.close()
-    has_answered = any(line.lstrip().startswith(b"{") for line in iter(lambda: process.stdout.readline(1 << 16), b""))
+    has_answered = any(line.lstrip().startswith(b"{") for line in iter(lambda: output.readline(1 << 16), b""))
     process.kill()
     return has_answered
 
 
-def build():
+def build() -> None:
     # run-raft both compiles and runs, so its exit status alone can't identify a build error: a correct Raft may crash or spin when its
     # input ends. The build has failed only if run-raft gives no answer, and also fails when there is no input to crash on.
     with tempfile.TemporaryFile() as log:
@@ -36,24 +38,29 @@ def build():
     call(["tar", "-c", "."])
 
 
-def with_correct_timer(message, answer):
+def with_correct_timer(message_json: str, answer_json: str) -> str:
     """Figure 2 of the Raft paper: reset the timer after hearing from the current leader or granting a vote, and at no other time."""
+    message = json.loads(message_json)
+    answer = json.loads(answer_json)
     effects = [effect for effect in answer["effects"] if effect["type"] != "resetTimer"]
     is_from_leader = message["type"] in ("append", "snapshot") and message["term"] == answer["term"]
     grants_vote = any(
         effect["type"] == "voteReply" and effect["granted"] and not effect.get("pre") for effect in effects
     )
-    return answer | {"effects": effects + ([{"type": "resetTimer"}] if is_from_leader or grants_vote else [])}
+    if is_from_leader or grants_vote:
+        effects.append({"type": "resetTimer"})
+    return json.dumps(answer | {"effects": effects})
 
 
-def timers():
+def timers() -> None:
     process = Popen(RUN_RAFT, stdin=PIPE, stdout=PIPE, text=True, errors="replace")
+    assert process.stdout
     for line in sys.stdin:
         print(line, end="", file=process.stdin, flush=True)
         if not (answer := process.stdout.readline()):
             return
         with contextlib.suppress(ValueError, LookupError, TypeError):  # The examiner explains a malformed answer.
-            answer = json.dumps(with_correct_timer(json.loads(line), json.loads(answer)))
+            answer = with_correct_timer(line, answer)
         print(answer.strip(), flush=True)
 
 

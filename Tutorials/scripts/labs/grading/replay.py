@@ -13,12 +13,12 @@ IS_READY = "Boolean(window.site) && ['ready', 'failed'].includes(document.body.d
 AFTERWARDS = 15_000
 
 
-def verdict(browser, url):
+def verdict(browser: Browser, url: str) -> dict[str, object]:
     fields = [
         (name, value) for name, value in urllib.parse.parse_qsl(url) if name in ("challenge", "seed", "rule", "do")
     ]
     times = [int(found[1]) for name, value in fields if name == "do" and (found := re.match(r"(\d{1,9}):", value))]
-    fields.append(("at", max(times, default=0) + AFTERWARDS))
+    fields.append(("at", str(max(times, default=0) + AFTERWARDS)))
     browser.load(f"{PAGE}#{urllib.parse.urlencode(fields)}", IS_READY)
     if browser.evaluate("document.body.dataset.state") == "failed":
         return {"challenge": "", "solved": False, "text": browser.text("#problem")}

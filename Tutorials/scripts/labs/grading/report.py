@@ -46,7 +46,7 @@ class Row:
         return f"{self.headline()}  {self.cells()['problem']}".strip()
 
     def overview(self, versions: str) -> str:
-        parts = [self.cells()["problem"], *self.notes, *(result.details for result in self.results), versions]
+        parts = [str(self.cells()["problem"]), *self.notes, *(result.details for result in self.results), versions]
         return clean("\n\n".join(part.strip() for part in parts if part))
 
 
@@ -77,9 +77,9 @@ def write_table(rows: list[Row], versions: str, out: Path) -> None:
 
     # Excel needs the byte order mark to recognize UTF-8.
     with open(out / "results.csv", "w", encoding="utf-8-sig", newline="") as file:
-        writer = csv.DictWriter(
-            file, list(dict.fromkeys(column for cells in sorted(table, key=len, reverse=True) for column in cells))
-        )
+        fullest_first = sorted(table, key=len, reverse=True)
+        columns = list(dict.fromkeys(column for cells in fullest_first for column in cells))
+        writer = csv.DictWriter(file, columns)
         writer.writeheader()
         writer.writerows({column: without_formula(cell) for column, cell in cells.items()} for cells in table)
 
@@ -90,9 +90,8 @@ def write_gradescope(row: Row, versions: str, out: Path, visibility: str) -> Non
         for each in row.criteria
     ]
     # `visibility` only promises to hide the tests, so the overview mustn't reveal anything about the scores.
-    row = dataclasses.replace(
-        row, problems=[problem for problem in row.problems if not problem.startswith("no points")]
-    )
+    hidden = {result.problem for result in row.results if result.problem_reveals_score}
+    row = dataclasses.replace(row, problems=[problem for problem in row.problems if problem not in hidden])
     results = {
         "score": row.cells()["score"],
         "output": row.overview(versions),

@@ -32,10 +32,13 @@ import threading
 import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import IO, NamedTuple, Optional
 
 MAX_THREADS = 256
 MAX_FILE_BYTES = 256 << 20
 MAX_MEMORY_BYTES = 2 << 30
+#: We stop a run when less than this share of the machine's memory is available.
+MIN_AVAILABLE_MEMORY = 0.05
 SYSTEM = [
     "/usr",
     "/bin",
@@ -54,8 +57,12 @@ SHARED_DIRECTORIES = ["/tmp", "/var/tmp", "/dev/shm", "/run/lock"]
 #: Once this is set, the runs in every thread clean up and raise SystemExit.
 interrupted = threading.Event()
 
-#: `limit` names the limit that stopped the command, or is None.
-Ending = collections.namedtuple("Ending", "status output errors limit")
+
+class Ending(NamedTuple):
+    status: int
+    output: bytes
+    errors: str
+    limit: Optional[str]  # The limit that stopped the command, if any.
 
 
 def tar(files: dict[str, bytes]) -> bytes:
@@ -71,7 +78,7 @@ def tar(files: dict[str, bytes]) -> bytes:
 
 
 class Sandbox(abc.ABC):
-    def __init__(self, tools: list[str]):
+    def __init__(self, tools: list[str]) -> None:
         """`tools` are compiler installations. The `bin` directory of each goes on the PATH."""
         self.tools = tools
 
@@ -113,32 +120,13 @@ class Bubblewrap(Sandbox):
         if os.geteuid() == 0:  # The kernel doesn't apply the thread limit to root.
             words += ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
         words += ["bwrap", "--unshare-all", "--unshare-user", "--disable-userns", "--die-with-parent", "--new-session"]
-        words += [
-            "--proc",
-            "/proc",
-            "--dev",
-            "/dev",
-            "--size",
-            str(MAX_FILE_BYTES),
-            "--tmpfs",
-            "/tmp",
-            "--chdir",
-            "/tmp",
-        ]
+        words += ["--proc", "/proc", "--dev", "/dev"]
+        words += ["--size", str(MAX_FILE_BYTES), "--tmpfs", "/tmp", "--chdir", "/tmp"]
         for path in self.visible():
             words += ["--ro-bind", path, path]
         # Descriptor 3 is a file of the teacher's, which /proc would let the same user reopen for writing. Swap it for a read-only copy.
-        words += [
-            "--ro-bind-data",
-            "3",
-            "/work.tar",
-            "--remount-ro",
-            "/proc",
-            "--remount-ro",
-            "/dev",
-            "--remount-ro",
-            "/",
-        ]
+        words += ["--ro-bind-data", "3", "/work.tar"]
+        words += ["--remount-ro", "/proc", "--remount-ro", "/dev", "--remount-ro", "/"]
         yield [*words, *LIMITS, f"--nproc={MAX_THREADS}", "sh", "-c", 'exec "$@" 3</work.tar', "sh"]
 
 
@@ -165,12 +153,10 @@ class OtherUser(Sandbox):
             f'p={shlex.quote(str(tested))}; if {test}; then echo "$p"; exit 1; fi\n' for tested, test in tests
         )
         ending = self.run(tar({}), script, 60)
-        exposed = os.fsdecode(bytes(ending.output)).strip() or str(path)
-        return (
-            ""
-            if ending.status == 0
-            else f"student code could access {exposed}. Run `chmod go-rwx {shlex.quote(exposed)}`"
-        )
+        if ending.status == 0:
+            return ""
+        exposed = os.fsdecode(ending.output).strip() or str(path)
+        return f"student code could access {exposed}. Run `chmod go-rwx {shlex.quote(exposed)}`"
 
     @contextlib.contextmanager
     def isolation(self) -> Iterator[list[str]]:
@@ -178,20 +164,10 @@ class OtherUser(Sandbox):
             home = tempfile.mkdtemp(prefix="labs-", dir="/tmp")
             try:
                 os.chown(home, user, user)
+                words = ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"]
+                words += ["--no-new-privs", "--inh-caps=-all"]
                 # All members share this user, and therefore one thread limit.
-                yield [
-                    "setpriv",
-                    f"--reuid={user}",
-                    f"--regid={user}",
-                    "--clear-groups",
-                    "--no-new-privs",
-                    "--inh-caps=-all",
-                    "env",
-                    "-C",
-                    home,
-                    *LIMITS,
-                    f"--nproc={4 * MAX_THREADS}",
-                ]
+                yield [*words, "env", "-C", home, *LIMITS, f"--nproc={4 * MAX_THREADS}"]
             finally:
                 # Both commands get their own session, so a second Ctrl-C can't reach them.
                 subprocess.run(
@@ -249,21 +225,22 @@ def supervise(command: list[str], seconds: float) -> Ending:
         stderr=subprocess.PIPE,
         start_new_session=True,
     ) as process:
+        assert process.stdout and process.stderr
         pipes = {process.stdout: output, process.stderr: errors}
         while not limit and not interrupted.is_set() and (pipes or process.poll() is None):
             read_for_a_moment(pipes)
             if len(output) + len(errors) > MAX_FILE_BYTES:
                 limit = "too much output"
-            elif memory_below(process.pid) > MAX_MEMORY_BYTES or is_memory_short():
+            elif process_tree_memory(process.pid) > MAX_MEMORY_BYTES or is_memory_short():
                 limit = "too much memory"
             elif time.monotonic() > deadline:
                 limit = "timed out"
         process.kill()
     exit_if_interrupted()
-    return Ending(process.returncode, output, errors[-4000:].decode(errors="replace"), limit)
+    return Ending(process.returncode, bytes(output), errors[-4000:].decode(errors="replace"), limit)
 
 
-def read_for_a_moment(pipes):
+def read_for_a_moment(pipes: dict[IO[bytes], bytearray]) -> None:
     """Appends to the buffer of each pipe, and removes the pipes that have ended."""
     end = time.monotonic() + 0.2
     if not pipes:
@@ -276,27 +253,28 @@ def read_for_a_moment(pipes):
                 del pipes[pipe]
 
 
-def numbers_in(path):
+def numbers_in(path: str) -> dict[str, int]:
     return {
         name.decode(): int(number)
         for name, number in re.findall(rb"(?m)^(PPid|Uid|Rss\w+|VmSwap|Mem\w+):\s+(\d+)", Path(path).read_bytes())
     }
 
 
-def is_memory_short():
+def is_memory_short() -> bool:
     machine = numbers_in("/proc/meminfo")
-    return machine["MemAvailable"] < machine["MemTotal"] / 20
+    return machine["MemAvailable"] < machine["MemTotal"] * MIN_AVAILABLE_MEMORY
 
 
-def processes():
+def processes() -> Iterator[tuple[int, dict[str, int]]]:
     for process in map(int, filter(str.isdigit, os.listdir("/proc"))):
         with contextlib.suppress(OSError):  # It has just exited.
             yield process, numbers_in(f"/proc/{process}/status")
 
 
-def memory_below(root):
+def process_tree_memory(root: int) -> int:
     """The bytes that a process and its descendants use, apart from mapped files."""
-    statuses, children = dict(processes()), collections.defaultdict(list)
+    statuses = dict(processes())
+    children = collections.defaultdict(list)
     for process, status in statuses.items():
         children[status.get("PPid")].append(process)
     family = [root]

@@ -18,18 +18,23 @@ import re
 import shlex
 import time
 from pathlib import Path
+from typing import TypedDict
 
 import labs
 from labs.assignments import Criterion
-from labs.grading.sandbox import Sandbox, tar
+from labs.grading.sandbox import Ending, Sandbox, tar
 
 CHECKOUT = Path(labs.CONTENT).parents[1]
 BROWSER = CHECKOUT / "Tests/Processes/harness/ui/browser.py"
 MEMBER = f"exec python3 -I -c {shlex.quote(Path(__file__).with_name('member.py').read_text())}"
-STAGE_POINTS, GOAL_POINTS = 10, 5
+STAGE_POINTS = 10
+GOAL_POINTS = 5
 #: The share of a stage's points that remains if we had to correct the timer resets.
 TIMER_SHARE = 0.8
-TIMER_RULE, NO_ANSWER_RULE, CRASH_RULE = "Course-T3", "Course-P2", "Course-P4"
+TIMER_RULE = "Course-T3"
+NO_ANSWER_RULE = "Course-P2"
+CRASH_RULE = "Course-P4"
+BROKEN_RULE_COLUMN = "first broken rule"
 BUILD_SECONDS = 300
 VERSION_COMMANDS = [
     "python3 --version",
@@ -53,6 +58,18 @@ class Result:
     #: Extra cells for results.csv.
     cells: dict[str, str] = dataclasses.field(default_factory=dict)
     hit_limit: bool = False
+    #: Whether the submission has no work for this assignment.
+    is_missing: bool = False
+    #: Whether `problem` must be kept out of the overview that Gradescope shows to the student.
+    problem_reveals_score: bool = False
+
+
+class ChallengeVerdict(TypedDict):
+    """What replay.py prints for one URL."""
+
+    challenge: str  # Empty if the page rejected the URL.
+    solved: bool
+    text: str
 
 
 @dataclasses.dataclass
@@ -82,7 +99,7 @@ def stage_criteria(runs: list[StageRun], stages: int) -> list[Criterion]:
 def score_raft(files: dict[str, bytes], box: Sandbox, options: argparse.Namespace) -> Result:
     zero = stage_criteria([], options.stages)
     if "run-raft" not in files:
-        return Result(zero, "missing: no run-raft of your own was found")
+        return Result(zero, "missing: no run-raft of your own was found", is_missing=True)
     deadline = time.monotonic() + options.seconds
     built = box.run(tar(files), f"{MEMBER} build", min(BUILD_SECONDS, options.seconds))
     if built.limit:
@@ -114,7 +131,7 @@ class Exam:
         crash = next(
             (f"crashed in stage {number}" for number, run in enumerate(runs, 1) if run.rule.startswith(CRASH_RULE)), ""
         )
-        cells = {"first broken rule": next((run.rule for run in runs if run.rule), "")}
+        cells = {BROKEN_RULE_COLUMN: next((run.rule for run in runs if run.rule), "")}
         if len(runs) >= 2 and runs[1].points == STAGE_POINTS:
             cells |= self.cost()
         return Result(stage_criteria(runs, stages), problem or crash, cells=cells, hit_limit=bool(problem))
@@ -131,9 +148,11 @@ class Exam:
 
     def run_stage(self, stage: int, command: str) -> StageRun:
         # The examiner prints nothing until a stage ends. Run the goal on its own first, so that its points survive a timeout.
-        ending, points = self.examine(command, "--stage", str(stage), "--seed", "0"), 0
+        points = 0
+        ending = self.examine(command, "--stage", str(stage), "--seed", "0")
         if ending.status == 0:
-            ending, points = self.examine(command, "--stage", str(stage), "--runs", str(self.random_runs)), GOAL_POINTS
+            points = GOAL_POINTS
+            ending = self.examine(command, "--stage", str(stage), "--runs", str(self.random_runs))
         report = ending.output[:6000].decode(errors="replace") + ending.errors
         if ending.status == 0:
             return StageRun(STAGE_POINTS, report)
@@ -151,13 +170,13 @@ class Exam:
         cost = re.match(r"per write: (\S+) messages, (\d+) bytes", printed)
         return {"messages per write": cost[1], "bytes per write": cost[2]} if cost else {}
 
-    def examine(self, command: str, *arguments: str):
+    def examine(self, command: str, *arguments: str) -> Ending:
         examiner = [labs.program("examiner"), "--brief", "--patience", str(labs.TIMEOUT), *arguments]
         return self.box.run(self.built, command, self.deadline - time.monotonic(), examiner)
 
 
-def replay(urls: list[str], box: Sandbox, page: Path, seconds: float) -> tuple[list, str]:
-    """Runs replay.py. Returns its lines, and the reason if it stopped early."""
+def replay(urls: list[str], box: Sandbox, page: Path, seconds: float) -> tuple[list[str], list[ChallengeVerdict], str]:
+    """Runs replay.py. Returns the names of all challenges, the verdicts, and the reason if it stopped early."""
     files = {
         "cluster.html": page.read_bytes(),
         "urls.json": json.dumps(urls).encode(),
@@ -165,15 +184,16 @@ def replay(urls: list[str], box: Sandbox, page: Path, seconds: float) -> tuple[l
         "browser.py": BROWSER.read_bytes(),
     }
     ending = box.run(tar(files), "exec python3 -u replay.py", seconds)
-    return [
-        json.loads(line) for line in ending.output.split(b"\n")[:-1]
-    ], ending.limit or ending.errors.strip().rpartition("\n")[2]
+    lines = [json.loads(line) for line in ending.output.split(b"\n")[:-1]]
+    names = lines[0] if lines else []
+    reason = ending.limit or ending.errors.strip().rpartition("\n")[2]
+    return names, lines[1:], reason
 
 
 def score_challenges(urls: list[str], names: list[str], box: Sandbox, options: argparse.Namespace) -> Result:
     """One point for each challenge that one of the URLs solves."""
-    lines, reason = replay(urls, box, options.page, options.seconds) if urls else ([], "")
-    verdicts, criteria = lines[1:], []
+    _, verdicts, reason = replay(urls, box, options.page, options.seconds) if urls else ([], [], "")
+    criteria = []
     for name in names:
         attempts = [(verdict["solved"], verdict["text"]) for verdict in verdicts if verdict["challenge"] == name]
         is_solved, text = max(attempts, default=(False, "No URL for this challenge was replayed."))
@@ -183,4 +203,6 @@ def score_challenges(urls: list[str], names: list[str], box: Sandbox, options: a
     )
     if len(verdicts) < len(urls):
         return Result(criteria, f"the replay stopped at URL {len(verdicts) + 1}: {reason}", details, hit_limit=True)
-    return Result(criteria, "" if urls else "missing: no challenges.txt with URLs was found", details)
+    if not urls:
+        return Result(criteria, "missing: no challenges.txt with URLs was found", is_missing=True)
+    return Result(criteria, details=details)

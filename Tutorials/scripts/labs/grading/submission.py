@@ -12,7 +12,6 @@ READ NEXT  files.py
 
 import argparse
 import codecs
-import collections
 import dataclasses
 import functools
 import json
@@ -22,6 +21,7 @@ import sys
 import zipfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path, PurePosixPath
+from typing import NamedTuple
 
 import labs
 from labs import assignments
@@ -35,8 +35,14 @@ MAX_RAFT_BYTES = 10_000_000
 MAX_RAFT_FILES = 2000
 MAX_RAFTS = 30
 MAX_URLS = 30
+OTHER_ARCHIVES = (".tar", ".gz", ".tgz", ".xz", ".7z", ".rar")
 
-LabReport = collections.namedtuple("LabReport", "student lab hints result")
+
+class LabReport(NamedTuple):
+    student: str
+    lab: str
+    hints: str
+    result: str
 
 
 @dataclasses.dataclass
@@ -71,9 +77,7 @@ def read(path: Path, wanted: Sequence[str]) -> Submission:
         zips = [name for name in listing if name.suffix.lower() == ".zip"]
         if zips and path.is_dir():
             return read(path / only(zips, "zip file"), wanted)
-        if archives := zips or [
-            name for name in listing if name.suffix.lower() in (".tar", ".gz", ".tgz", ".xz", ".7z", ".rar")
-        ]:
+        if archives := zips or [name for name in listing if name.suffix.lower() in OTHER_ARCHIVES]:
             raise Unreadable(f"no work was found. If it's inside {archives[0]}, unpack that first")
         return work
     except (Unreadable, OSError) as error:
@@ -160,13 +164,13 @@ def templates() -> list[dict[str, bytes]]:
 
 
 def sources(listing: Listing, directory: PurePosixPath) -> tuple[dict[str, bytes], list[str]]:
-    found, skipped = {}, []
-    for path in sorted(
-        path
-        for path in listing
-        if path.is_relative_to(directory) and path.name not in ("challenges.txt", "submission.json")
-    ):
-        name, reader = str(path.relative_to(directory)), listing[path]
+    found: dict[str, bytes] = {}
+    skipped = []
+    for path in sorted(path for path in listing if path.is_relative_to(directory)):
+        if path.name in ("challenges.txt", "submission.json"):
+            continue
+        name = str(path.relative_to(directory))
+        reader = listing[path]
         if any(str(parent) in found for parent in PurePosixPath(name).parents):
             raise Unreadable(f"a directory in the path {name} is also a file")
         if (
@@ -191,7 +195,7 @@ def sources(listing: Listing, directory: PurePosixPath) -> tuple[dict[str, bytes
 def lab_reports(directory: Path) -> Iterator[LabReport]:
     """The last result of each lab below the directory."""
 
-    def warn(error):
+    def warn(error: OSError) -> None:
         print(f"labs: {printable(error.filename)} cannot be read by this user.", file=sys.stderr)
 
     for root, names, _ in os.walk(directory, onerror=warn):
@@ -202,17 +206,14 @@ def lab_reports(directory: Path) -> Iterator[LabReport]:
 
 
 def lab_report(lab: Path, top: Path) -> LabReport:
-    def load(path):
-        return json.loads(files.read_file(path, MAX_TEXT_BYTES) if files.is_regular(path) else b"")
+    def contents(path: Path) -> bytes:
+        return files.read_file(path, MAX_TEXT_BYTES) if files.is_regular(path) else b""
 
     try:
-        state, last_check = load(lab / ".lab/state.json"), lab / ".lab/result.json"
-        fields = [
-            state["student"],
-            state["lab"],
-            state["hints"],
-            load(last_check) if last_check.exists() else "never checked",
-        ]
+        state = json.loads(contents(lab / ".lab/state.json"))
+        last_check = lab / ".lab/result.json"
+        result = json.loads(contents(last_check)) if last_check.exists() else "never checked"
+        fields = [state["student"], state["lab"], state["hints"], result]
     except (OSError, ValueError, LookupError, TypeError, RecursionError):
         fields = ["?", os.path.relpath(lab, top), "?", "cannot be read"]
     return LabReport(*map(printable, fields))
@@ -221,8 +222,8 @@ def lab_report(lab: Path, top: Path) -> LabReport:
 def pack(work: Submission, reports: list[LabReport], path: Path) -> None:
     contents = {f"raft/{name}": content for name, content in work.raft.items()}
     contents |= {f"{name}.db": snapshot for name, snapshot in work.snapshots.items()}
-    contents["challenges.txt"] = "".join(f"#{url}\n" for url in work.urls)
-    contents["submission.json"] = json.dumps({"labs": [report._asdict() for report in reports]}, indent=1)
+    contents["challenges.txt"] = "".join(f"#{url}\n" for url in work.urls).encode()
+    contents["submission.json"] = json.dumps({"labs": [report._asdict() for report in reports]}, indent=1).encode()
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
         for name, content in contents.items():
             archive.writestr(printable(name, 1000), content)
@@ -245,10 +246,8 @@ def main(options: argparse.Namespace) -> int:
     if not re.fullmatch(r"\w[\w .'@+-]{0,60}", options.name):
         sys.exit("labs: give your name first, such as `labs submit anna`.")
     try:
-        work, reports = (
-            find_work(files.list_directory(options.directory), ASSIGNMENTS),
-            list(lab_reports(options.directory)),
-        )
+        work = find_work(files.list_directory(options.directory), ASSIGNMENTS)
+        reports = list(lab_reports(options.directory))
         if work.problems or not (work.raft or work.urls or work.snapshots or reports):
             raise Unreadable(
                 "; ".join(work.problems)
@@ -257,9 +256,8 @@ def main(options: argparse.Namespace) -> int:
         pack(work, reports, Path(f"{options.name}.zip"))
     except (Unreadable, OSError) as error:
         sys.exit(f"labs: nothing was packed: {error}.")
-    print(
-        f"Raft:        {printable(' '.join(work.raft), 2000) or 'none'}\nChallenges:  {len(work.urls)} in challenges.txt"
-    )
+    print(f"Raft:        {printable(' '.join(work.raft), 2000) or 'none'}")
+    print(f"Challenges:  {len(work.urls)} in challenges.txt")
     print(f"Snapshots:   {' '.join(work.snapshots) or 'none'}")
     for report in reports:
         print(f"Lab:         {report.lab}: {report.result}")

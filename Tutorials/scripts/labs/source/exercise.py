@@ -29,6 +29,7 @@ import shutil
 import sys
 import textwrap
 from collections.abc import Iterator
+from contextlib import AbstractContextManager
 from random import Random
 
 from book import excerpts
@@ -40,7 +41,7 @@ from labs.source import package, report, scripts
 CHECKS = pathlib.Path(labs.CONTENT, "source/Checks")
 
 #: The files that each player needs besides Checks.swift.
-HELPERS = {
+HELPERS: dict[str, list[str | pathlib.Path]] = {
     "ServerPlayer.swift": [
         "ClusterPlayer.swift",
         "RaftProbe.swift",
@@ -79,7 +80,7 @@ A method can use its type's properties without `self.`, and can leave out `retur
 """
 
 
-def with_body(text, name, body):
+def with_body(text: str, name: str, body: str) -> str:
     lines = text.split("\n")
     first, last = excerpts.extent(lines, name)
     opening = next(number for number in range(first, last) if lines[number].endswith("{"))
@@ -88,7 +89,7 @@ def with_body(text, name, body):
     return "\n".join(lines)
 
 
-def code_lines(text):
+def code_lines(text: str) -> list[str]:
     """Each line without its comments, `print` calls and whitespace."""
     text = re.sub(r"//.*|/\*[\s\S]*?\*/", lambda comment: "\n" * comment[0].count("\n"), text)
     return [re.sub(r'\bprint\((?:"[^"]*"|\([^()]*\)|[^()"])*\)|[\s;]', "", line) for line in text.split("\n")]
@@ -97,39 +98,38 @@ def code_lines(text):
 class Exercise(Definition):
     checks_servers = False
 
-    def __init__(self, name: str):
+    def __init__(self, name: str) -> None:
         self.definition = labs.load(f"source/exercises/{name}.py")
         self.hints = self.definition.HINTS
-        self.functions = getattr(self.definition, "FUNCTIONS", {})
-        files = [
-            CHECKS / file for file in ("Checks.swift", self.definition.PLAYER, *HELPERS.get(self.definition.PLAYER, []))
-        ]
+        self.functions: dict[str, tuple[str, str]] = getattr(self.definition, "FUNCTIONS", {})
+        player: str = self.definition.PLAYER
+        files = [CHECKS / file for file in ("Checks.swift", player, *HELPERS.get(player, []))]
         self.checks = {f"Checks/{file.name}": file.read_bytes() for file in files}
 
     # ---- Versions of the source
 
-    def without_spoilers(self):
+    def without_spoilers(self) -> package.Files:
         files = package.cut(self.checks)
         for path, spoilers in getattr(self.definition, "SPOILERS", {}).items():
             if path not in files:
-                raise package.Misfit(f"SPOILERS names {path}, which isn't in the student's copy")
+                raise package.SourceMismatch(f"SPOILERS names {path}, which isn't in the student's copy")
             for words in spoilers:
                 files[path] = package.without_spoiler(path, files[path].decode(), words).encode()
         return files
 
-    def with_bodies(self, bodies):
+    def with_bodies(self, bodies: dict[str, str]) -> package.Files:
         files = self.without_spoilers()
         for name, body in bodies.items():
             path = self.functions[name][0]
             files[path] = with_body(files[path].decode(), name, body).encode()
         return files
 
-    def with_bug(self, path, correct, wrong):
+    def with_bug(self, path: str, correct: str, wrong: str) -> package.Files:
         files = self.without_spoilers()
         files[path] = package.replace(files[path].decode(), correct, wrong).encode()
         return files
 
-    def untouched(self):
+    def untouched(self) -> package.Files:
         if not self.functions:
             return self.with_bug(*self.definition.BUG)
         return self.with_bodies(
@@ -143,18 +143,15 @@ class Exercise(Definition):
             bodies = self.definition.OTHER_STYLE
             for words, (correct, wrong) in self.definition.MISTAKES.items():
                 package.replace("".join(bodies.values()), correct, wrong)
-                yield (
-                    f"mistake `{words}`",
-                    self.with_bodies({name: body.replace(correct, wrong) for name, body in bodies.items()}),
-                    words,
-                )
+                broken = {name: body.replace(correct, wrong) for name, body in bodies.items()}
+                yield f"mistake `{words}`", self.with_bodies(broken), words
             yield "another style", self.with_bodies(bodies), "solved"
         else:
             for words, (correct, wrong) in getattr(self.definition, "MISTAKES", {}).items():
                 yield f"mistake `{words}`", self.with_bug(self.definition.BUG[0], correct, wrong), words
         yield "the project's code", self.without_spoilers(), "solved"
 
-    def built(self, lab, product):
+    def built(self, lab: labs.Lab, product: str) -> AbstractContextManager[pathlib.Path]:
         # The simulator does the checking, so we always use our own copy of it.
         theirs = {
             path: content
@@ -171,10 +168,10 @@ class Exercise(Definition):
 
         The scripts only test the task's functions thoroughly, so they can't vouch for such a change."""
         editable = [(path, name) for name, (path, _) in self.functions.items()]
-        if (
-            not editable and self.definition.BUG[1] not in self.definition.BUG[2]
-        ):  # If the bug only adds lines, all of ours must stay.
-            editable = [(self.definition.BUG[0], self.definition.BUGGY_FUNCTION)]
+        if not editable:
+            path, correct, wrong = self.definition.BUG
+            if correct not in wrong:  # If the bug only adds lines, all of ours must stay.
+                editable = [(path, self.definition.BUGGY_FUNCTION)]
         for path, content in sorted(self.without_spoilers().items()):
             if files.get(path, content) == content:
                 continue
@@ -244,11 +241,9 @@ class Exercise(Definition):
     def solve(self, lab: labs.Lab) -> int:
         for path, ours in sorted(package.cut(self.checks).items()):
             if path.startswith("Sources/") and path.endswith(".swift"):
-                sys.stdout.writelines(
-                    difflib.unified_diff(
-                        lab.read(path).splitlines(True), ours.decode().splitlines(True), path, "the project"
-                    )
-                )
+                theirs = lab.read(path).splitlines(True)
+                diff = difflib.unified_diff(theirs, ours.decode().splitlines(True), path, "the project")
+                sys.stdout.writelines(diff)
         return 0
 
     def cluster(self, lab: labs.Lab) -> int:
@@ -279,7 +274,5 @@ class Exercise(Definition):
             package.write(files, directory)
             solved, result, explanation, details = self.evaluate(lab)
             is_expected = solved == (words == "solved") and words in f"{result} {explanation}"
-            yield (
-                case,
-                None if is_expected else f"expected `{words}`, but the check says `{result}`: {explanation}\n{details}",
-            )
+            problem = f"expected `{words}`, but the check says `{result}`: {explanation}\n{details}"
+            yield case, None if is_expected else problem

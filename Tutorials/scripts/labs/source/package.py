@@ -15,7 +15,7 @@ import os
 import pathlib
 import re
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import labs
 
@@ -53,12 +53,12 @@ USES_OF_FLAWS = [
 ]
 
 
-class Misfit(Exception):
+class SourceMismatch(Exception):
     """The source has changed, and an exercise has to follow."""
 
 
 class BuildError(labs.Mistake):
-    def __init__(self, output: str):
+    def __init__(self, output: str) -> None:
         errors = list(dict.fromkeys(re.findall(r"(?m)^\S+: error: .*", output)))
         super().__init__("it does not compile", "The compiler says:", "\n".join(errors[:10]) or output[-2000:])
         self.output = output
@@ -66,7 +66,7 @@ class BuildError(labs.Mistake):
 
 def replace(text: str, old: str, new: str) -> str:
     if text.count(old) != 1:
-        raise Misfit(f"the source has `{old}` {text.count(old)} times, and not once")
+        raise SourceMismatch(f"the source has `{old}` {text.count(old)} times, and not once")
     return text.replace(old, new)
 
 
@@ -78,8 +78,11 @@ def without_spoiler(path: str, text: str, words: str) -> str:
         if words in " ".join(re.sub(r"(?m)^ *///?", "", paragraph[0]).split())
     ]
     if len(found) != 1:
-        raise Misfit(f"{path} has {len(found)} comment paragraphs with `{words}`, but SPOILERS needs exactly one")
-    before, after = text[: found[0].start()], text[found[0].end() :]
+        raise SourceMismatch(
+            f"{path} has {len(found)} comment paragraphs with `{words}`, but SPOILERS needs exactly one"
+        )
+    before = text[: found[0].start()]
+    after = text[found[0].end() :]
 
     # In a longer comment, also drop the empty line that separated the paragraph from its neighbor.
     if separator := re.match(r" *///?\n", after):
@@ -87,7 +90,7 @@ def without_spoiler(path: str, text: str, words: str) -> str:
     return re.sub(r"(?m)^ *///?\n\Z", "", before) + after
 
 
-def without_flaws(path, text):
+def without_flaws(path: str, text: str) -> str:
     if path.endswith("Flaws.swift"):
         return NO_FLAWS % path.split("/")[2]
     if "flaw" not in text and " has(" not in text:
@@ -96,15 +99,16 @@ def without_flaws(path, text):
         text = re.sub(pattern, "", text)
     text = re.sub(r"(?<=: )[\w.]*flaws\.contains\(\.\w+\)", "false", text)  # As an argument.
     if use := re.search(r"([Ff]lawed|flaws\.contains|(?<!\.)\bhas\().*", text):
-        raise Misfit(f"{path} uses a flaw in a new form: {use[0].strip()}")
+        raise SourceMismatch(f"{path} uses a flaw in a new form: {use[0].strip()}")
     return text
 
 
-def directories_of(modules):
+def directories_of(modules: Iterable[str]) -> dict[str, str]:
     """These modules and all that they depend on, each with its directory."""
     manifest = (CHECKOUT / "Package.swift").read_text()
     targets = re.findall(r'name: "(\w+)",\s*(?:dependencies: \[([^]]*)\],\s*)?path: "([^"]+)"', manifest)
-    needed, directories = set(modules), {}
+    needed = set(modules)
+    directories = {}
     for name, dependencies, directory in reversed(targets):
         if name in needed:
             needed.update(re.findall(r"\w+", dependencies))
@@ -112,8 +116,8 @@ def directories_of(modules):
     return directories
 
 
-def manifest(modules, imports):
-    def strings(names):
+def manifest(modules: Iterable[str], imports: Iterable[str]) -> str:
+    def strings(names: Iterable[str]) -> str:
         return ", ".join(f'"{name}"' for name in sorted(names))
 
     text = (CHECKOUT / "Package.swift").read_text()

@@ -25,7 +25,8 @@ KEY_EVENT = re.compile(
     r"n\d+ (becomes leader|grants .* its vote|crashes|starts"
     r"|receives the request|appends|has fsynced its WAL|commits|reads|replies)"
 )
-TRANSCRIPT_LINES, TIMELINE_LINES = 60, 16
+TRANSCRIPT_LINES = 60
+TIMELINE_LINES = 16
 
 
 def visualize(lab: labs.Lab, trace: str, *arguments: str) -> str:
@@ -53,11 +54,10 @@ def timeline(lab: labs.Lab, binary: Path, run: scripts.Run) -> str:
     events = list(filter(KEY_EVENT.search, visualize(lab, trace, "timeline", "--all").splitlines()))
     while events and not re.search(rf"{wrong}\b", events[-1]):
         events.pop()
+    if not events:
+        return ""
     shown = "\n".join(events[-TIMELINE_LINES:])
-    return (
-        shown
-        and f"\nThe last key events, with their time in milliseconds and a column per member:\n\n{shown}   <- this shouldn't happen\n"
-    )
+    return f"\nThe last key events, with their time in milliseconds and a column per member:\n\n{shown}   <- this shouldn't happen\n"
 
 
 def failure(lab: labs.Lab, binary: Path, run: scripts.Run) -> str:

@@ -103,7 +103,8 @@ def shrink(binary: Path, run: Run) -> Run:
                 continue
             attempt = play(binary, steps[: max(0, end - length)] + steps[end:])
             if attempt.kind == run.kind:
-                run, steps = attempt, attempt.steps_until_failure()
+                run = attempt
+                steps = attempt.steps_until_failure()
 
         # Deleting one step can make another unnecessary, so repeat the last pass until it finds nothing.
         length = length // 2 or int(len(steps) < count)

@@ -25,13 +25,13 @@ def cases(case: Callable[[Random], Iterable[str]], count: int) -> Workload:
     """Turns a generator of one self-contained case into a workload. The shortest cases go first, so a student sees the simplest failure."""
 
     @functools.wraps(case)
-    def workload(random):
+    def workload(random: Random) -> list[str]:
         return sorted(filter(None, ("\n".join(case(random)) for _ in range(count))), key=len)
 
     return workload
 
 
-def labeled(**values: list | int) -> str:
+def labeled(**values: list[int] | int) -> str:
     """For example, `log 1 1 2 compacted 1`. Empty lists and bare zeros are left out."""
     return " ".join(
         f"{name} {' '.join(map(str, value)) if isinstance(value, list) else value}"
@@ -89,7 +89,8 @@ def key_history(random: Random) -> tuple[dict[tuple[int, int], str], tuple[int, 
     """Returns one key's changes, such as {(4, 1): "del 4.1"}, and a revision and sub revision somewhere among them."""
     count = random.choice([1, 2, 3, 3, 4, 4, 5, 8, 30])
     revisions = [(main, sub) for main in range(2, count + 4) for sub in range(3)]
-    changes, kind = {}, "del"
+    changes = {}
+    kind = "del"
     for main, sub in sorted(random.sample(revisions, count)):
         kind = "put" if kind == "del" else random.choice(["put", "put", "del"])
         changes[main, sub] = f"{kind} {main}.{sub}"
@@ -141,9 +142,10 @@ def store_requests(random: Random) -> list[str]:
     for value in range(1, 21):
         revision = 2 + value  # Only an estimate, since not every request changes something.
         steps.append(write(random, value))
-        steps.append(
-            f"txn if k {random.choice(['yes', 'no'])} then {branch(random, value, revision)} else {branch(random, value, revision)}"
-        )
+        condition = random.choice(["yes", "no"])
+        success = branch(random, value, revision)
+        failure = branch(random, value, revision)
+        steps.append(f"txn if k {condition} then {success} else {failure}")
         steps.append(f"get {random.choice('abc')} {random.randint(max(1, revision - 6), revision + 2)}")
         if random.random() < 0.25:
             steps += [f"compact {random.randint(max(2, revision - 3), revision + 2)}", "wait 300; history"]
@@ -158,7 +160,8 @@ def watches(random: Random) -> list[str]:
         "put k yes",
     ]
     for value in range(1, 21):
-        stream, revision = random.choice([1, 1, 2]), random.randint(max(1, value - 6), value + 3)
+        stream = random.choice([1, 1, 2])
+        revision = random.randint(max(1, value - 6), value + 3)
         watch = f"watch {random.choice('aab*')} {random.choice([0, revision, revision])} {stream}"
         steps.append(write(random, value))
         steps += random.choices(
