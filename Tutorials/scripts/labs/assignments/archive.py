@@ -60,7 +60,7 @@ def pack(directory: Path, sources: list[str], name: str) -> bytes:
 
 
 def contents(path: Path) -> bytes:
-    """A WAL segment is preallocated with 64 MB of zeros, so we cut it after the first block that has nothing else."""
+    """A WAL segment is preallocated with 64 MB of zeros, so we truncate it after the first all-zero block."""
     if path.suffix != ".wal":
         return path.read_bytes()
     data = b""

@@ -241,7 +241,7 @@ def supervise(command: list[str], seconds: float) -> Ending:
 
 
 def read_for_a_moment(pipes: dict[IO[bytes], bytearray]) -> None:
-    """Appends to the buffer of each pipe, and removes the pipes that have ended."""
+    """Appends to the buffer of each pipe, and removes the pipes that have reached EOF."""
     end = time.monotonic() + 0.2
     if not pipes:
         time.sleep(0.02)
@@ -254,6 +254,7 @@ def read_for_a_moment(pipes: dict[IO[bytes], bytearray]) -> None:
 
 
 def numbers_in(path: str) -> dict[str, int]:
+    """Parses the ID and memory fields of a file in /proc. Sizes are in KiB."""
     return {
         name.decode(): int(number)
         for name, number in re.findall(rb"(?m)^(PPid|Uid|Rss\w+|VmSwap|Mem\w+):\s+(\d+)", Path(path).read_bytes())

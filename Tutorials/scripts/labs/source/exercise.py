@@ -137,7 +137,7 @@ class Exercise(Definition):
         )
 
     def cases(self) -> Iterator[tuple[str, package.Files, str]]:
-        """For the test: a name, the files, and words that the result must contain."""
+        """Yields each case for `labs test`: its name, the files, and words that the result must contain."""
         yield "untouched", self.untouched(), "broken promise"
         if self.functions:
             bodies = self.definition.OTHER_STYLE

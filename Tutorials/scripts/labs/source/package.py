@@ -1,6 +1,6 @@
-"""package.py: cuts a small Swift package out of the checkout and builds it.
+"""package.py: extracts a small Swift package from the checkout and builds it.
 
-A package is a dictionary from paths to contents. It has the `checks` executable, the modules that imports, and the project's own manifest
+A package is a dictionary from paths to contents. It has the `checks` executable, the modules it imports, and the project's own manifest
 minus the other targets. We remove the flaws (the bugs that tests can switch on), because they'd give the answers away.
 
 Labs in the same directory share one build in .labs-build, and we only rewrite the files that differ, so the second lab compiles quickly.
@@ -24,7 +24,7 @@ Files = dict[str, bytes]
 CHECKOUT = pathlib.Path(__file__).resolve().parents[4]
 DIRECTORIES_WITH_FLAWS = ("Sources/Consensus/Raft", "Sources/Member/Member", "Sources/Simulation/Simulation")
 
-#: What remains of the two files with flaws, because the options and the simulator name their types.
+#: Replaces each file that defines flaws. The type has to stay, because the options and the simulator refer to it.
 NO_FLAWS = """// This copy has none of the mistakes that the project's tests can switch on.
 
 extension %s {
@@ -34,7 +34,7 @@ extension %s {
     }
 }
 """
-#: The forms in which a flaw is used.
+#: Patterns for the code and comments that refer to a flaw.
 USES_OF_FLAWS = [
     r"(?<=\{\n) *if (has\(|[\w.]*flaws\.contains\().*\}\n\n",  # At the top of a body, the blank line after it goes too.
     r"(?m)^ *if (has\(|[\w.]*flaws\.contains\().*\}\n",
@@ -54,7 +54,7 @@ USES_OF_FLAWS = [
 
 
 class SourceMismatch(Exception):
-    """The source has changed, and an exercise has to follow."""
+    """The source no longer matches what an exercise expects, so the exercise needs updating."""
 
 
 class BuildError(labs.Mistake):
@@ -104,7 +104,7 @@ def without_flaws(path: str, text: str) -> str:
 
 
 def directories_of(modules: Iterable[str]) -> dict[str, str]:
-    """These modules and all that they depend on, each with its directory."""
+    """Returns the directories of these modules and their transitive dependencies."""
     manifest = (CHECKOUT / "Package.swift").read_text()
     targets = re.findall(r'name: "(\w+)",\s*(?:dependencies: \[([^]]*)\],\s*)?path: "([^"]+)"', manifest)
     needed = set(modules)
@@ -135,7 +135,7 @@ package.targets.append(.executableTarget(name: "checks", dependencies: [{strings
 
 
 def read(root: str | pathlib.Path, directory: str) -> Files:
-    """Skips hidden files, such as those of an editor."""
+    """Reads a directory recursively, skipping hidden files such as an editor's swap files."""
     return {
         file.relative_to(root).as_posix(): file.read_bytes()
         for file in pathlib.Path(root, directory).rglob("[!.]*")
@@ -144,7 +144,7 @@ def read(root: str | pathlib.Path, directory: str) -> Files:
 
 
 def cut(checks: Files, with_server: bool = False) -> Files:
-    """The package for these files of the executable `checks`."""
+    """Returns a package that builds the `checks` executable from the given files."""
     files = dict(checks)
     imports = set(re.findall(r"(?m)^(?:@testable )?import (\w+)", b"\n".join(checks.values()).decode()))
     directories = directories_of(imports | {"etcd"} if with_server else imports)
@@ -164,7 +164,7 @@ def without_checks(files: Files) -> Files:
 
 
 def write(files: Files, root: str | pathlib.Path) -> None:
-    """A file that is unchanged keeps its time, so that it is not compiled again. Other Swift files in the same directories are removed."""
+    """Writes only the files that changed, to avoid recompiling the rest. Deletes any other Swift files in the same directories."""
     contents = {pathlib.Path(root, path): content for path, content in files.items()}
     for file, content in contents.items():
         if not file.exists() or file.read_bytes() != content:
@@ -177,7 +177,7 @@ def write(files: Files, root: str | pathlib.Path) -> None:
 
 @contextlib.contextmanager
 def built(files: Files, product: str, directory: str | pathlib.Path) -> Iterator[pathlib.Path]:
-    """Yields the path of the executable. No other lab can replace it meanwhile."""
+    """Builds the executable and yields its path, holding a lock so that no other lab can replace it."""
     directory = pathlib.Path(os.environ.get("LABS_BUILD", directory)).resolve()
     directory.mkdir(parents=True, exist_ok=True)
     with open(directory / "lock", "w", encoding="utf-8") as lock:
