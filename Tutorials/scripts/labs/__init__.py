@@ -1,7 +1,7 @@
 """The `labs` command: self-checking exercises that run against real etcd servers.
 
-This package is the tooling, and it needs only Python 3.9's standard library. The tasks, checks and solutions live in Tutorials/labs.
-From the top layer down:
+This package is the tooling, and it needs only Python 3.9's standard library. The tasks, checks and solutions live in
+Tutorials/labs. From the top layer down:
 
     cli.py, commands.py    parse the command line and carry out each command
     grading/, handout.py   the teacher's side

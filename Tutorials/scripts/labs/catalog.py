@@ -1,7 +1,7 @@
 """catalog.py: finds the labs in Tutorials/labs.
 
-An operator lab is a directory whose lab.py defines LAB. A source lab is one file in source/exercises. Handouts leave those files
-out, because they contain solutions.
+An operator lab is a directory whose lab.py defines LAB. A source lab is one file in source/exercises. Handouts leave
+those files out, because they contain solutions.
 """
 
 import re

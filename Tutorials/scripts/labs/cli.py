@@ -1,8 +1,8 @@
 """cli.py: defines the command line and dispatches to the commands.
 
-Arguments are parsed before a command runs, so `--help` or a typo never changes anything. The small commands are functions in
-commands.py. A larger one is a module with `add_arguments(parser)` and `main(options)`, listed in MODULES. Either sort can call
-`options.parser.error` to reject arguments that argparse can't validate on its own.
+Arguments are parsed before a command runs, so `--help` or a typo never changes anything. The small commands are
+functions in commands.py. A larger one is a module with `add_arguments(parser)` and `main(options)`, listed in MODULES.
+Either sort can call `options.parser.error` to reject arguments that argparse can't validate on its own.
 """
 
 from __future__ import annotations
@@ -71,7 +71,8 @@ def add_lab_commands(subparsers: argparse._SubParsersAction[argparse.ArgumentPar
             "solve",
             commands.solve,
             "Show a solution, leaving your work as it is.",
-            "An operator lab is solved in a copy named `solution`, and a source lab prints a diff. This counts as using every hint.",
+            "An operator lab is solved in a copy named `solution`, and a source lab prints a diff. "
+            "This counts as using every hint.",
         ),
         (
             "reset",
@@ -104,7 +105,8 @@ def add_tool_commands(subparsers: argparse._SubParsersAction[argparse.ArgumentPa
         "member",
         commands.member,
         "Start, stop or inspect the lab's members.",
-        "Each member reads NAME.flags when it starts and logs to logs/NAME.log. After `source ./env`, you can just type `member`.",
+        "Each member reads NAME.flags when it starts and logs to logs/NAME.log. "
+        "After `source ./env`, you can just type `member`.",
     )
     member.add_argument(
         "action",
@@ -126,7 +128,8 @@ def add_tool_commands(subparsers: argparse._SubParsersAction[argparse.ArgumentPa
 def build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="labs",
-        description="Self-checking exercises with real etcd servers.\nRun `labs COMMAND --help` for details on a command.",
+        description="Self-checking exercises with real etcd servers.\n"
+        "Run `labs COMMAND --help` for details on a command.",
         epilog="labs:\n" + "\n".join(f"    {name:22} {topic}" for name, topic in catalog.summaries()),
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
@@ -167,7 +170,8 @@ def main(arguments: Sequence[str]) -> int:
         if isinstance(mistake.diagram, str):
             sys.exit(f"labs: {mistake.explanation}\n{mistake.diagram}")
         sys.exit(
-            f"labs: {mistake.explanation} Look in the lab's `logs` directory for the cause, or run `labs reset` in the lab to try again."
+            f"labs: {mistake.explanation} Look in the lab's `logs` directory for the cause, "
+            "or run `labs reset` in the lab to try again."
         )
     except OSError as error:
         sys.exit(f"labs: {error.filename}: {error.strerror}." if error.filename else f"labs: {error}.")

@@ -1,4 +1,7 @@
-"""commands.py: the commands for working on a lab. Each takes the options that cli.py parsed and returns an exit status."""
+"""commands.py: the commands for working on a lab.
+
+Each takes the options that cli.py parsed and returns an exit status.
+"""
 
 from __future__ import annotations
 
@@ -25,11 +28,13 @@ def open_lab(directory: str | None = None) -> tuple[Lab, Definition]:
         # If the two disagree, guessing could make `labs reset` delete the wrong lab.
         if is_workspace(".") and os.path.realpath(".") != os.path.realpath(directory):
             sys.exit(
-                f"labs: this terminal still uses the lab in {directory}. Run `source ./env` to switch to the one in this directory."
+                f"labs: this terminal still uses the lab in {directory}. "
+                "Run `source ./env` to switch to the one in this directory."
             )
     if not is_workspace(directory):
         sys.exit(
-            f"labs: {os.path.realpath(directory)} isn't a lab directory. Change to one, or create one with `labs start LAB`."
+            f"labs: {os.path.realpath(directory)} isn't a lab directory. "
+            "Change to one, or create one with `labs start LAB`."
         )
     lab = Lab(directory)
     return lab, catalog.find(lab.name)
@@ -134,7 +139,10 @@ def check(options: Namespace) -> int:
 
 
 def list_results(directory: str) -> int:
-    """Prints each lab's last recorded result. Checking again could run a student's code with the teacher's permissions."""
+    """Prints each lab's last recorded result.
+
+    Checking again could run a student's code with the teacher's permissions.
+    """
     if not os.path.isdir(directory):
         sys.exit(f"labs: there is no directory {directory}.")
     print(f"{'student':16} {'lab':22} hints  result (self-reported)")
@@ -196,7 +204,8 @@ def test(options: Namespace) -> int:
     definitions = {name: catalog.find(name) for name in options.labs or catalog.all_labs()}
     if missing := [name for name, definition in definitions.items() if not definition.has_solution(name)]:
         sys.exit(
-            f"labs: can't test {missing[0]}, because this copy has no solution for it. Use a checkout of the repository."
+            f"labs: can't test {missing[0]}, because this copy has no solution for it. "
+            "Use a checkout of the repository."
         )
     passed = failed = 0
     with tempfile.TemporaryDirectory(prefix="labs-") as directory:

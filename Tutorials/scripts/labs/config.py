@@ -1,7 +1,7 @@
 """config.py: where the lab content and the binaries are, and how long to wait for them.
 
-Paths are relative to this file, so they work the same in a checkout, a handout and the release archive. We look for etcd, etcdctl,
-etcdutl and the visualizer in the directory that ../programs.sh prints, and then on PATH.
+Paths are relative to this file, so they work the same in a checkout, a handout and the release archive. We look for
+etcd, etcdctl, etcdutl and the visualizer in the directory that ../programs.sh prints, and then on PATH.
 """
 
 import importlib.util
@@ -39,7 +39,10 @@ def binaries_directory() -> str:
 
 
 def load(path: str) -> ModuleType:
-    """Runs a Python file under Tutorials/labs as a module. A path like lost-disk/lab.py can't be named in an import statement."""
+    """Runs a Python file under Tutorials/labs as a module.
+
+    A path like lost-disk/lab.py can't be named in an import statement.
+    """
     specification = importlib.util.spec_from_file_location(re.sub(r"\W", "_", path), os.path.join(CONTENT, path))
     assert specification and specification.loader, f"{path} isn't a Python file"
     module = importlib.util.module_from_spec(specification)

@@ -1,7 +1,7 @@
 """definition.py: the interface that every kind of lab implements.
 
-A Definition is what all students share: a lab's task, hints, setup and check. A Lab (lab.py) is one student's copy. The commands
-use only this interface, so they never need to ask which kind of lab they have:
+A Definition is what all students share: a lab's task, hints, setup and check. A Lab (lab.py) is one student's copy. The
+commands use only this interface, so they never need to ask which kind of lab they have:
 
     Definition
       +-- LocalLab (local.py)              operate members that run as local processes
@@ -90,7 +90,10 @@ class Definition(ABC):
         return text
 
     def resume(self, lab: Lab) -> None:
-        """Restarts the servers. A member with no data directory has lost its disk, and fixing that is the student's job."""
+        """Restarts the servers.
+
+        A member with no data directory has lost its disk, and fixing that is the student's job.
+        """
         for name in lab.programs():
             data = lab.settings(name).get("data-dir")
             if data and os.path.exists(lab.path(data)) and not lab.process(name):
@@ -131,7 +134,10 @@ class Definition(ABC):
         except Mistake as mistake:
             explanation = mistake.explanation
             if lab.needs_commands and not lab.trace():
-                explanation += " (This check also looks at your commands, but none were recorded. Run `source ./env` in each terminal you use.)"
+                explanation += (
+                    " (This check also looks at your commands, but none were recorded. "
+                    "Run `source ./env` in each terminal you use.)"
+                )
             verdict = Verdict(False, mistake.name, explanation, mistake.diagram)
         except self.check_errors as error:
             verdict = Verdict(

@@ -16,9 +16,9 @@ Each step is a regular expression, optionally followed by ` <- ` and a remark. I
     .lab/trace      the student's commands, prefixed with `$ `
     any file        `n1.flags: --data-dir` selects the last line of n1.flags that contains --data-dir
 
-The student may have made several attempts, so we match backward: the last step selects the latest matching event, the previous
-step selects the latest match before that, and so on. Steps that never happened are omitted. A check that causes the events itself
-sets `lab.since` to its start time, which excludes anything earlier.
+The student may have made several attempts, so we match backward: the last step selects the latest matching event, the
+previous step selects the latest match before that, and so on. Steps that never happened are omitted. A check that
+causes the events itself sets `lab.since` to its start time, which excludes anything earlier.
 
 The list may start with `revisions of KEY`, which draws that key's history with `visualizer mvcc`.
 """
@@ -75,7 +75,8 @@ def draw(lab: Lab, steps: Diagram) -> str:
         records = [line for line in events + commands(lab) if line.time >= lab.since]
         chosen = match_steps(lab, sorted(records, key=lambda line: line.time), steps[len(keys) :])
         missing = [step for step, line in zip(steps[len(keys) :], chosen) if line is None]
-        # It takes a member a few election timeouts to notice its peers are gone, and only then do its events show a lost message.
+        # It takes a member a few election timeouts to notice its peers are gone, and only then do its events show a
+        # lost message.
         timeout = 15 if any("never received" in step for step in missing) else 1
         if not missing or time.monotonic() > since + timeout:
             return "\n".join(tables + layout(names, [line for line in chosen if line])).strip("\n")
@@ -86,10 +87,13 @@ def draw(lab: Lab, steps: Diagram) -> str:
 
 
 def copy_events(lab: Lab, directory: str) -> dict[str, float]:
-    """Copies each member's events into one file, dropping most heartbeats. Returns the time of each member's last event.
+    """Copies each member's events into one file, dropping most heartbeats.
+
+    Returns the time of each member's last event.
 
     A member can get a new ID when it starts with different data, and members restored without a name all share one ID.
-    Students think in names, though, so the copy gives each name a single ID and treats each run of its server as an epoch.
+    Students think in names, though, so the copy gives each name a single ID and treats each run of its server as an
+    epoch.
     """
     paths = sorted(
         glob.glob(lab.path(".lab/events/*/*.ndjson")) + glob.glob(lab.path("traces/*/*.ndjson")), key=os.path.getmtime
@@ -124,7 +128,10 @@ def number_field(line: str, name: str) -> int:
 
 
 def trim_heartbeats(lines: Iterable[str]) -> Iterator[str]:
-    """Drops the middle of each long run of heartbeats. Keeping both ends shows that nothing is missing next to the other events."""
+    """Drops the middle of each long run of heartbeats.
+
+    Keeping both ends shows that nothing is missing next to the other events.
+    """
     heartbeats = set()
     count = 0
     last: collections.deque[str] = collections.deque(maxlen=LAST_HEARTBEATS)
@@ -190,7 +197,8 @@ def commands(lab: Lab) -> list[Row]:
 
 
 def lines_of(lab: Lab, name: str) -> list[str]:
-    """Returns a file as searchable lines: a database's writes, a certificate's names, a log's errors, or else its text."""
+    """Returns a file as searchable lines: a database's writes, a certificate's names, a log's errors, or else its
+    text."""
     if name.endswith(".db"):
         return lab.run("etcdutl", "db", "keys", name, "key")[1].splitlines()
     if name.endswith(".crt"):

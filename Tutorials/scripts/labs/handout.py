@@ -2,7 +2,8 @@
 
 Each of the three filters is built so that forgetting about it leaves something out rather than leaking it:
 
-    files        must be tracked by Git and match STUDENT_FILES, which keeps out a teacher's seeds, grades and solved labs
+    files        must be tracked by Git and match STUDENT_FILES, which keeps out a teacher's seeds, grades and
+                 solved labs
     pages        lose the contents of every <details> block, since that's where the book puts its answers
     challenges   lose their hints, which add up to complete solutions
 
@@ -38,7 +39,8 @@ STUDENT_FILES = re.compile(
 )
 #: Matches only the innermost of nested blocks. A Raft stage's "The goal" block is part of its task.
 ANSWER = re.compile(
-    r"(?s)<details\b[^>]*>(?!<summary>The goal:)(?:\s*<summary>(?P<summary>[^\n]*?)</summary>)?(?:(?!<details\b).)*?</details>"
+    r"(?s)<details\b[^>]*>(?!<summary>The goal:)(?:\s*<summary>(?P<summary>[^\n]*?)</summary>)?"
+    r"(?:(?!<details\b).)*?</details>"
 )
 LINK = re.compile(r"\[(?P<text>[^][]*)\]\((?P<file>[\w./+-]+)(#[^)]*)?\)")
 #: cluster.html embeds its JavaScript modules as URLs.
@@ -94,7 +96,8 @@ def write(checkout: Path, directory: Path, self_study: bool = False) -> None:
 
 def student_files(checkout: Path, *command: str) -> list[str]:
     """Runs a Git command that lists files, and returns those that students may have."""
-    # In a container, the checkout often belongs to another user. We're already running its code, so Git can trust it too.
+    # In a container, the checkout often belongs to another user. We're already running its code, so Git can trust it
+    # too.
     git = subprocess.run(
         ["git", "-c", f"safe.directory={checkout}", *command, "-z", "--", "."],
         cwd=checkout,
@@ -103,7 +106,8 @@ def student_files(checkout: Path, *command: str) -> list[str]:
     )
     if git.returncode != 0:
         raise ValueError(
-            f"run this in a Git clone of the project, so that it can tell your own files from the course's.\n{git.stderr.strip()}"
+            "run this in a Git clone of the project, so that it can tell your own files from the course's.\n"
+            f"{git.stderr.strip()}"
         )
     return [name for name in git.stdout.split("\0") if STUDENT_FILES.fullmatch(name)]
 
@@ -123,7 +127,10 @@ def without_dead_links(text: str, directory: Path) -> str:
 
 
 def without_hints(html: str) -> str:
-    """Returns cluster.html without the Hint button or the code behind it. Rebuilding the page would need a WebAssembly toolchain."""
+    """Returns cluster.html without the Hint button or the code behind it.
+
+    Rebuilding the page would need a WebAssembly toolchain.
+    """
 
     def strip(module: re.Match[str]) -> str:
         code = HINT_LIST.sub(r"\1hints: [],", urllib.parse.unquote(module[0]))

@@ -1,7 +1,8 @@
 """lab.py: Lab, the object that a lab's `start` and `check` functions work with. It adds etcd members to a workspace.
 
 The file n1.flags holds the command line for member n1, much as a systemd unit would. The student edits it and runs
-`member restart n1`. We keep a copy of the flags each member started with, so a check can tell when that restart was forgotten.
+`member restart n1`. We keep a copy of the flags each member started with, so a check can tell when that restart was
+forgotten.
 """
 
 from __future__ import annotations
@@ -32,7 +33,10 @@ class Lab(Workspace):
     # ---- Starting members
 
     def create_members(self, names: Sequence[str], token: str = "shop", flags: Sequence[str] = ()) -> None:
-        """Starts a new cluster on free ports and waits until it's healthy. In `flags`, NAME stands for each member's name."""
+        """Starts a new cluster on free ports and waits until it's healthy.
+
+        In `flags`, NAME stands for each member's name.
+        """
         self.add_tool("member", "member")
         ports = free_ports(2 * len(names))
         peers = {name: f"http://127.0.0.1:{ports.pop()}" for name in names}
@@ -62,7 +66,10 @@ class Lab(Workspace):
         self.wait_until_healthy()
 
     def start_member(self, name: str) -> None:
-        """Starts a member from its .flags file. A server that the student built, in bin/etcd, takes precedence over ours."""
+        """Starts a member from its .flags file.
+
+        A server that the student built, in bin/etcd, takes precedence over ours.
+        """
         flags = self.flags(name)
         self.write(f".lab/{name}.flags", "\n".join(flags))
         # etcd refuses to start if an option is set by both a flag and an environment variable.
@@ -71,7 +78,8 @@ class Lab(Workspace):
         self.start_program(name, [server, *flags], **({} if is_recorded else self.recording(name)))
 
     def recording(self, name: str) -> dict[str, str]:
-        """Returns the variables that make a server record its events for diagrams (Tutorials/reference/trace-format.md).
+        """Returns the variables that make a server record its events for diagrams
+        (Tutorials/reference/trace-format.md).
 
         Members restored from the same snapshot can share an ID, so each one gets its own directory."""
         return {
@@ -90,7 +98,10 @@ class Lab(Workspace):
         return str(self.values[name])
 
     def flags(self, name: str) -> list[str]:
-        """Returns the arguments in a member's .flags file. Drops comments, and the quotes that students paste from `member add`."""
+        """Returns the arguments in a member's .flags file.
+
+        Drops comments, and the quotes that students paste from `member add`.
+        """
         lines = [line for line in self.read(f"{name}.flags").splitlines() if not line.lstrip().startswith("#")]
         return " ".join(lines).replace('"', "").split()
 
@@ -148,8 +159,8 @@ class Lab(Workspace):
             raise Mistake(
                 "started with the data of a removed member",
                 f"""{name} was started before it had --initial-cluster-state=existing, so
-                it took the identity of a member you had removed and stored it in its data directory. Set the flag, delete that directory,
-                and start {name} again.""",
+                it took the identity of a member you had removed and stored it in its data directory. Set the flag,
+                delete that directory, and start {name} again.""",
                 [
                     f"proposes entry .*: remove {name}",
                     "proposes entry .*: add",

@@ -3,12 +3,14 @@
 Each lab is a directory in Tutorials/labs:
 
     task.md         the student's task. {{name}} is replaced with lab.values["name"], which can differ between students.
-    lab.py          ends with `LAB = labs.LocalLab(HINTS, start, check)`. start(lab, choose) sets up the problem, and check(lab)
-                    raises a Mistake until it's solved.
-    solution.sh     solves the lab and answers `Think further`. It runs in the student's directory, with the lab's own in $FOLDER.
+    lab.py          ends with `LAB = labs.LocalLab(HINTS, start, check)`. start(lab, choose) sets up the problem,
+                    and check(lab) raises a Mistake until it's solved.
+    solution.sh     solves the lab and answers `Think further`. It runs in the student's directory, with the
+                    lab's own in $FOLDER.
     solution-*.sh   other solutions that the check must accept.
-    mistakes/*.sh   one script per typical mistake, named after the result the check must report. Its `# The diagram shows:` line
-                    lists text that must appear in the diagram, where `...` matches anything and $NAME is one of the lab's values.
+    mistakes/*.sh   one script per typical mistake, named after the result the check must report. Its
+                    `# The diagram shows:` line lists text that must appear in the diagram, where `...` matches
+                    anything and $NAME is one of the lab's values.
 
 `labs test` runs each of these scripts in a fresh copy of the lab.
 
@@ -36,8 +38,8 @@ from labs.workspace import is_workspace
 
 MAX_DIAGRAM_LINES = 20
 CLIENTS = ["etcdctl", "etcdutl"]
-#: Runs the real client and records the command, so `labs check` can explain what went wrong. Requests for help aren't recorded,
-#: or `etcdctl defrag --help` would look like a successful defragmentation.
+#: Runs the real client and records the command, so `labs check` can explain what went wrong. Requests for help aren't
+#: recorded, or `etcdctl defrag --help` would look like a successful defragmentation.
 WRAPPER = """#!/bin/sh
 for word; do case $word in --) break;; -h|--help) exec {program} "$@";; esac; done
 trap : INT
@@ -98,7 +100,8 @@ class LocalLab(Definition):
             print("\nlabs: the solution failed. See the logs in solution/logs.")
             return 1
         print(
-            "\nThis solved a copy of the lab. To explore it: cd solution; source ./env\nTo return to your own: cd ..; source ./env"
+            "\nThis solved a copy of the lab. To explore it: cd solution; source ./env\n"
+            "To return to your own: cd ..; source ./env"
         )
         return 0
 
@@ -114,7 +117,10 @@ class LocalLab(Definition):
     def run_script(
         self, lab: Lab, script: str, quiet: bool = False, step: int | None = None
     ) -> subprocess.CompletedProcess[str]:
-        """Runs one of the lab's scripts. With `step`, runs only its preamble and the section that starts with `# STEP. `."""
+        """Runs one of the lab's scripts.
+
+        With `step`, runs only its preamble and the section that starts with `# STEP. `.
+        """
         text = self.content(lab, script)
         if step:
             preamble, *steps = re.split(r"(?m)^(?=# \d\. )", text)

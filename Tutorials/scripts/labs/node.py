@@ -1,11 +1,11 @@
 """node.py: operator labs that run on Kubernetes nodes, and the helpers their checks share.
 
-The nodes come from ../nodes, with their disks inside the student's directory. A lab has the same files as a local one (local.py),
-but its lab.py ends with `LAB = node.KubernetesLab(HINTS, start, check, TOUR)` and its scripts run on the node cp1. Only those labs
-import this module, so the others don't depend on its Linux-specific code.
+The nodes come from ../nodes, with their disks inside the student's directory. A lab has the same files as a local one
+(local.py), but its lab.py ends with `LAB = node.KubernetesLab(HINTS, start, check, TOUR)` and its scripts run on the
+node cp1. Only those labs import this module, so the others don't depend on its Linux-specific code.
 
-A check reads the manifests first, because that identifies a mistake immediately, while an API server with the wrong endpoint takes
-twenty seconds to give up. It only accepts a solution once the real components have responded.
+A check reads the manifests first, because that identifies a mistake immediately, while an API server with the wrong
+endpoint takes twenty seconds to give up. It only accepts a solution once the real components have responded.
 """
 
 from __future__ import annotations
@@ -123,7 +123,10 @@ def nodes(lab: Lab) -> dict[str, Node]:
 
 
 def etcdctl(node: Node, *arguments: object) -> tuple[int, str]:
-    """Runs etcdctl against this node's member, ignoring the student's environment. Returns the exit status and the output."""
+    """Runs etcdctl against this node's member, ignoring the student's environment.
+
+    Returns the exit status and the output.
+    """
     flags = [
         "--endpoints=https://127.0.0.1:2379",
         f"--cacert={PKI}/ca.crt",

@@ -14,7 +14,10 @@ T = TypeVar("T")
 
 
 def wait_for(condition: Callable[[], T], what: str, seconds: float = TIMEOUT) -> T:
-    """Polls until `condition` returns a truthy value, and returns it. Raises a Mistake that quotes `what` on timeout."""
+    """Polls until `condition` returns a truthy value, and returns it.
+
+    Raises a Mistake that quotes `what` on timeout.
+    """
     deadline = time.monotonic() + seconds
     while not (result := condition()):
         if time.monotonic() > deadline:
@@ -33,7 +36,8 @@ def has_exited(process: int) -> bool:
 
 
 def free_ports(count: int) -> list[int]:
-    """Picks unused ports below Linux's ephemeral range, so an outgoing connection can't take one while its member is down."""
+    """Picks unused ports below Linux's ephemeral range, so an outgoing connection can't take one while its member is
+    down."""
     ports: list[int] = []
     while len(ports) < count:
         port = random.SystemRandom().randrange(15000, 32000)

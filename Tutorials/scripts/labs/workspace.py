@@ -56,7 +56,10 @@ def initialize(directory: str, name: str, student: str) -> None:
 
 
 def scramble(secrets: dict[str, object]) -> str:
-    """Keeps a student from stumbling on the answers. This isn't encryption: whatever the check can read, the student can decode."""
+    """Keeps a student from stumbling on the answers.
+
+    This isn't encryption: whatever the check can read, the student can decode.
+    """
     return base64.b64encode(zlib.compress(json.dumps(secrets).encode())).decode()
 
 

@@ -39,7 +39,10 @@ class Criterion(NamedTuple):
 
 
 def read_seed(path: str | os.PathLike[str]) -> bytes:
-    """Raises ValueError unless the file has a random-looking seed. Students could test guesses offline against their own archive."""
+    """Raises ValueError unless the file has a random-looking seed.
+
+    Students could test guesses offline against their own archive.
+    """
     try:
         with open(path, encoding="utf-8-sig", errors="replace") as file:
             text = file.read(4096).strip()
@@ -49,7 +52,8 @@ def read_seed(path: str | os.PathLike[str]) -> bytes:
     # Counting distinct differences between neighbors catches both repetition and sequences such as 00 01 02.
     if len({(a - b) % 256 for a, b in zip(seed, seed[1:])}) < MIN_SEED_DIFFERENCES or seed.isascii():
         raise ValueError(
-            f"the seed in {path} is too weak: it must be 32 or more random bytes in hex. Create one with `openssl rand -hex 32`."
+            f"the seed in {path} is too weak: it must be 32 or more random bytes in hex. "
+            "Create one with `openssl rand -hex 32`."
         )
     return seed
 
@@ -66,7 +70,10 @@ def plan(name: str, seed: bytes, student: str) -> Scenario:
 
 
 def grade(name: str, seed: bytes, student: str, snapshot: bytes) -> list[Criterion]:
-    """Grades any bytes out of 100. The criteria are always the same, and their feedback never quotes the snapshot or the answers."""
+    """Grades any bytes out of 100.
+
+    The criteria are always the same, and their feedback never quotes the snapshot or the answers.
+    """
     scenario = plan(name, seed, student)
 
     def zero(reason: str) -> list[Criterion]:
@@ -91,7 +98,10 @@ def grade(name: str, seed: bytes, student: str, snapshot: bytes) -> list[Criteri
 
 
 def matches(value: Value | None, expected: str | None) -> bool:
-    """Ignores trailing newlines. `etcdctl get --print-value-only | etcdctl put` adds one to every value, which would cost all the points."""
+    """Ignores trailing newlines.
+
+    `etcdctl get --print-value-only | etcdctl put` adds one to every value, which would cost all the points.
+    """
     if value is None or expected is None:
         return value is None and expected is None
     return not value.has_lease and value.data.rstrip(b"\n") == expected.encode()
@@ -116,7 +126,8 @@ def score(goals: list[Goal], found: dict[bytes, Value], unknown: int) -> list[Cr
             notes.append("A key attached to a lease doesn't count, because it will be deleted when the lease expires.")
         if any(value and value.data.endswith(b"\n") for value, _ in values):
             notes.append(
-                "Some values end with a newline, probably from a pipe into `etcdctl put`. We ignore it, but an application might not."
+                "Some values end with a newline, probably from a pipe into `etcdctl put`. "
+                "We ignore it, but an application might not."
             )
         if extra:
             notes.append(f"Keys that the application never wrote count against you, and there are {extra}.")

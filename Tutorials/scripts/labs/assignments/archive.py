@@ -1,4 +1,5 @@
-"""archive.py: plays a scenario on real servers in a scratch lab, and packs the files that survive it with the task page."""
+"""archive.py: plays a scenario on real servers in a scratch lab, and packs the files that survive it with the task
+page."""
 
 import io
 import re
@@ -19,7 +20,8 @@ def require_our_etcd() -> None:
     etcd = labs.program("etcd")
     if b"Swift" not in subprocess.check_output([etcd, "--version"]):
         raise ValueError(
-            f"creating archives needs this project's etcd, but found {etcd}. Set ETCD_PROGRAMS to the directory with our binaries."
+            f"creating archives needs this project's etcd, but found {etcd}. "
+            "Set ETCD_PROGRAMS to the directory with our binaries."
         )
 
 

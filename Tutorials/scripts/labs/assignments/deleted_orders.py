@@ -1,7 +1,9 @@
-"""deleted_orders.py: the graded version of the undo-a-mistake lab. The student has to work out which of several deletions to undo.
+"""deleted_orders.py: the graded version of the undo-a-mistake lab.
 
-The deleted orders aren't current in any supplied file, so handing one in earns nothing. They can be recovered with Go etcd's
-tools as well as ours.
+The student has to work out which of several deletions to undo.
+
+The deleted orders aren't current in any supplied file, so handing one in earns nothing. They can be recovered with Go
+etcd's tools as well as ours.
 """
 
 import labs
@@ -21,7 +23,8 @@ class DeletedOrders(Scenario):
         untouched = shops[-3:]
         keys = {shop: [f"{self.prefix}{shop}/{choose.token()}" for _ in range(choose.number(9, 13))] for shop in shops}
 
-        # Each shop has a cancellation and some updates just before the cleanup job reaches it, so going back too far loses points.
+        # Each shop has a cancellation and some updates just before the cleanup job reaches it, so going back too far
+        # loses points.
         self.before_backup: list[Writes] = [
             orders([key for shop in sorted(shops) for key in keys[shop][:-2]]),
             {f"/closed/{shop}": "yes" for shop in sorted(closed)},

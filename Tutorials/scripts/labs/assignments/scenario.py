@@ -1,8 +1,8 @@
 """scenario.py: what all assignments have in common.
 
-A scenario's constructor plans one student's incident from HMAC(seed, assignment, student), without any I/O. `build` plays
-that plan on real servers, and `goals` says what a recovered cluster contains. Changing a constructor changes the answers to
-archives that students already have.
+A scenario's constructor plans one student's incident from HMAC(seed, assignment, student), without any I/O. `build`
+plays that plan on real servers, and `goals` says what a recovered cluster contains. Changing a constructor changes the
+answers to archives that students already have.
 """
 
 import abc
@@ -57,7 +57,10 @@ class Scenario(abc.ABC):
 
 
 def write(lab: labs.Lab, member: str, writes: Writes) -> int:
-    """Writes in one transaction and returns its revision. The member has applied it by then, so it knows that it is committed."""
+    """Writes in one transaction and returns its revision.
+
+    The member has applied it by then, so it knows that it is committed.
+    """
     requests = "".join(f"del {key}\n" if value is None else f"put {key} {value}\n" for key, value in writes.items())
     response = lab.etcdctl("--endpoints", lab.endpoint(member), "txn", "-w", "json", text=f"\n{requests}\n\n")
     return json.loads(response)["header"]["revision"]

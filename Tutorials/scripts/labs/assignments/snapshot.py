@@ -1,9 +1,9 @@
 """snapshot.py: reads the current keys from a snapshot that a student may have crafted.
 
-A snapshot is a bbolt database followed by its SHA-256 hash. The database's `key` bucket is a B+tree that maps each revision to
-a KeyValue message, so replaying it in order gives the current keys. We read the file rather than start a server on it. That way
-authentication, alarms and lease expiry can't affect a grade, and we can bound the work: no page is visited twice, and the
-entries together can't be larger than the file.
+A snapshot is a bbolt database followed by its SHA-256 hash. The database's `key` bucket is a B+tree that maps each
+revision to a KeyValue message, so replaying it in order gives the current keys. We read the file rather than start a
+server on it. That way authentication, alarms and lease expiry can't affect a grade, and we can bound the work: no page
+is visited twice, and the entries together can't be larger than the file.
 """
 
 import hashlib
@@ -49,7 +49,10 @@ def require(condition: object, problem: str) -> None:
 
 
 def current_keys(snapshot: bytes) -> dict[bytes, Value]:
-    """Returns the keys at the latest revision, or raises Unreadable. A database file without the hash is accepted too."""
+    """Returns the keys at the latest revision, or raises Unreadable.
+
+    A database file without the hash is accepted too.
+    """
     require(len(snapshot) <= MAX_BYTES, f"it is larger than {MAX_BYTES >> 20} MiB, so compact and defragment first")
     try:
         keys: dict[bytes, Value] = {}

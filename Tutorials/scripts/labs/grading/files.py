@@ -1,7 +1,7 @@
 """files.py: presents a directory or a zip file as a mapping from relative paths to readers.
 
-Both come from students, so nothing here follows a symlink, extracts to disk or trusts a declared size. Files are read on demand,
-because we want only a few source files from a clone that may have gigabytes of build output.
+Both come from students, so nothing here follows a symlink, extracts to disk or trusts a declared size. Files are read
+on demand, because we want only a few source files from a clone that may have gigabytes of build output.
 
 READ NEXT  scoring.py
 """
@@ -76,7 +76,8 @@ def list_directory(top: Path) -> Listing:
 
 
 class BoundedFile(io.FileIO):
-    """zipfile loads an archive's whole index with one read, so this is where an index with millions of entries can be stopped."""
+    """zipfile loads an archive's whole index with one read, so this is where an index with millions of entries can be
+    stopped."""
 
     limit: Optional[int] = 16 << 20
 

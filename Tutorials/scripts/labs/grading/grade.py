@@ -3,8 +3,9 @@
     anna.zip or anna/ --> submission.py --+--> scoring.py, in sandbox.py    Raft and challenges  --+--> report.py
                                           +--> labs.assignments             recovery snapshots   --+
 
-A student's identity comes from the submission's name, --student or Gradescope's metadata, and never from its contents. A problem with one
-submission goes in its row. A problem with the teacher's setup stops us before we grade anything, so it can't turn into a class of zeros.
+A student's identity comes from the submission's name, --student or Gradescope's metadata, and never from its contents.
+A problem with one submission goes in its row. A problem with the teacher's setup stops us before we grade anything, so
+it can't turn into a class of zeros.
 
 READ NEXT  submission.py
 """
@@ -45,7 +46,8 @@ class Grader:
 
     def grade_all(self, students: dict[str, list[Path]]) -> list[Row]:
         rows = []
-        # Without bubblewrap, submissions share /tmp and the network, so one could sabotage another that runs at the same time.
+        # Without bubblewrap, submissions share /tmp and the network, so one could sabotage another that runs at the
+        # same time.
         jobs = 1 if self.options.no_bubblewrap else self.options.jobs
         with ThreadPoolExecutor(jobs) as pool:
             for row in pool.map(lambda student: self.grade(student, students[student]), students):
@@ -98,7 +100,8 @@ def has_recovery(options: argparse.Namespace) -> bool:
 
 
 def save_sources(sources: dict[str, bytes], directory: Path) -> None:
-    """Keeps the code that was graded, for the teacher and for a plagiarism detector. files.py has rejected paths that would escape."""
+    """Keeps the code that was graded, for the teacher and for a plagiarism detector. files.py has rejected paths that
+    would escape."""
     for name, content in sources.items():
         (directory / name).parent.mkdir(parents=True, exist_ok=True)
         (directory / name).write_bytes(content)

@@ -1,4 +1,6 @@
-"""member.py: runs inside a sandbox, as a wrapper around the student's run-raft. It has no more privileges than the student's code.
+"""member.py: runs inside a sandbox, as a wrapper around the student's run-raft.
+
+It has no more privileges than the student's code.
 
 member.py build     lets run-raft compile the Raft, and prints the resulting directory as a tar file
 member.py timers    relays the protocol, but replaces the student's election timer resets with correct ones
@@ -29,8 +31,9 @@ def answers_start() -> bool:
 
 
 def build() -> None:
-    # run-raft both compiles and runs, so its exit status alone can't identify a build error: a correct Raft may crash or spin when its
-    # input ends. The build has failed only if run-raft gives no answer, and also fails when there is no input to crash on.
+    # run-raft both compiles and runs, so its exit status alone can't identify a build error: a correct Raft may crash
+    # or spin when its input ends. The build has failed only if run-raft gives no answer, and also fails when there is
+    # no input to crash on.
     with tempfile.TemporaryFile() as log:
         if not answers_start() and (status := call(RUN_RAFT, stdin=DEVNULL, stdout=log, stderr=log)):
             log.seek(0)  # A compiler's first errors are the useful ones.
@@ -39,7 +42,8 @@ def build() -> None:
 
 
 def with_correct_timer(message_json: str, answer_json: str) -> str:
-    """Figure 2 of the Raft paper: reset the timer after hearing from the current leader or granting a vote, and at no other time."""
+    """Figure 2 of the Raft paper: reset the timer after hearing from the current leader or granting a vote, and at no
+    other time."""
     message = json.loads(message_json)
     answer = json.loads(answer_json)
     effects = [effect for effect in answer["effects"] if effect["type"] != "resetTimer"]

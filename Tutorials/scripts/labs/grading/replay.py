@@ -1,4 +1,7 @@
-"""replay.py: runs inside a sandbox. Prints the names of all challenges, and then the page's verdict on each URL, as lines of JSON."""
+"""replay.py: runs inside a sandbox.
+
+Prints the names of all challenges, and then the page's verdict on each URL, as lines of JSON.
+"""
 
 import json
 import re

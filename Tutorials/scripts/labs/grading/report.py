@@ -1,6 +1,7 @@
 """report.py: writes grades as a spreadsheet, as feedback for each student, and in Gradescope's results.json format.
 
-Names and feedback can quote whatever a student wrote, so we remove terminal escapes and defuse spreadsheet formulas on the way out.
+Names and feedback can quote whatever a student wrote, so we remove terminal escapes and defuse spreadsheet formulas on
+the way out.
 """
 
 import csv
@@ -55,7 +56,10 @@ def clean(text: str) -> str:
 
 
 def without_formula(cell: object) -> str:
-    """A spreadsheet evaluates a cell that starts with one of these signs. In some locales, each semicolon also starts a cell."""
+    """A spreadsheet evaluates a cell that starts with one of these signs.
+
+    In some locales, each semicolon also starts a cell.
+    """
     return re.sub(r"""(^|;)(?=[\s"]*[=+@-])""", r"\1'", str(cell))
 
 

@@ -1,13 +1,16 @@
 """sandbox.py: runs a student's code so that it can't change a grade or read the teacher's secrets.
 
                 Bubblewrap (the default)                     OtherUser (--no-bubblewrap, inside a disposable container)
-    files       system directories, and /tmp in memory       whatever any user can reach, so we check that this excludes our files
+    files       system directories, and /tmp in memory       whatever any user can reach, so we check that
+                                                             this excludes our files
     network     none                                         the container's
     user        the teacher, or `nobody` instead of root     an unused user ID for each run
-    cleanup     the PID namespace ends with the run          we kill that user's processes and delete its temporary files
+    cleanup     the PID namespace ends with the run          we kill that user's processes and delete
+                                                             its temporary files
 
-The kernel can only limit the memory of a group of processes with cgroups, which a teacher may not be allowed to create. `supervise` measures
-it five times per second instead. A process can hide memory from this count, so we also stop a run when the machine has little left.
+The kernel can only limit the memory of a group of processes with cgroups, which a teacher may not be allowed to create.
+`supervise` measures it five times per second instead. A process can hide memory from this count, so we also stop a run
+when the machine has little left.
 
 READ NEXT  report.py
 """
@@ -91,7 +94,10 @@ class Sandbox(abc.ABC):
         """Explains how student code could change this resolved path, or read it if it's secret. Empty if it can't."""
 
     def run(self, archive: bytes, command: str, seconds: float, examiner: Sequence[str] = ()) -> Ending:
-        """Runs a shell command among the files of a tar archive. An examiner runs outside, and starts the command once per member."""
+        """Runs a shell command among the files of a tar archive.
+
+        An examiner runs outside, and starts the command once per member.
+        """
         path = ":".join([*(f"{directory}/bin" for directory in self.tools), "/usr/local/bin", "/usr/bin", "/bin"])
         # Clear the environment first, because student code can read bubblewrap's.
         words = ["env", "-i", f"PATH={path}", "LANG=C.UTF-8", "GOMAXPROCS=2", "GOTOOLCHAIN=local"]
@@ -124,14 +130,16 @@ class Bubblewrap(Sandbox):
         words += ["--size", str(MAX_FILE_BYTES), "--tmpfs", "/tmp", "--chdir", "/tmp"]
         for path in self.visible():
             words += ["--ro-bind", path, path]
-        # Descriptor 3 is a file of the teacher's, which /proc would let the same user reopen for writing. Swap it for a read-only copy.
+        # Descriptor 3 is a file of the teacher's, which /proc would let the same user reopen for writing. Swap it for a
+        # read-only copy.
         words += ["--ro-bind-data", "3", "/work.tar"]
         words += ["--remount-ro", "/proc", "--remount-ro", "/dev", "--remount-ro", "/"]
         yield [*words, *LIMITS, f"--nproc={MAX_THREADS}", "sh", "-c", 'exec "$@" 3</work.tar', "sh"]
 
 
-#: kill(-1) signals all of a user's processes at once, so forking can't outrun it. Only the killer's effective ID is the student's, which lets
-#: it send signals to their code but not receive any. It first makes sure that it has lost root's power to signal everyone else.
+#: kill(-1) signals all of a user's processes at once, so forking can't outrun it. Only the killer's effective ID is the
+#: student's, which lets it send signals to their code but not receive any. It first makes sure that it has lost root's
+#: power to signal everyone else.
 KILL_ALL = """import contextlib, os, sys
 user = int(sys.argv[1])
 os.setresuid(user + 1, user, user + 1)
@@ -146,7 +154,8 @@ except PermissionError:
 
 class OtherUser(Sandbox):
     def exposure(self, path: Path, is_secret: bool) -> str:
-        # Let the kernel answer. Whoever can write to a parent directory can replace what's in it, unless its sticky bit is set.
+        # Let the kernel answer. Whoever can write to a parent directory can replace what's in it, unless its sticky bit
+        # is set.
         tests = [(path, '[ -r "$p" ] || [ -w "$p" ] || [ -x "$p" ]' if is_secret else '[ -w "$p" ]')]
         tests += [(parent, '[ -w "$p" ] && [ ! -k "$p" ]') for parent in path.parents]
         script = "".join(
@@ -176,7 +185,8 @@ class OtherUser(Sandbox):
                     capture_output=True,
                     start_new_session=True,
                 )
-                # A leftover such as /tmp/raft would break the next build that uses the name. Unlike shutil.rmtree, rm copes with any depth.
+                # A leftover such as /tmp/raft would break the next build that uses the name. Unlike shutil.rmtree, rm
+                # copes with any depth.
                 leftovers = [home, *(path for path, owner in shared_files() if owner == user)]
                 subprocess.run(
                     ["xargs", "-0", "rm", "-rf"], input=os.fsencode("\0".join(leftovers)), start_new_session=True
@@ -193,7 +203,10 @@ def shared_files() -> Iterator[tuple[str, int]]:
 
 @contextlib.contextmanager
 def unused_user() -> Iterator[int]:
-    """Reserves two consecutive user IDs that have no account, process or temporary file. Containers often map only the IDs below 65536."""
+    """Reserves two consecutive user IDs that have no account, process or temporary file.
+
+    Containers often map only the IDs below 65536.
+    """
     taken = {account.pw_uid for account in pwd.getpwall()} | {status.get("Uid") for _, status in processes()}
     taken |= {owner for _, owner in shared_files()}
     with socket.socket(socket.AF_UNIX) as lock:

@@ -4,9 +4,10 @@
 
 The examiner stays outside the sandbox, so a student's code can't print a verdict in its place.
 
-Each Raft stage is scored separately: full points if it passes, and half if it reaches the stage's goal (the basic scenario, seed 0) but
-fails a harder run. Election timer bugs need more care. One missing reset ends every run at its first election, which hides everything
-else the student has built. So we examine such a stage again with the resets corrected (member.py), for a reduced score.
+Each Raft stage is scored separately: full points if it passes, and half if it reaches the stage's goal (the basic
+scenario, seed 0) but fails a harder run. Election timer bugs need more care. One missing reset ends every run at its
+first election, which hides everything else the student has built. So we examine such a stage again with the resets
+corrected (member.py), for a reduced score.
 
 READ NEXT  sandbox.py
 """
@@ -83,7 +84,8 @@ class StageRun:
 def compiler_versions(box: Sandbox) -> str:
     """Asks inside the sandbox, where the PATH differs from the teacher's."""
     script = "".join(
-        f"printf '{name}: '; if command -v {name} >/dev/null; then {name} {flag} 2>&1 | head -n 1; else echo not installed; fi\n"
+        f"printf '{name}: '; if command -v {name} >/dev/null; "
+        f"then {name} {flag} 2>&1 | head -n 1; else echo not installed; fi\n"
         for name, flag in map(str.split, VERSION_COMMANDS)
     )
     return box.run(tar({}), script, 4 * labs.TIMEOUT).output.decode(errors="replace")
@@ -147,7 +149,8 @@ class Exam:
         return StageRun(max(own.points, round(helped.points * TIMER_SHARE)), report, own.rule, helped.limit)
 
     def run_stage(self, stage: int, command: str) -> StageRun:
-        # The examiner prints nothing until a stage ends. Run the goal on its own first, so that its points survive a timeout.
+        # The examiner prints nothing until a stage ends. Run the goal on its own first, so that its points survive a
+        # timeout.
         points = 0
         ending = self.examine(command, "--stage", str(stage), "--seed", "0")
         if ending.status == 0:

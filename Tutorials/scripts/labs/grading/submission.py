@@ -2,7 +2,8 @@
 
 Each of these can be at any depth, and everything else is ignored:
 
-    run-raft           its directory is the student's Raft. We keep only text files, so the grade always comes from source code
+    run-raft           its directory is the student's Raft. We keep only text files, so the grade always comes
+                       from source code
     challenges.txt     the URLs of solved browser challenges, one per line
     ASSIGNMENT.db      the snapshot for a recovery assignment
     submission.json    written by `labs submit`: the result of each lab's last check, which is only the student's claim
@@ -183,7 +184,8 @@ def sources(listing: Listing, directory: PurePosixPath) -> tuple[dict[str, bytes
             skipped.append(name)
         if len(found) + len(skipped) > MAX_RAFT_FILES or sum(map(len, found.values())) > MAX_RAFT_BYTES:
             raise Unreadable(
-                f"the directory with run-raft has more than {MAX_RAFT_FILES:,} files or {MAX_RAFT_BYTES:,} bytes of text"
+                f"the directory with run-raft has more than {MAX_RAFT_FILES:,} files "
+                f"or {MAX_RAFT_BYTES:,} bytes of text"
             )
     notes = [f"Your Raft: {directory / 'run-raft'}"]
     return found, notes + ([f"Left out (binary, over 1 MB or a symlink): {', '.join(skipped)}"] if skipped else [])

@@ -13,7 +13,8 @@ Each file in Tutorials/labs/source/exercises is one lab. Its docstring is the ta
     BUGGY_FUNCTION   the function around that text
     SPOILERS         optional: for each file, a few words from each comment paragraph that gives the answer away
     OTHER_STYLE      for `labs test`: correct bodies that differ from ours
-    MISTAKES         for `labs test`: words from the promise that must fail, and a replacement in OTHER_STYLE or BUG's file that breaks it
+    MISTAKES         for `labs test`: words from the promise that must fail, and a replacement in OTHER_STYLE or BUG's
+                     file that breaks it
 
 The source has no markers. We find functions by name, as the book's excerpts do.
 
@@ -58,7 +59,8 @@ This lab goes with the chapter Tutorials/internals/{chapter}. The Sources direct
 You can add `print` calls anywhere outside the simulator, but don't change or delete code that isn't part of the task.
 Declare any helpers inside your function, or other modules will have to be rebuilt.
 
-    labs check        build, then run the test scripts in promises.txt and random ones. The first build takes up to three minutes
+    labs check        build, then run the test scripts in promises.txt and random ones. \
+The first build takes up to three minutes
     labs hint         show the next hint
     labs run FILE     run your own script and draw the result. See commands.txt for the commands
     labs cluster      start three real servers built from your code
@@ -71,10 +73,13 @@ Declare any helpers inside your function, or other modules will have to be rebui
     guard a < b else {{ return }}     continue only if the condition is true
     for i in 0..<n {{ ... }}          loop from 0 to n - 1. You can also write `for x in list` or `while a < b`
     f(of: x)                        most arguments have a label, which you must include in the call
-    Int?, nil, if let x = f() {{ }}   an optional value, which may be nil. `if let` runs the block only if there's a value
-    guard let x = f() else {{ ... }}  like `if let`, but exits early on nil. Use either when an optional "must be unwrapped"
+    Int?, nil, if let x = f() {{ }}   an optional value, which may be nil. \
+`if let` runs the block only if there's a value
+    guard let x = f() else {{ ... }}  like `if let`, but exits early on nil. \
+Use either when an optional "must be unwrapped"
     .none                           a constant whose type is inferred from the context
-    print("a is \\(a)")              shows up in the output of `labs run`, and when `labs check` reports a broken promise
+    print("a is \\(a)")              shows up in the output of `labs run`, \
+and when `labs check` reports a broken promise
 
 A method can use its type's properties without `self.`, and can leave out `return` if its body is a single expression.
 """
@@ -193,7 +198,8 @@ class Exercise(Definition):
     def check_requirements(self) -> None:
         if not (shutil.which("swift") and (package.CHECKOUT / "Package.swift").exists()):
             sys.exit(
-                "labs: a source lab needs `swift` on PATH and a checkout of the repository. See Tutorials/tutorials/01-install.md."
+                "labs: a source lab needs `swift` on PATH and a checkout of the repository. "
+                "See Tutorials/tutorials/01-install.md."
             )
 
     def start(self, lab: labs.Lab, choose: Random) -> None:
@@ -247,7 +253,8 @@ class Exercise(Definition):
         return 0
 
     def cluster(self, lab: labs.Lab) -> int:
-        """Each call begins with empty data directories, because an earlier version of the student's code may have corrupted them."""
+        """Each call begins with empty data directories, because an earlier version of the student's code may have
+        corrupted them."""
         if sys.platform != "linux":
             sys.exit("labs: the server needs Linux.")
         labs.program("etcdctl")

@@ -1,10 +1,11 @@
 """package.py: extracts a small Swift package from the checkout and builds it.
 
-A package is a dictionary from paths to contents. It has the `checks` executable, the modules it imports, and the project's own manifest
-minus the other targets. We remove the flaws (the bugs that tests can switch on), because they'd give the answers away.
+A package is a dictionary from paths to contents. It has the `checks` executable, the modules it imports, and the
+project's own manifest minus the other targets. We remove the flaws (the bugs that tests can switch on), because they'd
+give the answers away.
 
-Labs in the same directory share one build in .labs-build, and we only rewrite the files that differ, so the second lab compiles quickly.
-Set LABS_BUILD to put that build somewhere else.
+Labs in the same directory share one build in .labs-build, and we only rewrite the files that differ, so the second lab
+compiles quickly. Set LABS_BUILD to put that build somewhere else.
 """
 
 from __future__ import annotations
@@ -164,7 +165,10 @@ def without_checks(files: Files) -> Files:
 
 
 def write(files: Files, root: str | pathlib.Path) -> None:
-    """Writes only the files that changed, to avoid recompiling the rest. Deletes any other Swift files in the same directories."""
+    """Writes only the files that changed, to avoid recompiling the rest.
+
+    Deletes any other Swift files in the same directories.
+    """
     contents = {pathlib.Path(root, path): content for path, content in files.items()}
     for file, content in contents.items():
         if not file.exists() or file.read_bytes() != content:

@@ -1,8 +1,8 @@
 """report.py: shows a student the script that failed, with a timeline if that helps.
 
-A diagram of a run that looks healthy sends the student the wrong way. So `labs check` only draws a timeline when the problem is an event
-that shouldn't have happened, and we can find that event in the trace and point at it. A crash, a wrong return value or a missing reply
-gets the transcript alone.
+A diagram of a run that looks healthy sends the student the wrong way. So `labs check` only draws a timeline when the
+problem is an event that shouldn't have happened, and we can find that event in the trace and point at it. A crash, a
+wrong return value or a missing reply gets the transcript alone.
 """
 
 import re
@@ -57,7 +57,10 @@ def timeline(lab: labs.Lab, binary: Path, run: scripts.Run) -> str:
     if not events:
         return ""
     shown = "\n".join(events[-TIMELINE_LINES:])
-    return f"\nThe last key events, with their time in milliseconds and a column per member:\n\n{shown}   <- this shouldn't happen\n"
+    return (
+        "\nThe last key events, with their time in milliseconds and a column per member:\n\n"
+        f"{shown}   <- this shouldn't happen\n"
+    )
 
 
 def failure(lab: labs.Lab, binary: Path, run: scripts.Run) -> str:

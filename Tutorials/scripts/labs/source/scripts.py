@@ -1,10 +1,10 @@
 """scripts.py: plays scripts against a student's code, and finds a short one that fails.
 
-The fixed scripts go first, since each teaches one rule. They can't show that a solution is correct, so random ones follow (workloads.py).
-Their seeds never change, which means the same code always gets the same verdict.
+The fixed scripts go first, since each teaches one rule. They can't show that a solution is correct, so random ones
+follow (workloads.py). Their seeds never change, which means the same code always gets the same verdict.
 
-A random script can have thousands of steps, of which a handful matter. We shrink it by deleting steps for as long as it still fails in the
-same way. Every attempt is a new process, because wrong code may crash or never return.
+A random script can have thousands of steps, of which a handful matter. We shrink it by deleting steps for as long as it
+still fails in the same way. Every attempt is a new process, because wrong code may crash or never return.
 """
 
 from __future__ import annotations

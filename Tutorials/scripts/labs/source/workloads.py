@@ -1,7 +1,8 @@
 """workloads.py: generates the random scripts that a source lab plays after its fixed ones.
 
-A workload is a function that takes a random generator and returns a list of steps. Its docstring is the promise that it tests. A step is
-one or more script lines, and correct code must still pass if any steps are deleted, because that's how scripts.py shrinks a failure.
+A workload is a function that takes a random generator and returns a list of steps. Its docstring is the promise that it
+tests. A step is one or more script lines, and correct code must still pass if any steps are deleted, because that's how
+scripts.py shrinks a failure.
 
 So how do we know the right results? In one of three ways:
 
@@ -22,7 +23,10 @@ Workload = Callable[[Random], list[str]]
 
 
 def cases(case: Callable[[Random], Iterable[str]], count: int) -> Workload:
-    """Turns a generator of one self-contained case into a workload. The shortest cases go first, so a student sees the simplest failure."""
+    """Turns a generator of one self-contained case into a workload.
+
+    The shortest cases go first, so a student sees the simplest failure.
+    """
 
     @functools.wraps(case)
     def workload(random: Random) -> list[str]:
@@ -44,12 +48,14 @@ def labeled(**values: list[int] | int) -> str:
 
 
 def chaos(random: Random) -> list[str]:
-    """The cluster passes the project's own fault simulator, which also covers snapshots, leases and membership changes."""
+    """The cluster passes the project's own fault simulator, which also covers snapshots, leases and membership
+    changes."""
     return [f"chaos {random.randrange(1000)} 60"]
 
 
 def cluster_faults(random: Random) -> list[str]:
-    """Through crashes, partitions and slow disks, the cluster commits only durable entries and never serves a stale read."""
+    """Through crashes, partitions and slow disks, the cluster commits only durable entries and never serves a stale
+    read."""
     names = [f"n{number + 1}" for number in range(random.choice([1, 2, 3, 3, 4, 5]))]
     steps = [
         f"option checkquorum {random.choice(['on', 'off', 'off'])}",
@@ -137,7 +143,8 @@ def branch(random: Random, value: int, revision: int) -> str:
 
 
 def store_requests(random: Random) -> list[str]:
-    """Any mix of writes, transactions, old reads and compactions has the same results as in a simple model of the store."""
+    """Any mix of writes, transactions, old reads and compactions has the same results as in a simple model of the
+    store."""
     steps = ["model", random.choice(["restart", "restart short-turns"]), "put k yes", "grant 7 600"]
     for value in range(1, 21):
         revision = 2 + value  # Only an estimate, since not every request changes something.
@@ -153,7 +160,8 @@ def store_requests(random: Random) -> list[str]:
 
 
 def watches(random: Random) -> list[str]:
-    """Every watcher gets each of its events once, in order and ahead of any progress notification, unless they've been compacted."""
+    """Every watcher gets each of its events once, in order and ahead of any progress notification, unless they've been
+    compacted."""
     steps = [
         "model",
         random.choice(["restart slow-client", "restart short-turns", "restart slow-client short-turns"]),
