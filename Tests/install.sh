@@ -2,7 +2,7 @@
 # Tests/install.sh: installs the test dependencies. Tests/run.sh calls it.
 #
 #     bash Tests/install.sh          for the essential tests: a few packages, and pytest in .venv
-#     bash Tests/install.sh debug    also ruff, and etcd 3.5.16 in .debian
+#     bash Tests/install.sh debug    also ruff and mypy, and etcd 3.5.16 in .debian
 #     bash Tests/install.sh all      for the full test suite
 #
 # If everything is already installed, this doesn't need network access or root. Outside CI, the first two forms only insist on

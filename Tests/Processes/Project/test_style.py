@@ -21,10 +21,18 @@ def test_the_swift_is_as_swift_format_would_leave_it():
 
 
 @pytest.mark.debug_build
-def test_the_python_passes_ruff():
+@pytest.mark.parametrize("command", [["format", "--check"], ["check"]], ids=["format", "check"])
+def test_the_python_passes_ruff(command):
     files = [file for folder in FOLDERS for file in Path(CHECKOUT, folder).rglob("*") if file.is_file()]
     programs = [file for file in files if not file.suffix and file.read_bytes().startswith(b"#!/usr/bin/env python")]
-    subprocess.run(["ruff", "check", "--config", "Tests/pyproject.toml", *FOLDERS, *programs], cwd=CHECKOUT, check=True)
+    subprocess.run(
+        ["ruff", *command, "--config", "Tests/pyproject.toml", *FOLDERS, *programs], cwd=CHECKOUT, check=True
+    )
+
+
+@pytest.mark.debug_build
+def test_the_labs_package_passes_mypy():
+    subprocess.run(["mypy", "--config-file", "Tests/pyproject.toml"], cwd=CHECKOUT, check=True)
 
 
 @pytest.mark.programs
