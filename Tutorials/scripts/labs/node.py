@@ -204,11 +204,7 @@ def require_ready(node: Node, name: str) -> None:
             raise Mistake(
                 f"{name} does not run", f"The kubelet on {node.name} has no such pod. See `journalctl -u kubelet`."
             )
-        has_failed = (
-            not pod["process"]
-            and pod["started"] > since
-            and not (pod["problem"] or "was stopped").endswith("was stopped")
-        )
+        has_failed = not pod["process"] and pod["started"] > since and pod["problem"] and not pod["was_stopped"]
         if has_failed:
             is_misspelled = "unknown flag" in pod["problem"] or "not defined" in pod["problem"]
             raise Mistake(

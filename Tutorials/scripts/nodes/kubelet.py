@@ -67,6 +67,7 @@ class Pod:
         self.manifest = manifest
         self.log = self.node.path(f"/var/log/pods/kube-system_{manifest.name}-{self.node.name}/{manifest.name}/0.log")
         self.process = self.prober = self.id = self.problem = None
+        self.was_stopped = False  # Whether the last process exited cleanly or by a signal from outside.
         self.starts = 0
         self.started = 0
         self.backoff = 0
@@ -82,7 +83,10 @@ class Pod:
         elif (status := self.process.poll()) is not None:
             self.process = None
             reason = exit_reason(self.node.read(self.log))
-            self.note_failure(f"has ended with status {status}: {reason}" if status > 0 else "was stopped")
+            if status > 0:
+                self.note_failure(f"has ended with status {status}: {reason}")
+            else:
+                self.note_failure("was stopped", was_stopped=True)
 
     def start(self):
         self.id = secrets.token_hex(7)[:13]
@@ -100,7 +104,8 @@ class Pod:
         self.prober = Prober(self.manifest.probes, self.process)
         self.write_log(f"{self.manifest.name} starts, from {self.file}")
 
-    def note_failure(self, what):
+    def note_failure(self, what, was_stopped=False):
+        self.was_stopped = was_stopped
         self.problem = f"{self.manifest.name} {what}"
         if time.time() - self.started < STABLE_SECONDS:
             self.backoff = min(2 * self.backoff or FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS)
@@ -129,6 +134,7 @@ class Pod:
             "ready": bool(self.process and self.prober.is_ready),
             "started": self.started,
             "problem": self.problem,
+            "was_stopped": self.was_stopped,
             "log": str(self.log),
         }
 
