@@ -9,7 +9,16 @@ import socket
 import urllib.request
 
 from harness.api import pb
-from harness.clients.http2 import frame
+from harness.clients.http2 import (
+    DATA,
+    END_HEADERS,
+    END_STREAM,
+    HEADERS,
+    PREFACE,
+    SETTINGS_TYPE,
+    WINDOW_UPDATE,
+    frame,
+)
 from harness.members import PATIENCE, STEADY, wait_for
 from harness.servers import Proxy, Server
 from harness.workloads.expensive import FULL_SIZE, call, framed, put_all
@@ -57,7 +66,7 @@ def measure_count(server, kind):
 
 def data(stream, body, flags=0):
     return b"".join(
-        frame(0, flags if start + MAX_FRAME_BYTES >= len(body) else 0, stream, body[start : start + MAX_FRAME_BYTES])
+        frame(DATA, flags if start + MAX_FRAME_BYTES >= len(body) else 0, stream, body[start : start + MAX_FRAME_BYTES])
         for start in range(0, len(body), MAX_FRAME_BYTES)
     )
 
@@ -67,7 +76,7 @@ class Connection:
 
     def __init__(self, server, window=MB):
         self.socket = socket.create_connection(("127.0.0.1", server.client_port), PATIENCE)
-        self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, b"\0\4" + window.to_bytes(4, "big")))
+        self.socket.sendall(PREFACE + frame(SETTINGS_TYPE, 0, 0, b"\0\4" + window.to_bytes(4, "big")))
         self.input = bytearray()
         self.sizes = {}
         self.open = 0
@@ -86,13 +95,15 @@ class Connection:
         if message:
             fields[b"content-type"] = b"application/grpc"
         head = b"".join(b"\0" + bytes([len(key)]) + key + bytes([len(value)]) + value for key, value in fields.items())
-        flags = 0 if body else 1
+        flags = 0 if body else END_STREAM
         if message and not body:
             body = framed(message)
         streams = range(self.next, self.next + 2 * times, 2)
         self.socket.sendall(
             b"".join(
-                frame(1, 4, stream, head) + data(stream, body, flags) if body else frame(1, 5, stream, head)
+                frame(HEADERS, END_HEADERS, stream, head) + data(stream, body, flags)
+                if body
+                else frame(HEADERS, END_HEADERS | END_STREAM, stream, head)
                 for stream in streams
             )
         )
@@ -103,7 +114,10 @@ class Connection:
 
     def open_windows(self):
         """Opens the flow-control windows, so that only TCP backpressure holds the server back."""
-        self.socket.sendall(frame(4, 0, 0, b"\0\4\x7f\xff\xff\xff") + frame(8, 0, 0, (1 << 30).to_bytes(4, "big")))
+        self.socket.sendall(
+            frame(SETTINGS_TYPE, 0, 0, b"\0\4\x7f\xff\xff\xff")
+            + frame(WINDOW_UPDATE, 0, 0, (1 << 30).to_bytes(4, "big"))
+        )
 
     def read_heads(self):
         while len(self.begun) < len(self.sizes):
@@ -119,17 +133,17 @@ class Connection:
             kind = self.input[offset + 3]
             flags = self.input[offset + 4]
             stream = int.from_bytes(self.input[offset + 5 : offset + 9], "big")
-            if kind == 0:
+            if kind == DATA:
                 self.sizes[stream] += length
                 taken += length
-            if kind == 1:
+            if kind == HEADERS:
                 self.begun.add(stream)
-            if kind in (0, 1) and flags & 1:
+            if kind in (DATA, HEADERS) and flags & END_STREAM:
                 self.open -= 1
             offset += 9 + length
         del self.input[:offset]
         if taken:
-            self.socket.sendall(frame(8, 0, 0, taken.to_bytes(4, "big")))
+            self.socket.sendall(frame(WINDOW_UPDATE, 0, 0, taken.to_bytes(4, "big")))
 
 
 def check_keys(server):

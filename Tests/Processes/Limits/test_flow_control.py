@@ -12,7 +12,12 @@ import pytest
 from greedy_clients import LARGE, MB, Connection, metric
 
 from harness.api import METHODS, pb
-from harness.clients.http2 import PREFACE, START
+from harness.clients.http2 import (
+    PREFACE,
+    SETTINGS_TYPE,
+    START,
+    WINDOW_UPDATE,
+)
 from harness.members import PATIENCE, wait_for
 from harness.servers import Proxy, Server, at_end, program, work_directory
 from harness.workloads.expensive import framed
@@ -20,15 +25,13 @@ from harness.workloads.expensive import framed
 
 def first_window(incoming):
     """Reads the peer's first frames, and returns how much we may send on a stream without waiting."""
-    settings = 4
-    window_update = 8
     initial_window_size = 4
     payloads = {}
-    while window_update not in payloads:
+    while WINDOW_UPDATE not in payloads:
         head = incoming.read(9)
         payloads.setdefault(head[3], incoming.read(int.from_bytes(head[:3], "big")))
-    of_stream = dict(struct.iter_unpack("!HI", payloads[settings]))[initial_window_size]
-    return min(of_stream, 65_535 + int.from_bytes(payloads[window_update], "big"))
+    of_stream = dict(struct.iter_unpack("!HI", payloads[SETTINGS_TYPE]))[initial_window_size]
+    return min(of_stream, 65_535 + int.from_bytes(payloads[WINDOW_UPDATE], "big"))
 
 
 @pytest.mark.parametrize(

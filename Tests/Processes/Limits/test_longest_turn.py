@@ -31,7 +31,16 @@ import grpc
 import pytest
 
 from harness.api import METHODS, pb
-from harness.clients.http2 import frame
+from harness.clients.http2 import (
+    DATA,
+    END_HEADERS,
+    END_STREAM,
+    HEADERS,
+    SETTINGS_TYPE,
+    START,
+    WINDOW_UPDATE,
+    frame,
+)
 from harness.servers import JUDGES_TIMES, Server, at_end
 from harness.workloads.expensive import (
     add_bystanders,
@@ -120,22 +129,19 @@ def pages(server, size, rng):
             pass
 
 
-DATA = 0
-HEADERS = 1
-SETTINGS = 4
-WINDOW_UPDATE = 8
-PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0)
 #: Setting 4 and a WINDOW_UPDATE let the server send without a limit.
-WINDOWS = frame(SETTINGS, 0, 0, b"\0\4\x7f\0\0\0") + frame(WINDOW_UPDATE, 0, 0, b"\x7f\0\0\0")
+WINDOWS = frame(SETTINGS_TYPE, 0, 0, b"\0\4\x7f\0\0\0") + frame(WINDOW_UPDATE, 0, 0, b"\x7f\0\0\0")
 
 
 def streamed_pages(server, size, rng):
     """Like `pages`, but over HTTP/2. In HPACK, 0x82 and 0x86 mean GET and http, 4 is the path and 1 is the host."""
     page = rng.choice([b"/metrics", b"/health", b"/version", b"/nothing"])
     head = bytes([0x82, 0x86, 4, len(page)]) + page + b"\x01\x01x"
-    frames = [frame(HEADERS, 5, 2 * number + 1, head) for number in range(rng.randrange(1, 5_000))]
+    frames = [
+        frame(HEADERS, END_HEADERS | END_STREAM, 2 * number + 1, head) for number in range(rng.randrange(1, 5_000))
+    ]
     with socket.create_connection(("127.0.0.1", server.client_port)) as client:
-        client.sendall(PREFACE + b"".join(frames))
+        client.sendall(START + b"".join(frames))
         time.sleep(rng.random())
 
 
@@ -155,7 +161,8 @@ def calls_of(path, body, count, *headers, is_last=True, content_type=b"applicati
     first = b"".join(field(*header) for header in headers)
     again = bytes(range(0xBD + len(headers), 0xBD, -1))
     return [
-        frame(HEADERS, 4, stream, b"\x83\x86" + (first if stream == 1 else again)) + frame(DATA, is_last, stream, body)
+        frame(HEADERS, END_HEADERS, stream, b"\x83\x86" + (first if stream == 1 else again))
+        + frame(DATA, is_last, stream, body)
         for stream in range(1, 2 * max(1, count), 2)
     ]
 
@@ -165,7 +172,7 @@ def framed(message, is_compressed=False):
 
 
 @contextlib.contextmanager
-def flood(server, frames, sockets, rng, preface=PREFACE):
+def flood(server, frames, sockets, rng, preface=START):
     """Sends the frames on each connection without reading, and yields the last connection. A pause after the first
     frame lets the server accept all connections."""
     with contextlib.ExitStack() as stack:
@@ -218,7 +225,11 @@ def repeated_headers(server, size, rng):
     head = b"\x83\x86\xc1\xc0\xbf" + b"\xbe" * rng.choice([1, 4, 100, 10_000])
     with flood(
         server,
-        first + [frame(HEADERS, 5, stream, head) for stream in range(3, min(30_000, 2 * size // len(head)), 2)],
+        first
+        + [
+            frame(HEADERS, END_HEADERS | END_STREAM, stream, head)
+            for stream in range(3, min(30_000, 2 * size // len(head)), 2)
+        ],
         8,
         rng,
     ):
@@ -284,7 +295,7 @@ def numbered_calls(server, name, first, count, /, **fields):
     with socket.create_connection(("127.0.0.1", server.client_port), timeout=20) as client:
         calls = calls_of(METHODS[name].path, body, count)
         client.sendall(
-            PREFACE
+            START
             + WINDOWS
             + b"".join(one.replace(b"NUMBER_", b"%07d" % (first + index)) for index, one in enumerate(calls))
         )
@@ -373,7 +384,7 @@ def open_streams(server, size, rng):
         call(server, "Put", pb.PutRequest(key=b"idle"))
         call(server, "Put", pb.PutRequest(key=b"office/1"))
         # A new size of the flow-control window (setting 4) applies to every open stream.
-        client.sendall(frame(SETTINGS, 0, 0, b"\0\4" + (1 << 20).to_bytes(4, "big")) * rng.choice([0, 30]))
+        client.sendall(frame(SETTINGS_TYPE, 0, 0, b"\0\4" + (1 << 20).to_bytes(4, "big")) * rng.choice([0, 30]))
         time.sleep(rng.random())
 
 

@@ -13,7 +13,15 @@ import grpc
 import pytest
 
 from harness.api import METHODS, pb
-from harness.clients.http2 import PREFACE, frame
+from harness.clients.http2 import (
+    DATA,
+    END_HEADERS,
+    HEADERS,
+    PREFACE,
+    SETTINGS_TYPE,
+    WINDOW_UPDATE,
+    frame,
+)
 from harness.members import PATIENCE
 from harness.servers import IS_LONG, SANITIZE, Server, at_end
 from harness.workloads.expensive import KIND, anonymous_memory, call, framed
@@ -105,12 +113,14 @@ class TenStreams:
         path = METHODS["Watch"].path.encode()
         head = b"\x83\x86\x04" + bytes([len(path)]) + path + b"\x01\x01x\x0f\x10\x10application/grpc"
         # Setting 4 and a WINDOW_UPDATE let the server send without a limit.
-        windows = frame(4, 0, 0, b"\0\4\x7f\0\0\0") + frame(8, 0, 0, b"\x7f\0\0\0")
-        self.socket.sendall(PREFACE + windows + b"".join(frame(1, 4, 2 * stream + 1, head) for stream in range(10)))
+        windows = frame(SETTINGS_TYPE, 0, 0, b"\0\4\x7f\0\0\0") + frame(WINDOW_UPDATE, 0, 0, b"\x7f\0\0\0")
+        self.socket.sendall(
+            PREFACE + windows + b"".join(frame(HEADERS, END_HEADERS, 2 * stream + 1, head) for stream in range(10))
+        )
 
     def ask(self, stream, requests):
         """Returns as many responses as there are requests."""
-        self.socket.sendall(frame(0, 0, 2 * stream + 1, b"".join(map(framed, requests))))
+        self.socket.sendall(frame(DATA, 0, 2 * stream + 1, b"".join(map(framed, requests))))
         return [self.receive(stream) for _ in requests]
 
     def receive(self, stream):
@@ -119,7 +129,7 @@ class TenStreams:
             head = self.frames.read(9)
             assert head, "the server has closed the connection"
             payload = self.frames.read(int.from_bytes(head[:3], "big"))
-            if head[3] == 0:
+            if head[3] == DATA:
                 self.bodies[int.from_bytes(head[5:], "big") // 2] += payload
         response = pb.WatchResponse.FromString(bytes(body[5:end]))
         del body[:end]

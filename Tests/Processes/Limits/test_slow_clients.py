@@ -23,13 +23,17 @@ from greedy_clients import (
 )
 
 from harness.api import METHODS, pb
-from harness.clients.http2 import frame
+from harness.clients.http2 import (
+    DATA,
+    WINDOW_UPDATE,
+    frame,
+)
 from harness.members import PATIENCE, STEADY, wait_for
 from harness.servers import GRPC_OPTIONS, Proxy, Server
 from harness.workloads.expensive import call, framed, repeating
 
 #: A WINDOW_UPDATE for the first stream.
-ONE_MORE_BYTE = frame(8, 0, 1, (1).to_bytes(4, "big"))
+ONE_MORE_BYTE = frame(WINDOW_UPDATE, 0, 1, (1).to_bytes(4, "big"))
 
 
 @pytest.fixture
@@ -125,7 +129,7 @@ def test_many_clients_that_each_hold_little_do_not_keep_a_large_response_waiting
     else:
         half = framed(pb.PutRequest(key=b"half", value=bytes(LARGE)))[:60_000]
         request = dict(path=METHODS["Put"].path, message=GET, body=half)
-        step = frame(0, 0, 1, b"\0")
+        step = frame(DATA, 0, 1, b"\0")
     connections = []
     with trickling(connections, step):
         while (

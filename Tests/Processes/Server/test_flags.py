@@ -26,7 +26,16 @@ from pathlib import Path
 import pytest
 
 from harness.clients.flags import metric, put, read_frames, request
-from harness.clients.http2 import frame
+from harness.clients.http2 import (
+    END_HEADERS,
+    GOAWAY,
+    HEADERS,
+    PING,
+    PREFACE,
+    SETTINGS,
+    SETTINGS_TYPE,
+    frame,
+)
 from harness.members import wait_for
 from harness.servers import CHECKOUT, PROGRAMS, Server, work_directory
 
@@ -216,10 +225,10 @@ def frames(port, pings=0, patience=0.0):
     )
     with socket.create_connection(("127.0.0.1", port)) as connection:
         connection.sendall(
-            b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-            + frame(4, 0, 0)
-            + frame(1, 4, 1, head)
-            + b"".join(frame(6, 0, 0, bytes(8)) for _ in range(pings))
+            PREFACE
+            + SETTINGS
+            + frame(HEADERS, END_HEADERS, 1, head)
+            + b"".join(frame(PING, 0, 0, bytes(8)) for _ in range(pings))
         )
         return read_frames(connection, patience)
 
@@ -272,13 +281,13 @@ EFFECTS = {
     ),
     "max-request-bytes": lambda server: "too large" in put(server, "x" * 30_000)[1],
     "max-concurrent-streams": lambda server: any(
-        kind == 4 and b"\0\3\0\0\0\7" in body for kind, _, body in frames(server.port, patience=1)
+        kind == SETTINGS_TYPE and b"\0\3\0\0\0\7" in body for kind, _, body in frames(server.port, patience=1)
     ),
     "grpc-keepalive-min-time": lambda server: (
-        not any(each and each[0] == 7 for each in frames(server.port, pings=6, patience=0.9))
+        not any(each and each[0] == GOAWAY for each in frames(server.port, pings=6, patience=0.9))
     ),
     "grpc-keepalive-interval": lambda server: any(
-        each and each[:2] == (6, 0) for each in frames(server.port, patience=2.5)
+        each and each[:2] == (PING, 0) for each in frames(server.port, patience=2.5)
     ),
     "grpc-keepalive-timeout": lambda server: None in frames(server.port, patience=8),
     "watch-progress-notify-interval": notifies,

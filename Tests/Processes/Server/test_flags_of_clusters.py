@@ -19,6 +19,12 @@ import pytest
 
 from harness.api import pb
 from harness.clients.flags import is_accepted, read_frames, request
+from harness.clients.http2 import (
+    PING,
+    PREFACE,
+    RST_STREAM,
+    SETTINGS,
+)
 from harness.members import STEADY, Cluster, wait_for
 from harness.servers import Server, certificates, free_ports
 
@@ -285,8 +291,8 @@ def observe_discovery(scheme, seconds, *flags):
         begin = time.monotonic()
         with connection:
             if scheme == "http":
-                connection.sendall(bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))
-                connection.recv(24, socket.MSG_WAITALL)
+                connection.sendall(SETTINGS)
+                connection.recv(len(PREFACE), socket.MSG_WAITALL)
             found = read_frames(connection, seconds)
         server.kill()
         return found, time.monotonic() - begin
@@ -317,13 +323,13 @@ def test_a_member_can_wait_longer_for_the_handshake_of_the_service(silent_servic
 def test_a_member_cancels_a_request_to_a_silent_service(silent_service):
     """--discovery-request-timeout"""
     frames, _ = silent_service["asking"]
-    assert None in frames or any(kind == 3 for kind, _, _ in frames)
+    assert None in frames or any(kind == RST_STREAM for kind, _, _ in frames)
 
 
 def test_a_member_pings_a_silent_service_and_then_leaves_it(silent_service):
     """--discovery-keepalive-time --discovery-keepalive-timeout"""
     frames, seconds = silent_service["pinging"]
-    assert (6, 0) in [each[:2] for each in frames if each] and None in frames
+    assert (PING, 0) in [each[:2] for each in frames if each] and None in frames
     # By default, the first ping is due after 10 seconds, and its response after 6 more.
     assert 13 < seconds < 18.5
 

@@ -4,7 +4,10 @@
 DATA = 0
 HEADERS = 1
 RST_STREAM = 3
+SETTINGS_TYPE = 4
+PING = 6
 GOAWAY = 7
+WINDOW_UPDATE = 8
 #: Frame flags.
 END_STREAM = 1
 END_HEADERS = 4
@@ -16,7 +19,7 @@ def frame(kind, flags, stream, payload=b""):
 
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
-SETTINGS = frame(4, 0, 0)
+SETTINGS = frame(SETTINGS_TYPE, 0, 0)
 #: What a client sends first.
 START = PREFACE + SETTINGS
 
