@@ -9,16 +9,7 @@ import socket
 import urllib.request
 
 from harness.api import pb
-from harness.clients.http2 import (
-    DATA,
-    END_HEADERS,
-    END_STREAM,
-    HEADERS,
-    PREFACE,
-    SETTINGS_TYPE,
-    WINDOW_UPDATE,
-    frame,
-)
+from harness.clients.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS_TYPE, WINDOW_UPDATE, frame
 from harness.members import PATIENCE, STEADY, wait_for
 from harness.servers import Proxy, Server
 from harness.workloads.expensive import FULL_SIZE, call, framed, put_all

@@ -12,12 +12,7 @@ import pytest
 from greedy_clients import LARGE, MB, Connection, metric
 
 from harness.api import METHODS, pb
-from harness.clients.http2 import (
-    PREFACE,
-    SETTINGS_TYPE,
-    START,
-    WINDOW_UPDATE,
-)
+from harness.clients.http2 import PREFACE, SETTINGS_TYPE, START, WINDOW_UPDATE
 from harness.members import PATIENCE, wait_for
 from harness.servers import Proxy, Server, at_end, program, work_directory
 from harness.workloads.expensive import framed

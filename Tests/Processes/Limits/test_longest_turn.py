@@ -31,16 +31,7 @@ import grpc
 import pytest
 
 from harness.api import METHODS, pb
-from harness.clients.http2 import (
-    DATA,
-    END_HEADERS,
-    END_STREAM,
-    HEADERS,
-    SETTINGS_TYPE,
-    START,
-    WINDOW_UPDATE,
-    frame,
-)
+from harness.clients.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, SETTINGS_TYPE, START, WINDOW_UPDATE, frame
 from harness.servers import JUDGES_TIMES, Server, at_end
 from harness.workloads.expensive import (
     add_bystanders,

@@ -13,15 +13,7 @@ import grpc
 import pytest
 
 from harness.api import METHODS, pb
-from harness.clients.http2 import (
-    DATA,
-    END_HEADERS,
-    HEADERS,
-    PREFACE,
-    SETTINGS_TYPE,
-    WINDOW_UPDATE,
-    frame,
-)
+from harness.clients.http2 import DATA, END_HEADERS, HEADERS, PREFACE, SETTINGS_TYPE, WINDOW_UPDATE, frame
 from harness.members import PATIENCE
 from harness.servers import IS_LONG, SANITIZE, Server, at_end
 from harness.workloads.expensive import KIND, anonymous_memory, call, framed

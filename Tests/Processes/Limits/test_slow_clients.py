@@ -23,11 +23,7 @@ from greedy_clients import (
 )
 
 from harness.api import METHODS, pb
-from harness.clients.http2 import (
-    DATA,
-    WINDOW_UPDATE,
-    frame,
-)
+from harness.clients.http2 import DATA, WINDOW_UPDATE, frame
 from harness.members import PATIENCE, STEADY, wait_for
 from harness.servers import GRPC_OPTIONS, Proxy, Server
 from harness.workloads.expensive import call, framed, repeating

@@ -26,16 +26,7 @@ from pathlib import Path
 import pytest
 
 from harness.clients.flags import metric, put, read_frames, request
-from harness.clients.http2 import (
-    END_HEADERS,
-    GOAWAY,
-    HEADERS,
-    PING,
-    PREFACE,
-    SETTINGS,
-    SETTINGS_TYPE,
-    frame,
-)
+from harness.clients.http2 import END_HEADERS, GOAWAY, HEADERS, PING, PREFACE, SETTINGS, SETTINGS_TYPE, frame
 from harness.members import wait_for
 from harness.servers import CHECKOUT, PROGRAMS, Server, work_directory
 

@@ -19,12 +19,7 @@ import pytest
 
 from harness.api import pb
 from harness.clients.flags import is_accepted, read_frames, request
-from harness.clients.http2 import (
-    PING,
-    PREFACE,
-    RST_STREAM,
-    SETTINGS,
-)
+from harness.clients.http2 import PING, PREFACE, RST_STREAM, SETTINGS
 from harness.members import STEADY, Cluster, wait_for
 from harness.servers import Server, certificates, free_ports
 
