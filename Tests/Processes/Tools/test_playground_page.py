@@ -644,8 +644,8 @@ def test_each_menu_item_has_the_effect_of_its_command(slow_motion, browser):
     name = slow_motion.roles()[1]
     for command, amount, undo in (
         ("pause", "", "resume"),
-        ("slow-disk", 500, "mend-disk"),
-        ("hang-disk", "", "mend-disk"),
+        ("slow-disk", 500, "heal"),
+        ("hang-disk", "", "heal"),
         ("delay", 200, None),
         ("isolate", "", None),
     ):

@@ -52,9 +52,17 @@ def test_flags_from_a_shell_are_never_stored_as_data(desk):
     assert "n2 is not running" in desk.run("put a 2 --endpoints=n2", status=1)
 
 
-def test_mend_after_isolate_leaves_the_other_link_cut(desk):
-    output = desk.run("", script="isolate n1\nmend n1 n2\nstatus\n")
+def test_healing_a_link_after_isolate_leaves_the_other_link_cut(desk):
+    output = desk.run("", script="isolate n1\nheal n1 n2\nstatus\n")
     assert re.findall(r"(n\d): messages to and from (.*) are lost", output) == [("n1", "n3"), ("n3", "n1")], output
+
+
+def test_healing_a_member_ends_all_its_faults_and_no_others(desk):
+    faults = ["isolate n1", "cut n2 n3", "delay n1 50", "slow-disk n1 50", "pause n1"]
+    output = desk.run("", script="\n".join([*faults, "heal n1", "status", ""]))
+    status = output.split("All faults on n1 have ended.")[1]
+    assert re.findall(r"(n\d): messages to and from (.*) are lost", status) == [("n2", "n3"), ("n3", "n2")], output
+    assert "n1: " not in status, output
 
 
 def test_a_wiped_member_is_replaced_step_by_step(desk):
@@ -184,8 +192,8 @@ TYPED = [
     ("delay n3 5", "5 ms longer"),
     ("delay n3 0", "no delay"),
     ("resume n3", "not paused"),
-    ("mend n1 n3", "works"),
-    ("mend-disk n3", "works normally"),
+    ("heal n1 n3", "works"),
+    ("heal n3", "on n3 have ended"),
     ("replay typed.html", "The replay is"),
     ("wipe n2", "its data was deleted"),
     ("remove n2", "n2"),

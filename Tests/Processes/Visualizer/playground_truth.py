@@ -20,10 +20,10 @@ STARTS = {"kill": "crash", "pause": "pause", "slow-disk": "slow", "hang-disk": "
 ENDS = {
     "start": ["crash"],
     "resume": ["pause"],
-    "heal": ["pause", "cut", "slow", "hang"],
-    **dict.fromkeys(["mend-disk", "slow-disk", "hang-disk"], ["slow", "hang"]),
+    "heal": ["pause", "slow", "hang"],
+    **dict.fromkeys(["slow-disk", "hang-disk"], ["slow", "hang"]),
 }
-LINK_COMMANDS = ("cut", "mend", "isolate", "partition")
+LINK_COMMANDS = ("cut", "isolate", "partition")
 
 
 def named(text):
@@ -39,6 +39,11 @@ def cuts(*sides):
     }
 
 
+def is_healed(fault, reply):
+    """Whether `heal` ended a fault such as ("cut", "n1", "n2"): it must involve every member that the reply names."""
+    return set(named(reply)) <= set(fault)
+
+
 def cuts_after(before, verb, reply, members):
     """The links that are cut after one of LINK_COMMANDS has succeeded. We read the reply because the command may just say `leader`."""
     links = (
@@ -47,7 +52,7 @@ def cuts_after(before, verb, reply, members):
         else cuts(*map(named, reply.split("|" if verb == "partition" else " ")))
     )
     assert links, f"the reply to `{verb}` names no link: {reply}"
-    return links if verb == "partition" else before - links if verb == "mend" else before | links
+    return links if verb == "partition" else before | links
 
 
 @dataclasses.dataclass
@@ -98,17 +103,23 @@ class Truth:
     def learn(self, command, reply, typed, answered):
         verb, *words = command.split()
         is_done = "Error:" not in reply
-        if is_done and verb in ENDS:
+        heals_link = verb == "heal" and len(words) == 2
+        if is_done and verb in ENDS and not heals_link:
             self.end(named(reply) if words else self.names, ENDS[verb], answered)
         if is_done and verb == "heal":
-            self.cuts = set()
+            self.cuts = {link for link in self.cuts if not is_healed(link, reply)}
+            connected = [name for name in self.names if not any(name in link for link in self.cuts)]
+            self.end(connected, ["cut"], answered)
+            # A member that keeps some of its cuts records those again.
+            for member in set(self.names) - set(connected):
+                self.add("cut", member, typed, answered, is_new=False)
 
         if verb in STARTS:
             assert named(reply) or not is_done, f"the reply to `{command}` names no member: {reply}"
             for member in set(named(reply)):
                 self.add(STARTS[verb], member, typed, answered if is_done else math.inf)
         elif verb in LINK_COMMANDS:
-            members, before = words if verb in ("cut", "mend") else self.names, self.cuts
+            members, before = words if verb == "cut" else self.names, self.cuts
             # A failed command may have cut any link between its members.
             self.cuts = cuts_after(before, verb, reply, self.names) if is_done else before | cuts(members, members)
             for member in members:

@@ -311,7 +311,7 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
     ]:
         browser.use_menu(name, command)
         assert browser.role(name) == expected, f"{name} after {command}"
-    for command, words in [("slow-disk", "slow disk"), ("hang-disk", "disk hangs"), ("mend-disk", "")]:
+    for command, words in [("slow-disk", "slow disk"), ("hang-disk", "disk hangs"), ("heal", "")]:
         browser.use_menu("n2", command)
         assert browser.text(".alarm") == words, f"the disk after {command}"
     browser.click('[data-link="n2 n3"] .break')

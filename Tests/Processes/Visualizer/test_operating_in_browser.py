@@ -245,7 +245,7 @@ def test_the_hints_solve_each_kind_of_fault(browser, name):
             ["member remove n3", "put x 2", "member add n4", "start n4"],
             "Solved. n1 and n2 kept the data; n4 joined and got a copy; n3 left",
         ),
-        ("replace", ["mend-disk n3"], "cannot be trusted"),
+        ("replace", ["heal n3"], "cannot be trusted"),
         ("undo", ["data kubernetes"], "Not yet: A key is missing"),
         ("undo", ["compact 7"], "That went wrong. The last value of pin is gone"),
         ("two-disks", ["stop", *restores(), "start", 2500, "put b 731"], "That went wrong. b=731 was acknowledged"),
@@ -281,7 +281,7 @@ def replacements(generator, past):
         right.append(["add", 2500, removal])
     fault = generator.choice(["stop", "kill", "pause", "isolate", "hang-disk"])
     return right, [
-        [f"{fault} {healthy}", 1000, f"mend-disk {healthy}", f"start {healthy}", *right[0]],
+        [f"{fault} {healthy}", 1000, f"heal {healthy}", f"start {healthy}", *right[0]],
         [removal],
         ["member add n4", 1000, "start n4", 1000, removal],
         [removal, "member add n4 --learner", "start n4"],

@@ -129,7 +129,7 @@ def test_a_put_just_before_a_kill_is_on_the_timeline(prompt):
 
 def test_a_note_says_what_changed_and_a_health_check_is_no_episode(prompt):
     background(prompt, "n1", "endpoint", "health").wait()
-    for command in ["slow-disk n3 20", "hang-disk n3", "delay n1 5", "delay n1 10", "isolate n2", "mend n1 n2"]:
+    for command in ["slow-disk n3 20", "hang-disk n3", "delay n1 5", "delay n1 10", "isolate n2", "heal n1 n2"]:
         prompt.until(command, "^(?!.*Error)")
     for note in ["n3's disk hangs", "n1 is delayed by 10 ms", "link (n1-n2|n2-n1) restored"]:
         row_of(prompt, note)

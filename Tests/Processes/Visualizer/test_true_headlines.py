@@ -333,7 +333,7 @@ def random_run(seed):
                 )
             )
             failed = random_request(prompt, choose, key)
-        prompt.type(choose.choice([f"resume {leader}", f"mend {leader} {other}", "status"]))
+        prompt.type(choose.choice([f"resume {leader}", f"heal {leader} {other}", "status"]))
         if has_load:
             for command in ["heal", "start", "load stop"]:
                 prompt.type(command)

@@ -512,10 +512,10 @@ def random_fault(choose, names):
 
 
 def random_repair(choose, truth):
-    """A command that ends a single fault."""
-    verbs = {"pause": "resume", "slow": "mend-disk", "hang": "mend-disk"}
+    """A command that ends the faults of a single member or link."""
+    verbs = {"pause": "resume", "slow": "heal", "hang": "heal"}
     repairs = [f"{verbs[fault.kind]} {fault.member}" for fault in truth.faults if fault.kind in verbs]
-    return choose.choice(repairs + [f"mend {one} {other}" for _, one, other in sorted(truth.cuts)] or ["status"])
+    return choose.choice(repairs + [f"heal {one} {other}" for _, one, other in sorted(truth.cuts)] or ["status"])
 
 
 def random_run(seed, members):

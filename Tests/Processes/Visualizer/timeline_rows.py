@@ -12,7 +12,7 @@ import itertools
 import re
 import time
 
-from playground_truth import LINK_COMMANDS, Truth, cuts, cuts_after, named
+from playground_truth import LINK_COMMANDS, Truth, cuts, cuts_after, is_healed, named
 
 from harness.members import PATIENCE
 from harness.ui.visualizer import printed
@@ -110,7 +110,6 @@ VERBS = {
     "slow-disk": "disk slows",
     "hang-disk": "disk hangs",
     "resume": "resumes",
-    "mend-disk": "disk recovers",
 }
 
 
@@ -141,7 +140,7 @@ def typed_states(prompt):
             links = {fault for fault in state if fault[0] == "cut"}
             state = state - links | cuts_after(links, verb, reply, members)
         elif verb == "heal":
-            state = {fault for fault in state if fault[0] in DOWN}
+            state = {fault for fault in state if fault[0] in DOWN or not is_healed(fault, reply)}
         elif verb == "add":
             members.update(named(reply))
         if (state := visible(state)) != before:

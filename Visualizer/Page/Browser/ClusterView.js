@@ -54,7 +54,7 @@ export class ClusterView {
     if (!this.film) return;
     if (what.command) this.act(what.command);
     else if (what.time) this.seek(what.time);
-    else if (what.link) this.act(`${this.player.ring.isCut(...what.link) ? "mend" : "cut"} ${what.link.join(" ")}`);
+    else if (what.link) this.act(`${this.player.ring.isCut(...what.link) ? "heal" : "cut"} ${what.link.join(" ")}`);
     else this.menu.open(what, node);
   }
 

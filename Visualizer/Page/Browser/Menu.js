@@ -34,7 +34,7 @@ export class Menu {
       delay
         ? ["Remove its delay", `delay ${name} 0`]
         : runs && others.length > 0 && ["Delay its messages", `delay ${name} 200`],
-      disk ? ["Repair its disk", `mend-disk ${name}`] : runs && ["Slow its disk down", `slow-disk ${name} 500`],
+      disk ? ["Heal all its faults", `heal ${name}`] : runs && ["Slow its disk down", `slow-disk ${name} 500`],
       runs && disk !== "disk hangs" && ["Hang its disk", `hang-disk ${name}`],
       runs && ["Write here", `${nextWrite} --endpoints=${name}`],
       runs && ["Read here", `get x --endpoints=${name}`],

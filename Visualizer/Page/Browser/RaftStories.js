@@ -325,7 +325,7 @@ const cloudflare = [
       say: "Suppose a few packets make it through the switch. Does that help?",
       choices: { "Yes, n1 rejoins": is("n1", "follower"), "No, it gets worse": count("leader", 0) },
     },
-    enter: ["mend n1 n3"],
+    enter: ["heal n1 n3"],
     until: is("n3", "follower"),
     claim: count("leader", 0),
     say: "In our replay, one heartbeat gets through, and n1 replies with its higher term. Only vote requests are " +
@@ -346,7 +346,7 @@ const cloudflare = [
       "reach the leader, so the cycle repeats.",
   },
   {
-    enter: [4000, "mend n1 n3"],
+    enter: [4000, "heal n1 n3"],
     until: count("leader", 0),
     claim: both(is("n3", "follower"), printed("OK")),
     say: "Here the write slips through before the next packet [deposes n3 again|n3 role]. Cloudflare's etcd stayed " +
@@ -374,7 +374,7 @@ const cloudflare = [
       say: "Once again, a few packets get through. Which member ends up as the leader?",
       member: (name) => is(name, "leader"),
     },
-    enter: ["mend n1 n3", 500, "cut n1 n3", "put db alive"],
+    enter: ["heal n1 n3", 500, "cut n1 n3", "put db alive"],
     until: both(printed("OK"), quiet),
     claim: is("n3", "leader", 2),
     say: "Stray packets are now harmless. n3 is [still the leader in term 2|n3 role], and the report " +

@@ -37,14 +37,16 @@ struct Syntax: Sendable {
     static let allowedOnPage: Set<String> = [
         "status", "endpoint", "draw", "logs", "help", "put", "get", "del", "watch", "txn", "lease", "compact", "data",
         "load",
-        "kill", "pause", "resume", "cut", "mend", "isolate", "partition", "delay", "slow-disk", "hang-disk",
-        "mend-disk", "heal",
+        "kill", "pause", "resume", "cut", "isolate", "partition", "delay", "slow-disk", "hang-disk", "heal",
         "fill", "defrag", "start", "stop", "restart", "transfer", "add", "remove", "member",
     ]
 
+    /// Former command names. They still work in scripts and saved URLs, but help and completion don't list them.
+    static let aliases = ["mend": "heal", "mend-disk": "heal"]
+
     /// What to use on the real cluster instead of a command that only the sandbox has.
     static let alternatives = [
-        "drop": "`cut` and `mend`", "timeout": "`transfer` or `pause leader`", "power-cut": "`kill`",
+        "drop": "`cut` and `heal`", "timeout": "`transfer` or `pause leader`", "power-cut": "`kill`",
         "disk": "`etcdutl wal dump n1` in the terminal",
         "snapshot": "`etcdctl snapshot` and `etcdutl snapshot` in the terminal",
     ]
@@ -95,8 +97,7 @@ struct Syntax: Sendable {
         Syntax("kill MEMBER", "crash a member (kill -9)", "kill leader"),
         Syntax("pause MEMBER", "pause a member, like a long GC pause", "pause leader"),
         Syntax("resume MEMBER", "resume a paused member", "resume n1"),
-        Syntax("cut MEMBER MEMBER", "cut the network between two members", "cut n1 n2"),
-        Syntax("mend MEMBER MEMBER", "reconnect them", "mend n1 n2"),
+        Syntax("cut MEMBER MEMBER", "cut a network link, until `heal n1 n2`", "cut n1 n2"),
         Syntax("isolate MEMBER", "partition a member from the rest", "isolate leader"),
         Syntax("partition MEMBER...", "split the network into groups", "partition n1 | n2 n3"),
         Syntax("delay MEMBER MILLISECONDS|0", "delay its messages (ms each way); 0 ends it", "delay n3 200"),
@@ -104,8 +105,7 @@ struct Syntax: Sendable {
         Syntax("timeout MEMBER", "make a member start an election now", "timeout n2", only: .sandbox),
         Syntax("slow-disk MEMBER [MILLISECONDS]", "make each fsync take longer", "slow-disk n1 200"),
         Syntax("hang-disk MEMBER", "make every fsync hang", "hang-disk follower"),
-        Syntax("mend-disk MEMBER", "fix a slow or hung disk", "mend-disk n1"),
-        Syntax("heal", "clear all these faults, except `kill`", "heal"),
+        Syntax("heal [MEMBER] [MEMBER]", "end all faults except `kill`, or one member's or link's", "heal"),
     ]
 
     private static let disks = [
@@ -151,15 +151,15 @@ extension TypedCommand {
             words.isEmpty ? "All members stopped. `start` restarts them with the same data." : "\(member) stopped."
         case "pause": "\(member) is paused until `resume \(member)`."
         case "resume": "\(member) is not paused now."
-        case "cut": "\(member) and \(words[1]) can't reach each other until `mend \(all)`."
-        case "mend": "The link between \(member) and \(words[1]) works."
+        case "cut": "\(member) and \(words[1]) can't reach each other until `heal \(all)`."
         case "isolate": "\(member) is isolated from the others until `heal`."
         case "partition": "The network is split into \(all) until `heal`."
         case "delay" where words[1] == "0": "\(member) adds no delay now."
         case "delay": "Messages to and from \(member) take \(words[1]) ms longer."
-        case "slow-disk": "Each fsync on \(member) takes at least \(words[1]) ms, until `mend-disk \(member)`."
-        case "hang-disk": "No fsync on \(member) completes until `mend-disk \(member)`."
-        case "mend-disk": "\(member)'s disk works normally."
+        case "slow-disk": "Each fsync on \(member) takes at least \(words[1]) ms, until `heal \(member)`."
+        case "hang-disk": "No fsync on \(member) completes until `heal \(member)`."
+        case "heal" where words.count == 2: "The link between \(member) and \(words[1]) works."
+        case "heal" where words.count == 1: "All faults on \(member) have ended."
         case "heal": "All faults have ended."
         default: nil
         }

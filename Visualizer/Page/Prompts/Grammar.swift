@@ -46,8 +46,9 @@ package struct Grammar {
         prompt == .page ? Syntax.allowedOnPage.contains(syntax.name) : syntax.only == nil || syntax.only == prompt
     }
 
-    /// Finds a command. If it belongs to another prompt, the error says which.
-    private func syntax(named name: String) throws(Mistake) -> Syntax {
+    /// Finds a command by its name or alias. If it belongs to another prompt, the error says which.
+    private func syntax(named typedName: String) throws(Mistake) -> Syntax {
+        let name = Syntax.aliases[typedName] ?? typedName
         guard let syntax = Syntax.groups.flatMap({ $0.1 }).first(where: { $0.name == name }) else {
             let question = suggestion(for: name, among: commands.map(\.name))
             throw Mistake("there is no command `\(name)`; \(question)`help` lists them all")
@@ -60,8 +61,8 @@ package struct Grammar {
 
     package func parse(_ typed: [String]) throws(Mistake) -> TypedCommand {
         let line = Self.withNameFirst(typed)
-        let name = line.first ?? ""
-        let syntax = try syntax(named: name)
+        let syntax = try syntax(named: line.first ?? "")
+        let name = syntax.name
         var command = TypedCommand(name: name, words: Array(line.dropFirst()))
         if Self.drawingCommands.contains(name) { return command }
         if !Self.programs.contains(name) { try takeFlags(of: syntax, from: &command) }
@@ -75,7 +76,8 @@ package struct Grammar {
         for (position, (argument, word)) in zip(syntax.arguments, command.words).enumerated() {
             command.words[position] = try value(word, as: argument, of: name)
         }
-        if syntax.arguments.starts(with: ["MEMBER", "MEMBER"]) { try requireDifferent(command.words) }
+        let takesLink = syntax.arguments.map(choices).starts(with: [["MEMBER"], ["MEMBER"]])
+        if takesLink { try requireDifferent(command.words) }
         if name == "help", let topic = command.words.first { _ = try self.syntax(named: topic) }
         if name == "slow-disk", command.words.count == 1 { command.words.append("500") }
         if syntax.arguments.last == "[END]", command.words.count == 2, command.isPrefix {
@@ -200,7 +202,7 @@ package struct Grammar {
     package func help(_ name: String?) -> String {
         if name == "draw" { return DrawGrammar(of: .draw).overview }
         if name == "replay" { return DrawGrammar(of: .draw).help(for: .replay) }
-        if let syntax = commands.first(where: { $0.name == name }) {
+        if let name, let syntax = try? syntax(named: name) {
             return "\(usage(of: syntax))\n    \(syntax.about)\nexample: \(syntax.example)"
         }
         let width = (commands.map(\.example.count).max() ?? 0) + 3

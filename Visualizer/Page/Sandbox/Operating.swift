@@ -31,16 +31,15 @@ extension Sandbox {
         case "slow-disk": if let time = Int(words[1]) { cluster.setSyncTime(of: ids[0], time...time) }
         case "delay": cluster.setDelay(of: ids[0], Int(words[1])!)
         case "hang-disk": cluster.setSyncTime(of: ids[0], SimulatedMember.hangs)
-        case "mend-disk": mendDisk(of: ids[0])
         case "disk": diskFilm.member = ids.first
         case "power-cut": try cutPower(of: ids[0], words)
         case "flip", "zero", "wipe": try corruptDisk(of: ids[0], command)
-        case "cut", "mend": setLink(ids[0], ids[1], isCut: command.name == "cut")
+        case "cut": setLink(ids[0], ids[1], isCut: true)
         case "isolate": for other in present where other != ids[0] { setLink(ids[0], other, isCut: true) }
         case "partition": cluster.network.partition(words.split(separator: "|").map { members(in: $0) })
         // A click on a message adds the time of its arrival.
         case "drop": drops.append((Link(from: ids[0], to: ids[1]), words.last.flatMap { Int($0) }))
-        case "heal": heal()
+        case "heal": heal(ids)
         case "transfer": try transfer(to: ids.first)
         case "add": try add()
         case "remove": try remove(ids[0])
@@ -93,17 +92,25 @@ extension Sandbox {
 
     private func hasFaultyDisk(_ id: MemberID) -> Bool { cluster.member(id).syncTime.upperBound != Self.syncTime }
 
-    private func mendDisk(of id: MemberID) {
-        if hasFaultyDisk(id) { cluster.setSyncTime(of: id, Self.syncTime...Self.syncTime) }
+    /// Ends every fault, one member's faults, or the cut between two members. A member that is down stays down.
+    private func heal(_ ids: [MemberID]) {
+        switch ids.count {
+        case 0:
+            cluster.network.heal()
+            for id in present { endLocalFaults(of: id) }
+        case 1:
+            for other in present where other != ids[0] { setLink(ids[0], other, isCut: false) }
+            endLocalFaults(of: ids[0])
+        default:
+            setLink(ids[0], ids[1], isCut: false)
+        }
     }
 
-    private func heal() {
-        cluster.network.heal()
-        for id in present {
-            cluster.resume(id)
-            cluster.setDelay(of: id, 0)
-            mendDisk(of: id)
-        }
+    /// Ends the faults that don't involve a second member: a pause, a delay, and a slow or hung disk.
+    private func endLocalFaults(of id: MemberID) {
+        cluster.resume(id)
+        cluster.setDelay(of: id, 0)
+        if hasFaultyDisk(id) { cluster.setSyncTime(of: id, Self.syncTime...Self.syncTime) }
     }
 
     private func setLink(_ one: MemberID, _ other: MemberID, isCut: Bool) {

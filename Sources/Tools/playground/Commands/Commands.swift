@@ -49,7 +49,7 @@ extension Session {
             "data": data, "load": load(_:), "etcdutl": etcdutl, "kubectl": kubectl,
             "kill": kill, "pause": pause, "cut": cut, "isolate": isolate, "partition": partition,
             "slow-disk": slowDisk, "hang-disk": hangDisk, "heal": heal, "delay": delay,
-            "resume": resume, "mend": mend, "mend-disk": mendDisk, "wipe": wipe,
+            "resume": resume, "wipe": wipe,
             "start": start, "stop": stop, "restart": restart, "transfer": transfer, "add": add, "remove": remove,
         ]
     }

@@ -24,10 +24,6 @@ extension Session {
         try changeLinks(at: words) { Set([$0, $1]) == Set(words) ? true : nil }
     }
 
-    func mend(_ words: [String]) throws(Problem) {
-        try changeLinks(at: words) { Set([$0, $1]) == Set(words) ? false : nil }
-    }
-
     func isolate(_ words: [String]) throws(Problem) {
         let name = try runningMember(words[0]).name
         try changeLinks(at: [name] + cluster.members.map(\.name).filter { $0 != name }) {
@@ -39,27 +35,32 @@ extension Session {
     func partition(_ words: [String]) throws(Problem) {
         let groups = words.split(separator: "|")
         let isApart = { (one: String, other: String) in !groups.contains { $0.contains(one) && $0.contains(other) } }
-        // We mend first, or the old and new cuts together could cause an outage that nobody asked for.
+        // We reconnect first, or the old and new cuts together could cause an outage that nobody asked for.
         try changeLinks(at: Array(groups.joined())) { isApart($0, $1) ? nil : false }
         try changeLinks(at: Array(groups.joined()), isApart)
     }
 
     /// `isCut` says what the link between two members should become, or nil to leave it as it is.
     private func changeLinks(at names: [String], _ isCut: @escaping (String, String) -> Bool?) throws(Problem) {
+        try changeFaults(of: names.compactMap { cluster[$0] }) { member throws(Problem) in
+            try changeLinks(of: member, isCut)
+        }
+    }
+
+    /// Changes only this member's end of each link.
+    private func changeLinks(of member: Member, _ isCut: @escaping (String, String) -> Bool?) throws(Problem) {
         // A member that has never started has no name that the others would know.
         let all = cluster.members.filter { FileSystem().contains($0.logFile) }.map(\.name)
-        try changeFaults(of: names.compactMap { cluster[$0] }) { member throws(Problem) in
-            let peers = { (fault: JSONValue) in fault["peers"]?.elements?.compactMap(\.string) ?? [] }
-            let cuts = try activeFaults(["cut"], of: member)
-            let wanted = all.filter { $0 != member.name && isCut(member.name, $0) ?? cuts.flatMap(peers).contains($0) }
+        let peers = { (fault: JSONValue) in fault["peers"]?.elements?.compactMap(\.string) ?? [] }
+        let cuts = try activeFaults(["cut"], of: member)
+        let wanted = all.filter { $0 != member.name && isCut(member.name, $0) ?? cuts.flatMap(peers).contains($0) }
 
-            // One fault can cover several links, and can only end as a whole. We begin its replacement first, so no message
-            // slips through a link that stays cut.
-            let isKept = { (fault: JSONValue) in !peers(fault).contains { isCut(member.name, $0) == false } }
-            let missing = wanted.filter { !cuts.filter(isKept).flatMap(peers).contains($0) }
-            if !missing.isEmpty { try request("POST", #"{"fault":"cut","peers":\#(missing)}"#, of: member) }
-            try end(cuts.filter { !isKept($0) }, at: member)
-        }
+        // One fault can cover several links, and can only end as a whole. We begin its replacement first, so no message
+        // slips through a link that stays cut.
+        let isKept = { (fault: JSONValue) in !peers(fault).contains { isCut(member.name, $0) == false } }
+        let missing = wanted.filter { !cuts.filter(isKept).flatMap(peers).contains($0) }
+        if !missing.isEmpty { try request("POST", #"{"fault":"cut","peers":\#(missing)}"#, of: member) }
+        try end(cuts.filter { !isKept($0) }, at: member)
     }
 
     func delay(_ words: [String]) throws(Problem) {
@@ -67,7 +68,6 @@ extension Session {
     }
     func slowDisk(_ words: [String]) throws(Problem) { try replace(Self.diskFaults, with: "slow-disk", words) }
     func hangDisk(_ words: [String]) throws(Problem) { try replace(Self.diskFaults, with: "hang-disk", words) }
-    func mendDisk(_ words: [String]) throws(Problem) { try replace(Self.diskFaults, with: nil, words) }
     func pause(_ words: [String]) throws(Problem) { try replace([], with: "pause", words) }
     func resume(_ words: [String]) throws(Problem) { try replace(["pause"], with: nil, words) }
     private static let diskFaults = ["slow-disk", "hang-disk"]
@@ -85,8 +85,24 @@ extension Session {
         try end(Array(old.dropFirst()), at: member)
     }
 
+    /// Ends every fault, one member's faults, or the cut between two members. A member that is down stays down.
     func heal(_ words: [String]) throws(Problem) {
-        try changeFaults(of: cluster.members) { member throws(Problem) in try request("DELETE", of: member) }
+        switch words.count {
+        case 0: try changeFaults(of: cluster.members) { member throws(Problem) in try request("DELETE", of: member) }
+        case 1: try heal(member: words[0])
+        default: try changeLinks(at: words) { Set([$0, $1]) == Set(words) ? false : nil }
+        }
+    }
+
+    /// A cut is in force at both ends of a link, so the member's peers have to end their half of it too.
+    private func heal(member name: String) throws(Problem) {
+        try changeFaults(of: cluster.members) { member throws(Problem) in
+            if member.name == name {
+                try request("DELETE", of: member)
+            } else {
+                try changeLinks(of: member) { _, peer in peer == name ? false : nil }
+            }
+        }
     }
 
     /// A member that restarted during a cut only replies once the others have ended that cut, so each gets a second chance.

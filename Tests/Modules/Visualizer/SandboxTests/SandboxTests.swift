@@ -27,8 +27,9 @@ struct SandboxTests {
             kill n9, get a --endpoints=n9, cut n1 leader, partition, partition n1 n2 n3, partition n1|leader, \
             slow-disk n1 0, put 'a, lease, lease grant, lease grant 99999999999, lease revoke last, lease revoke zz, \
             txn, txn a then, txn x() = 1 then, txn then kill n1, txn then put a, drop n1 n2 99999999999, draw x, \
-            draw key, draw election x.svg, data x, load 0, load stop, logs n9, logs n1 n2, heal n1, '', put '' 1, \
-            kubectl get pods, disk n9, fill a 0, power-cut n1 db, flip n1 x 1, flip n1 db 99999999, zero n1 log 999
+            draw key, draw election x.svg, data x, load 0, load stop, logs n9, logs n1 n2, heal n9, '', put '' 1, \
+            kubectl get pods, disk n9, fill a 0, power-cut n1 db, flip n1 x 1, flip n1 db 99999999, zero n1 log 999, \
+            heal n1 leader, heal n1 n2 n3
             """.split(separator: ", ").map(String.init)
         let film = try ShownFilm(lines, gap: 10)
         #expect(zip(lines, film.failures.dropFirst()).filter { !$1 }.map(\.0) == [])
@@ -68,7 +69,7 @@ struct SandboxTests {
         let expected = [
             "get co": ["color"], "put --endpoints n1 c": ["color"], "put a c": [], "get a --r": ["--rev="],
             "get a --endpoints=l": ["--endpoints=leader"], "get a --consistency ": ["l", "s"],
-            "draw 3 --l": ["--lecture"],
+            "draw 3 --l": ["--lecture"], "heal n1 f": ["follower"], "men": [],
         ]
         for (line, choices) in expected { #expect(sandbox.completions(of: line) == choices, "\(line)") }
     }
@@ -169,15 +170,35 @@ struct SandboxTests {
     func links(command: String) throws {
         let cut = try ShownFilm(["\(command) n3", "isolate n3"], rest: 0)
         #expect(cut.sentences.last == "n3 is partitioned from n1 n2")
-        let healed = try ShownFilm(["isolate n3", "\(command) n3", "mend n1 n3"], gap: 100, rest: 0)
+        let healed = try ShownFilm(["isolate n3", "\(command) n3", "heal n1 n3"], gap: 100, rest: 0)
         #expect(healed.peers(cutFrom: "n3", at: healed.lastStep) == ["n2"])
+    }
+
+    @Test(
+        "`heal n3` ends each kind of fault on n3, but neither `heal n2` nor `heal n2 n3` does",
+        arguments: ["pause n3", "isolate n3", "delay n3 5000", "slow-disk n3 5000", "hang-disk n3"])
+    func healMember(fault: String) throws {
+        // With n2 down, a write can only commit if n3 works.
+        func commits(after repair: String) throws -> Bool {
+            try ShownFilm(["kill n2", fault, repair, "put x 1"], gap: 0, rest: 900).outputs.last == "OK"
+        }
+        #expect(try commits(after: "heal n3"))
+        #expect(try !commits(after: "heal n2"))
+        #expect(try !commits(after: "heal n2 n3"))
+    }
+
+    @Test("the former names of `heal` work, but the help doesn't list them")
+    func healAliases() throws {
+        let film = try ShownFilm(["mend n1 n2", "mend-disk n3", "help"], gap: 10, rest: 0)
+        #expect(film.outputs[1...2] == ["The link between n1 and n2 works.", "All faults on n3 have ended."])
+        #expect(!film.outputs[3].contains("mend"))
     }
 
     // MARK: Random sessions
 
     private static let commands = """
         kill A, kill A, stop A, stop, start, start, start A, restart A, pause A, resume A, timeout A, timeout A, heal, \
-        heal, isolate A, cut A B, mend A B, partition A | B, drop A B, slow-disk A 300, hang-disk A, mend-disk A, add, \
+        heal, isolate A, cut A B, heal A B, partition A | B, drop A B, slow-disk A 300, hang-disk A, heal A, add, \
         add, remove A, transfer, transfer A, status, logs, logs A, logs A, draw election, draw replication, \
         draw timeline, draw write, draw read, draw mvcc, draw key x, put x N, put y N --endpoints=A, get x, del x*, \
         get x --endpoints=A, get x --rev=N, compact N, watch x --endpoints=A, watch x --rev=N, watch stop, load 2, \
