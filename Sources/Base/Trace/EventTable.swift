@@ -31,7 +31,8 @@ package final class EventRow: Sendable {
     let write: @Sendable (TraceRecord, inout CompactWriter) -> Void
     /// Emits an event of this kind again.
     let emit: @Sendable (Event, Tracer) -> Void
-    private let blankEvent: Event
+    /// An event of this kind with default values.
+    package let blankEvent: Event
 
     init<Payload: EventCase>(_: Payload.Type) {
         kind = Payload.kind

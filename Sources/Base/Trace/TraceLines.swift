@@ -37,9 +37,14 @@ package struct TraceLines: ~Copyable {
 
     package mutating func feed(_ piece: ByteView) { buffer.append(piece) }
 
-    /// Finds events by name without parsing any JSON. For each complete line whose event starts with one of `kinds`, calls
-    /// `found` with the index of the first such kind. A kind may run on into the fields: `fault-injected","fault":"pause`.
-    package static func scan(_ text: ByteView, for kinds: [ByteSlice], _ found: (Int, ByteView) -> Void) {
+    /// Finds events by name without parsing any JSON. For each complete line whose event starts with one of `patterns`,
+    /// calls `found` with the index of the first match. Each pattern is an `EventKind.pattern`, and may run on into the
+    /// fields: `fault-injected","fault":"pause`.
+    package static func scan(_ text: ByteView, for patterns: [ByteSlice], _ found: (Int, ByteView) -> Void) {
+        // Group the patterns by their first byte, so that each line is only compared with a few of them.
+        var candidates = [[Int]](repeating: [], count: 256)
+        for (index, pattern) in patterns.enumerated() { candidates[Int(pattern.view[0])].append(index) }
+
         let field: ByteView = #"event":""#
         var rest = text
         while let length = rest.firstIndex(of: UInt8(ascii: "\n")) {
@@ -47,7 +52,9 @@ package struct TraceLines: ~Copyable {
             rest = rest.dropFirst(length + 1)
             guard let offset = line.find(field) else { continue }
             let event = line.dropFirst(offset + field.count)
-            if let kind = kinds.firstIndex(where: { event.starts(with: $0.view) }) { found(kind, line) }
+            guard !event.isEmpty else { continue }
+            let match = candidates[Int(event[0])].first { event.starts(with: patterns[$0].view) }
+            if let match { found(match, line) }
         }
     }
 
@@ -88,4 +95,9 @@ package struct TraceLines: ~Copyable {
             }
         }
     }
+}
+
+extension EventKind {
+    /// What to search a line for to find this kind. The closing quote keeps it from matching a longer name.
+    package var pattern: String { "\(name)\"" }
 }

@@ -19,10 +19,16 @@ enum IdleFiles {
     static let completeFiles = 2
     /// How many lines stay before and after each event that is not routine.
     private static let context = 100
-    private static let routine = [
-        #"{"type":"heartbeat"#, #"raft-message-transmitted""#, #"method":"status""#, #"request-completed""#,
-        #"responses-sent""#, #"event":"connection-"#,
-    ].map { ByteSlice(utf8: $0) }
+    /// A line is routine if it contains one of these. Names must match in full, so a new kind of event is kept.
+    private static let routine: [ByteSlice] = {
+        let fields = [#"{"type":"heartbeat"#, #"method":"status""#]
+        let kinds = [
+            RaftMessageTransmitted.kind, RequestCompleted.kind, ResponsesSent.kind, ConnectionOpened.kind,
+            ConnectionClosed.kind,
+        ]
+        let names = kinds.map { #"event":""# + $0.pattern }
+        return (fields + names).map { ByteSlice(utf8: $0) }
+    }()
 
     /// Leaves a file alone if more than a tenth of it is not routine, because then the member was not idle.
     ///

@@ -56,7 +56,11 @@ struct EventWords: Sendable {
 
     /// Describes an event that is not a message.
     func sentence(_ record: TraceRecord, refusal: Refusal? = nil) -> Sentence {
-        switch record.event {
+        var why: String { (refusal ?? Refusal(record.event, by: nil)).map(clause) ?? "" }
+
+        // This switch has no `default`, so a new event doesn't compile until it has a description.
+        return switch record.event {
+        // The trace itself, the member's process and its role.
         case .gap(let gap):
             Sentence(.question, "events \(gap.first.rawValue) to \(gap.last.rawValue) were not recorded", .failure)
         case .idleRemoved: .minor("was idle; its heartbeats were removed from the trace")
@@ -81,9 +85,155 @@ struct EventWords: Sendable {
             Sentence(
                 .failure, "has not heard from a majority for an election timeout", .failure)
         case .diskOverdue: Sentence(.failure, "has waited too long for its disk", .failure)
-        default:
-            voting(record, refusal) ?? log(record) ?? cluster(record) ?? watching(record) ?? reading(record)
-                ?? storing(record) ?? clients(record)
+
+        // Votes.
+        case .voteDecided(let reply) where reply.candidate == record.member: .minor("votes for itself", .vote)
+        case .voteDecided(let reply) where reply.granted:
+            Sentence(.storage, "grants \(names[reply.candidate]) its \(reply.pre ? "pre-" : "")vote", .vote)
+        case .voteDecided(let reply):
+            Sentence(.failure, "rejects \(names[reply.candidate]): \(why)", .failure)
+        case .voteIgnored(let ignored):
+            Sentence(
+                .failure, "ignores the vote request from \(names[ignored.candidate]): \(why)", .failure)
+        case .voteCounted(let counted):
+            Sentence(
+                .other,
+                "counts \(ballot(counted, at: record.member)): \(counted.yes) granted, \(counted.no) rejected", .vote)
+
+        // The Raft log.
+        case .entriesAppended(let appended):
+            Sentence(.entries, "appends \(range(appended.first, appended.last)) of term \(terms(of: appended))", .entry)
+        case .entriesTruncated(let cut):
+            Sentence(.failure, "truncates its log from entry \(cut.first) on", .failure)
+        case .commitAdvanced(let commit): Sentence(.success, "commits up to \(commit.commit)", .success)
+        case .writeIssued(let write) where write.first == .zero: .minor("writes its term and vote", sign: .storage)
+        case .writeIssued(let write): .minor("writes \(range(write.first, write.last))", sign: .storage)
+        case .writeDurable(let write):
+            .minor("learns that its log is durable up to \(write.index)", .vote, sign: .storage)
+        case .logSynced(let synced):
+            .minor("has fsynced its WAL up to \(synced.index)", .vote, sign: .storage)
+        case .applyIssued: .minor("passes entries to the state machine")
+        case .entriesApplied(let applied): .minor("has applied up to \(applied.applied)")
+        case .snapshotRestored(let snapshot):
+            Sentence(.storage, "replaces its log with the snapshot at \(snapshot.index)", .success)
+        case .logCompacted(let log):
+            Sentence(.storage, "compacts its log: it now starts at \(log.first)", .quiet)
+
+        // Membership, replication progress, read indexes and leadership transfers.
+        case .changeProposed(let change):
+            Sentence(.entries, "proposes entry \(change.index): \(changes(change))", .entry)
+        case .configurationChanged(let changed):
+            Sentence(.success, "has the configuration: \(configuration(changed.configuration))", .success)
+        case .progressChanged(let progress):
+            .minor(
+                "tracks \(names[progress.peer]): match \(progress.match), next \(progress.next), \(progress.mode)"
+            )
+        case .raftMessageTransmitted: .minor("writes a message to its connection")
+        case .memberNamed(let named): .minor("learns that \(named.peer) is \(Lettering.printable(named.name))")
+        case .proposalRejected(let rejected): Sentence(.failure, "rejects a proposal: \(rejected.why)", .failure)
+        case .readRoundStarted(let round):
+            Sentence(
+                .other, "confirms its leadership for \(Lettering.counted(round.reads, "read")): round \(round.round)",
+                .read)
+        case .readRoundConfirmed(let round):
+            Sentence(.success, "is still the leader: a majority replied to round \(round.round)", .read)
+        case .readConfirmed(let read):
+            Sentence(
+                .success,
+                read.peer == record.member
+                    ? "has the read index \(read.index)" : "gives \(names[read.peer]) the read index \(read.index)",
+                .read)
+        case .transferChanged(let transfer):
+            transfer.target == .none
+                ? .minor("ends the leadership transfer")
+                : Sentence(.leadership, "transfers leadership to \(names[transfer.target])", .success)
+
+        // Watchers, each named by its stream and its number on that stream.
+        case .watcherCreated(let new):
+            .minor(
+                "creates watcher \(new.stream).\(new.watcher) on "
+                    + RequestWords.keys(new.key.slice, new.rangeEnd.slice, limit: KeyNames.sentenceLimit), .read)
+        case .watchEventsSent(let sent):
+            .minor(
+                "sends watcher \(sent.stream).\(sent.watcher) a response with "
+                    + "\(Lettering.counted(sent.events, "change")), up to revision \(sent.revision)", .read)
+        case .watchProgressSent(let sent):
+            .minor(
+                "tells watcher \(sent.stream).\(sent.watcher) that it has all changes up to revision \(sent.revision)",
+                .read)
+        case .watcherFellBehind(let slow):
+            .minor(
+                "cannot send to watcher \(slow.stream).\(slow.watcher), which needs revision \(slow.next) next", .read)
+        case .watcherCaughtUp(let fast):
+            .minor(
+                "has sent watcher \(fast.stream).\(fast.watcher) all it missed, up to revision \(fast.revision)", .read)
+        case .watcherCancelled(let old): .minor("cancels watcher \(old.stream).\(old.watcher)", .read)
+        case .watchStreamBlocked(let full):
+            .minor("waits until the client reads from watch stream \(full.stream)", .read)
+        case .watchStreamDrained(let free): .minor("can send on watch stream \(free.stream) again", .read)
+
+        // Reads.
+        case .readQueued(let queued):
+            .minor("queues read \(queued.request.rawValue) to wait for the current commit index", .read)
+        case .readIndexRequested(let batch):
+            .minor("needs the current commit index for \(Lettering.counted(batch.reads, "read"))", .read)
+        case .readIndexKnown(let known):
+            .minor("knows that its reads must see the log up to entry \(known.index)", .read)
+        case .rangeEvaluated(let range):
+            .minor(
+                "reads \(RequestWords.keys(range.key.slice, range.rangeEnd.slice, limit: KeyNames.sentenceLimit)) "
+                    + "at revision \(range.revision): " + Lettering.counted(range.found, "key"), .read)
+        case .comparisonEvaluated(let compared): .minor("checks " + RequestWords.comparison(compared), .read)
+        case .hashComputed(let hash): .minor("computes the hash of its keys up to revision \(hash.revision)", .read)
+
+        // Keys, leases and the database file.
+        case .revisionWritten(let written):
+            .minor(
+                "\(written.change == .put ? "writes" : "deletes") \(RequestWords.key(written.key)) at revision "
+                    + "\(written.main).\(written.sub)", .entry)
+        case .txnDecided(let decided): .minor("takes the transaction's branch " + RequestWords.branch(decided), .entry)
+        case .storeRestored(let store):
+            .minor(
+                "finds \(Lettering.counted(store.keys, "key")) in its database, at revision \(store.revision)", .entry)
+        case .pagesIssued(let pages): .minor("writes its database up to entry \(pages.applied)", .entry)
+        case .pagesDurable(let pages): .minor("has fsynced batch \(pages.transaction) of its database", .entry)
+        case .snapshotStored(let snapshot): .minor("stores a snapshot up to entry \(snapshot.index)", .entry)
+        case .compactionScheduled(let compaction):
+            .minor("schedules a compaction up to revision \(compaction.revision)", .entry)
+        case .compactionIndexDone(let index):
+            .minor("has compacted its index: \(Lettering.counted(index.keys, "key")) left", .entry)
+        case .compactionStep(let step):
+            .minor("removes \(Lettering.counted(step.removed.count, "old revision"))", .entry)
+        case .compactionDone(let done): .minor("has compacted up to revision \(done.revision)", .entry)
+        case .alarmChanged(let alarm):
+            .minor("\(alarm.active ? "raises" : "clears") the \("\(alarm.alarm)".uppercased()) alarm", .entry)
+        case .authChanged(let auth):
+            .minor("changes users or roles; authentication is \(auth.enabled ? "on" : "off")", .entry)
+        case .leaseGranted(let granted): .minor("grants \(lease(granted.lease)) for \(granted.ttl) s", .entry)
+        case .leaseRenewed(let renewed): .minor("renews \(lease(renewed.lease))", .entry)
+        case .leaseRevoked(let revoked): .minor("revokes \(lease(revoked.lease))", .entry)
+
+        // Clients.
+        case .connectionOpened(let opened): .minor("accepts connection \(opened.connection)")
+        case .connectionClosed(let closed): .minor("sees connection \(closed.connection) end: \(closed.why)")
+        case .requestReceived(let request): Sentence(.question, RequestWords.received(request), .read)
+        case .requestProposed(let proposed) where proposed.index == .zero:
+            .minor("forwards request \(proposed.request.rawValue) to the leader", .entry)
+        case .requestProposed(let proposed):
+            .minor("proposes request \(proposed.request.rawValue) as entry \(proposed.term)/\(proposed.index)", .entry)
+        case .entryApplied(let applied): .minor("applies entry \(applied.term)/\(applied.index)")
+        case .responsesSent(let sent): .minor("sends \(Lettering.counted(sent.responses, "response"))")
+        case .requestCompleted(let replied) where replied.code != 0:
+            Sentence(.failure, "replies to request \(replied.request.rawValue) with error \(replied.code)", .failure)
+        case .requestCompleted(let replied):
+            Sentence(.success, "replies to request \(replied.request.rawValue)", .success)
+        case .requestRejected(let rejected):
+            Sentence(.failure, "rejects request \(rejected.request.rawValue): \(rejected.why)", .failure)
+        case .requestCancelled(let cancelled):
+            .minor("learns that the client has given up on request \(cancelled.request.rawValue)")
+
+        // Messages are drawn as arrows, and `ReasonWords` describes their purpose.
+        case .raftMessageSent, .raftMessageReceived: .minor("\(record.event.kind.name)")
         }
     }
 
@@ -150,25 +300,6 @@ struct EventWords: Sendable {
         }
     }
 
-    private func voting(_ record: TraceRecord, _ refusal: Refusal?) -> Sentence? {
-        let why = (refusal ?? Refusal(record.event, by: nil)).map(clause) ?? ""
-        return switch record.event {
-        case .voteDecided(let reply) where reply.candidate == record.member: .minor("votes for itself", .vote)
-        case .voteDecided(let reply) where reply.granted:
-            Sentence(.storage, "grants \(names[reply.candidate]) its \(reply.pre ? "pre-" : "")vote", .vote)
-        case .voteDecided(let reply):
-            Sentence(.failure, "rejects \(names[reply.candidate]): \(why)", .failure)
-        case .voteIgnored(let ignored):
-            Sentence(
-                .failure, "ignores the vote request from \(names[ignored.candidate]): \(why)", .failure)
-        case .voteCounted(let counted):
-            Sentence(
-                .other,
-                "counts \(ballot(counted, at: record.member)): \(counted.yes) granted, \(counted.no) rejected", .vote)
-        default: nil
-        }
-    }
-
     private func ballot(_ counted: VoteCounted, at candidate: MemberID) -> String {
         let kind = !counted.granted ? "rejection" : counted.pre ? "pre-vote" : "vote"
         return counted.peer == candidate ? "its own \(kind)" : "the \(kind) from \(names[counted.peer])"
@@ -186,162 +317,9 @@ struct EventWords: Sendable {
         }
     }
 
-    private func log(_ record: TraceRecord) -> Sentence? {
-        switch record.event {
-        case .entriesAppended(let appended):
-            let terms = Set(appended.entries.map(\.term)).sorted().map { "\($0)" }.joined(separator: ", ")
-            return Sentence(.entries, "appends \(range(appended.first, appended.last)) of term \(terms)", .entry)
-        case .entriesTruncated(let cut):
-            return Sentence(.failure, "truncates its log from entry \(cut.first) on", .failure)
-        case .commitAdvanced(let commit): return Sentence(.success, "commits up to \(commit.commit)", .success)
-        case .writeIssued(let write):
-            let what = write.first == .zero ? "its term and vote" : range(write.first, write.last)
-            return .minor("writes \(what)", sign: .storage)
-        case .writeDurable(let write):
-            return .minor("learns that its log is durable up to \(write.index)", .vote, sign: .storage)
-        case .logSynced(let synced):
-            return .minor("has fsynced its WAL up to \(synced.index)", .vote, sign: .storage)
-        case .applyIssued: return .minor("passes entries to the state machine")
-        case .entriesApplied(let applied): return .minor("has applied up to \(applied.applied)")
-        case .snapshotRestored(let snapshot):
-            return Sentence(.storage, "replaces its log with the snapshot at \(snapshot.index)", .success)
-        case .logCompacted(let log):
-            return Sentence(.storage, "compacts its log: it now starts at \(log.first)", .quiet)
-        default: return nil
-        }
-    }
-
-    /// Events about membership, replication progress, read indexes and leadership transfers.
-    private func cluster(_ record: TraceRecord) -> Sentence? {
-        switch record.event {
-        case .changeProposed(let change):
-            Sentence(.entries, "proposes entry \(change.index): \(changes(change))", .entry)
-        case .configurationChanged(let changed):
-            Sentence(.success, "has the configuration: \(configuration(changed.configuration))", .success)
-        case .progressChanged(let progress):
-            .minor(
-                "tracks \(names[progress.peer]): match \(progress.match), next \(progress.next), \(progress.mode)"
-            )
-        case .raftMessageTransmitted: .minor("writes a message to its connection")
-        case .memberNamed(let named): .minor("learns that \(named.peer) is \(Lettering.printable(named.name))")
-        case .proposalRejected(let rejected): Sentence(.failure, "rejects a proposal: \(rejected.why)", .failure)
-        case .readRoundStarted(let round):
-            Sentence(
-                .other, "confirms its leadership for \(Lettering.counted(round.reads, "read")): round \(round.round)",
-                .read)
-        case .readRoundConfirmed(let round):
-            Sentence(.success, "is still the leader: a majority replied to round \(round.round)", .read)
-        case .readConfirmed(let read):
-            Sentence(
-                .success,
-                read.peer == record.member
-                    ? "has the read index \(read.index)" : "gives \(names[read.peer]) the read index \(read.index)",
-                .read)
-        case .transferChanged(let transfer):
-            transfer.target == .none
-                ? .minor("ends the leadership transfer")
-                : Sentence(.leadership, "transfers leadership to \(names[transfer.target])", .success)
-        default: nil
-        }
-    }
-
     /// Describes a membership change that was made before the member's start, or that a later one has replaced.
     func catchingUp(with changed: ConfigurationChanged) -> Sentence {
         .minor("applies the earlier change in entry \(changed.index): \(configuration(changed.configuration))")
-    }
-
-    /// A watcher is named by its stream and its number on that stream.
-    private func watching(_ record: TraceRecord) -> Sentence? {
-        let words: String? =
-            switch record.event {
-            case .watcherCreated(let new):
-                "creates watcher \(new.stream).\(new.watcher) on "
-                    + RequestWords.keys(new.key.slice, new.rangeEnd.slice, limit: KeyNames.sentenceLimit)
-            case .watchEventsSent(let sent):
-                "sends watcher \(sent.stream).\(sent.watcher) a response with "
-                    + "\(Lettering.counted(sent.events, "change")), up to revision \(sent.revision)"
-            case .watchProgressSent(let sent):
-                "tells watcher \(sent.stream).\(sent.watcher) that it has all changes up to revision \(sent.revision)"
-            case .watcherFellBehind(let slow):
-                "cannot send to watcher \(slow.stream).\(slow.watcher), which needs revision \(slow.next) next"
-            case .watcherCaughtUp(let fast):
-                "has sent watcher \(fast.stream).\(fast.watcher) all it missed, up to revision \(fast.revision)"
-            case .watcherCancelled(let old): "cancels watcher \(old.stream).\(old.watcher)"
-            case .watchStreamBlocked(let full): "waits until the client reads from watch stream \(full.stream)"
-            case .watchStreamDrained(let free): "can send on watch stream \(free.stream) again"
-            default: nil
-            }
-        return words.map { .minor($0, .read) }
-    }
-
-    private func reading(_ record: TraceRecord) -> Sentence? {
-        let words: String? =
-            switch record.event {
-            case .readQueued(let queued): "queues read \(queued.request.rawValue) to wait for the current commit index"
-            case .readIndexRequested(let batch):
-                "needs the current commit index for \(Lettering.counted(batch.reads, "read"))"
-            case .readIndexKnown(let known): "knows that its reads must see the log up to entry \(known.index)"
-            case .rangeEvaluated(let range):
-                "reads \(RequestWords.keys(range.key.slice, range.rangeEnd.slice, limit: KeyNames.sentenceLimit)) "
-                    + "at revision \(range.revision): " + Lettering.counted(range.found, "key")
-            case .comparisonEvaluated(let compared): "checks " + RequestWords.comparison(compared)
-            case .hashComputed(let hash): "computes the hash of its keys up to revision \(hash.revision)"
-            default: nil
-            }
-        return words.map { .minor($0, .read) }
-    }
-
-    /// Events about the keys, the leases and the database file.
-    private func storing(_ record: TraceRecord) -> Sentence? {
-        let lease = { (id: LeaseID) in "lease \(String(id.rawValue, radix: 16))" }
-        let words: String? =
-            switch record.event {
-            case .revisionWritten(let written):
-                "\(written.change == .put ? "writes" : "deletes") \(RequestWords.key(written.key)) at revision "
-                    + "\(written.main).\(written.sub)"
-            case .txnDecided(let decided): "takes the transaction's branch " + RequestWords.branch(decided)
-            case .storeRestored(let store):
-                "finds \(Lettering.counted(store.keys, "key")) in its database, at revision \(store.revision)"
-            case .pagesIssued(let pages): "writes its database up to entry \(pages.applied)"
-            case .pagesDurable(let pages): "has fsynced batch \(pages.transaction) of its database"
-            case .snapshotStored(let snapshot): "stores a snapshot up to entry \(snapshot.index)"
-            case .compactionScheduled(let compaction): "schedules a compaction up to revision \(compaction.revision)"
-            case .compactionIndexDone(let index):
-                "has compacted its index: \(Lettering.counted(index.keys, "key")) left"
-            case .compactionStep(let step): "removes \(Lettering.counted(step.removed.count, "old revision"))"
-            case .compactionDone(let done): "has compacted up to revision \(done.revision)"
-            case .alarmChanged(let alarm):
-                "\(alarm.active ? "raises" : "clears") the \("\(alarm.alarm)".uppercased()) alarm"
-            case .authChanged(let auth): "changes users or roles; authentication is \(auth.enabled ? "on" : "off")"
-            case .leaseGranted(let granted): "grants \(lease(granted.lease)) for \(granted.ttl) s"
-            case .leaseRenewed(let renewed): "renews \(lease(renewed.lease))"
-            case .leaseRevoked(let revoked): "revokes \(lease(revoked.lease))"
-            default: nil
-            }
-        return words.map { .minor($0, .entry) }
-    }
-
-    private func clients(_ record: TraceRecord) -> Sentence {
-        switch record.event {
-        case .connectionOpened(let opened): .minor("accepts connection \(opened.connection)")
-        case .connectionClosed(let closed): .minor("sees connection \(closed.connection) end: \(closed.why)")
-        case .requestReceived(let request): Sentence(.question, RequestWords.received(request), .read)
-        case .requestProposed(let proposed) where proposed.index == .zero:
-            .minor("forwards request \(proposed.request.rawValue) to the leader", .entry)
-        case .requestProposed(let proposed):
-            .minor("proposes request \(proposed.request.rawValue) as entry \(proposed.term)/\(proposed.index)", .entry)
-        case .entryApplied(let applied): .minor("applies entry \(applied.term)/\(applied.index)")
-        case .responsesSent(let sent): .minor("sends \(Lettering.counted(sent.responses, "response"))")
-        case .requestCompleted(let replied) where replied.code != 0:
-            Sentence(.failure, "replies to request \(replied.request.rawValue) with error \(replied.code)", .failure)
-        case .requestCompleted(let replied):
-            Sentence(.success, "replies to request \(replied.request.rawValue)", .success)
-        case .requestRejected(let rejected):
-            Sentence(.failure, "rejects request \(rejected.request.rawValue): \(rejected.why)", .failure)
-        case .requestCancelled(let cancelled):
-            .minor("learns that the client has given up on request \(cancelled.request.rawValue)")
-        default: .minor("\(record.event.kind.name)")
-        }
     }
 
     // MARK: Details
@@ -350,6 +328,13 @@ struct EventWords: Sendable {
     func range(_ first: LogIndex, _ last: LogIndex) -> String {
         first == last ? "entry \(first)" : "entries \(first) to \(last)"
     }
+
+    /// The distinct terms of the appended entries, such as `2, 3`.
+    private func terms(of appended: EntriesAppended) -> String {
+        Set(appended.entries.map(\.term)).sorted().map { "\($0)" }.joined(separator: ", ")
+    }
+
+    private func lease(_ id: LeaseID) -> String { "lease \(String(id.rawValue, radix: 16))" }
 
     /// The voters and learners of a configuration.
     func configuration(_ configuration: TraceConfiguration) -> String {

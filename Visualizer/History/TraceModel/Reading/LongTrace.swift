@@ -101,25 +101,26 @@ struct LongTrace: Sendable {
     }
 
     /// The last event of each kind before an offset.
-    func last(of kinds: [String], before end: Int, on disk: some Disk) -> [TraceRecord] {
+    func last(of kinds: [EventKind], before end: Int, on disk: some Disk) -> [TraceRecord] {
         var tails = Tails(kinds: kinds, count: 1)
         return tails.records(of: self, before: end, on: disk)
     }
 
-    func records(of kinds: [String], in bytes: Range<Int>, on disk: some Disk) -> [TraceRecord] {
+    func records(of kinds: [EventKind], in bytes: Range<Int>, on disk: some Disk) -> [TraceRecord] {
         var records: [TraceRecord] = []
-        scan(bytes, for: kinds, on: disk) { _, line in
+        scan(bytes, for: kinds.map(\.pattern), on: disk) { _, line in
             if let record = try? TraceRecord(line: line) { records.append(record) }
         }
         return records
     }
 
-    /// Calls `found` with each line of these kinds in a part of the trace, and the index of its kind. Returns how many bytes
-    /// of complete lines there were.
+    /// Calls `found` with each line in a part of the trace that matches one of the patterns, and that pattern's index.
+    /// Returns how many bytes of complete lines there were.
     @discardableResult
-    func scan(_ bytes: Range<Int>, for kinds: [String], on disk: some Disk, _ found: (Int, ByteView) -> Void) -> Int {
+    func scan(_ bytes: Range<Int>, for patterns: [String], on disk: some Disk, _ found: (Int, ByteView) -> Void) -> Int
+    {
         var scanned = 0
-        let patterns = kinds.map { ByteSlice(utf8: $0) }
+        let patterns = patterns.map { ByteSlice(utf8: $0) }
         var text = ByteBuffer()
         for file in files where file.bytes.overlaps(bytes) {
             guard let handle = try? disk.open(file.path, .reading) else { continue }
@@ -148,7 +149,7 @@ struct LongTrace: Sendable {
 
 /// Finds the last few events of some kinds before an offset. A rare kind can be 200 MB back, so we remember what each file had.
 struct Tails: Sendable {
-    let kinds: [String]
+    let kinds: [EventKind]
     let count: Int
     var files: [String: (size: Int, lines: [[ByteSlice]])] = [:]
 
@@ -159,7 +160,7 @@ struct Tails: Sendable {
             let part = file.bytes.clamped(to: 0..<end)
             if files[file.path]?.size != part.count {
                 var found: [[ByteSlice]] = kinds.map { _ in [] }
-                trace.scan(part, for: kinds, on: disk) { found[$0].append(ByteSlice(copying: $1)) }
+                trace.scan(part, for: kinds.map(\.pattern), on: disk) { found[$0].append(ByteSlice(copying: $1)) }
                 files[file.path] = (part.count, found.map { $0.suffix(count) })
             }
             lines = zip(files[file.path]!.lines, lines).map { ($0 + $1).suffix(count) }

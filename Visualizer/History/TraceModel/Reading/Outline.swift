@@ -25,23 +25,67 @@ struct Outline: Sendable {
     private(set) var load: [Interval<LoadRequest>] = []
     private(set) var problems = Problems()
 
-    private enum Treatment { case message, loadChange, skip, applied, request, change, roleChange, keep }
+    /// What an outline does with an event.
+    private enum Treatment {
+        /// Always keep it.
+        case keep
+        /// Keep it, but let a bounded outline drop it once there are enough newer ones.
+        case keepRecent
+        /// Leave it out.
+        case skip
+        /// Keep a sample of the Raft messages.
+        case message
+        /// Keep this step of a request, unless the request is part of a load.
+        case request
+        /// Keep an applied entry, unless it only changed the load's keys.
+        case applied
+        /// Keep a change to a key, and the entry that made it.
+        case change
+        /// Leave out a change to one of the load's keys.
+        case loadChange
+        /// Always keep it, along with the next few messages.
+        case roleChange
+    }
 
-    /// The first match wins, and the most frequent events come first.
-    private static let rules: [(kind: String, treatment: Treatment)] =
-        [
-            ("raft-message-", .message), (#"revision-written","key":""# + LoadRequest.prefix, .loadChange),
-            (#"range-evaluated","key":""# + LoadRequest.prefix, .skip), ("entry-applied", .applied),
-            (#"request-received","method":"status"#, .skip), ("request-", .request), ("revision-written", .change),
-            ("role-changed", .roleChange), ("member-started", .roleChange),
+    /// This switch has no `default`, so a new event doesn't compile until you decide whether long traces show it.
+    private static func treatment(of event: Event) -> Treatment {
+        switch event {
+        case .raftMessageSent, .raftMessageReceived, .raftMessageTransmitted: .message
+        case .requestReceived, .requestRejected, .requestCancelled, .requestProposed, .requestCompleted: .request
+        case .entryApplied: .applied
+        case .revisionWritten: .change
+        case .memberStarted, .roleChanged: .roleChange
+        case .gap, .memberStopped, .faultInjected, .symptomObserved, .voteDecided, .raftStarted, .leaderKnown,
+            .timeoutFired, .quorumLost, .voteIgnored, .voteCounted, .entriesTruncated, .transferChanged,
+            .configurationChanged, .snapshotRestored, .memberNamed, .diskOverdue, .storeRestored, .alarmChanged:
+            .keep
+        case .rangeEvaluated, .txnDecided, .compactionScheduled, .compactionIndexDone, .compactionStep, .compactionDone,
+            .watcherCreated, .watcherCancelled, .watchEventsSent, .watcherFellBehind, .watcherCaughtUp, .leaseGranted,
+            .leaseRenewed, .leaseRevoked, .comparisonEvaluated:
+            .keepRecent
+        case .idleRemoved, .timeoutDrawn, .entriesAppended, .commitAdvanced, .writeIssued, .writeDurable, .applyIssued,
+            .entriesApplied, .progressChanged, .proposalRejected, .readRoundStarted, .readRoundConfirmed,
+            .readConfirmed, .changeProposed, .logCompacted, .logSynced, .pagesIssued, .pagesDurable, .snapshotStored,
+            .hashComputed, .watchProgressSent, .watchStreamBlocked, .watchStreamDrained, .authChanged,
+            .connectionOpened, .connectionClosed, .readQueued, .readIndexRequested, .readIndexKnown, .responsesSent:
+            .skip
+        }
+    }
+
+    private typealias Rule = (pattern: String, treatment: Treatment)
+
+    /// How to recognize each event without decoding its line. The first match wins, and other lines are skipped.
+    private static let rules: [Rule] = {
+        // The load's keys and the tools' status polls are exceptions, which we recognize by the event's first field.
+        let loadKey = #","key":""# + LoadRequest.prefix
+        let exceptions: [Rule] = [
+            (RevisionWritten.kind.pattern + loadKey, .loadChange),
+            (RangeEvaluated.kind.pattern + loadKey, .skip),
+            (RequestReceived.kind.pattern + #","method":"status""#, .skip),
         ]
-        + [
-            "member-", "raft-started", "leader-known", "vote-", "timeout-fired", "quorum-lost", "disk-overdue",
-            "transfer-", "symptom-",
-            "configuration-", "fault-", "entries-truncated", "snapshot-restored", "store-restored", "range-",
-            "comparison-",
-            "txn-", "compaction-", "lease-", "watcher-", "watch-events", "alarm-", "gap",
-        ].map { ($0, .keep) }
+        let byKind: [Rule] = Event.table.rows.map { ($0.kind.pattern, treatment(of: $0.blankEvent)) }
+        return exceptions + byKind.filter { $0.treatment != .skip }
+    }()
 
     /// The requests we're following. For those of a load, the value is an index into `load`, or -1 if it wasn't sampled.
     private var open: [EventSequence: Int?] = [:]
@@ -70,11 +114,11 @@ struct Outline: Sendable {
                 // Without the last revision before a restart, the load's revisions would look like lost history.
                 // The live page also needs to label the last few entries of the recovered log.
                 var tails = Tails(
-                    kinds: ["revision-written"] + (isBounded ? ["entry-applied"] : []), count: isBounded ? 8 : 1)
+                    kinds: [RevisionWritten.kind] + (isBounded ? [EntryApplied.kind] : []), count: isBounded ? 8 : 1)
                 kept += tails.records(of: trace, before: file.bytes.lowerBound, on: disk)
                 open = [:]
             }
-            let count = trace.scan(file.bytes.dropFirst(offset), for: Self.rules.map(\.kind), on: disk) {
+            let count = trace.scan(file.bytes.dropFirst(offset), for: Self.rules.map(\.pattern), on: disk) {
                 take($1, treatments[$0], file.path)
             }
             cursor = (file.path, offset + count)
@@ -88,20 +132,16 @@ struct Outline: Sendable {
         var room = [60, 900, 600]
         kept = kept.reversed().filter { record in
             let group: Int
-            switch record.event {
-            case .raftMessageSent, .raftMessageTransmitted, .raftMessageReceived: group = 0
-            case .requestReceived, .requestProposed, .requestCompleted, .requestRejected, .requestCancelled: group = 1
-            case let event where Self.storeKinds.contains(where: event.kind.name.description.hasPrefix): group = 2
-            default: return true
+            switch Self.treatment(of: record.event) {
+            case .message: group = 0
+            case .request: group = 1
+            case .applied, .change, .loadChange, .keepRecent: group = 2
+            case .keep, .roleChange, .skip: return true
             }
             room[group] -= 1
             return room[group] >= 0
         }.reversed()
     }
-
-    private static let storeKinds = [
-        "entry-applied", "revision-", "range-", "comparison-", "txn-", "compaction-", "lease-", "watch",
-    ]
 
     private mutating func checkContinuity(from last: TraceRecord?, to first: TraceRecord) {
         let expected = last.flatMap { $0.epoch == first.epoch ? $0.sequence.rawValue &+ 1 : nil } ?? 2
@@ -128,7 +168,7 @@ struct Outline: Sendable {
             defer { changes = (false, false) }
             if changes.ofLoad, !changes.other { return }
         case .roleChange: wantedMessages = 24
-        case .request, .keep: break
+        case .request, .keep, .keepRecent: break
         }
         do {
             let record = try TraceRecord(line: line)
@@ -173,7 +213,7 @@ struct Outline: Sendable {
         case .requestCompleted(let reply): return end(reply.request, reply.code == 0 ? .success : .failure(nil))
         case .requestRejected(let reply): return end(reply.request, .failure(nil))
         case .requestCancelled(let cancelled): return end(cancelled.request, .failure(nil))
-        default: return false
+        default: return true
         }
     }
 }

@@ -38,8 +38,8 @@ package struct RunReader<D: Disk> {
     /// Enough to draw the end of each log, the election timers and the leader's view of its followers.
     private var tails = Tails(
         kinds: [
-            "entries-appended", "write-durable", "commit-advanced", "entries-applied", "entry-applied",
-            "revision-written", "progress-changed", "timeout-drawn",
+            EntriesAppended.kind, WriteDurable.kind, CommitAdvanced.kind, EntriesApplied.kind, EntryApplied.kind,
+            RevisionWritten.kind, ProgressChanged.kind, TimeoutDrawn.kind,
         ], count: 8)
 
     /// Whether only an outline was read.
@@ -107,7 +107,7 @@ package struct RunReader<D: Disk> {
                 let span = trace.bytes(during: window, on: disk)
                 try loader.load(span, of: trace, on: disk)
                 // How far the log was written, committed and applied when the window opens.
-                let progress = ["entries-appended", "write-durable", "commit-advanced", "entries-applied"]
+                let progress = [EntriesAppended.kind, WriteDurable.kind, CommitAdvanced.kind, EntriesApplied.kind]
                 for record in trace.last(of: progress, before: span.lowerBound, on: disk) { loader.add(record) }
             }
         }
@@ -156,7 +156,7 @@ package struct RunReader<D: Disk> {
 
     /// The logs began to differ long before the member came back. Returns everyone's appends since just before that index.
     private func appends(missedIn episode: Episode, before window: ClosedRange<Int64>) -> [TraceRecord] {
-        let kind = ["entries-appended"]
+        let kind = [EntriesAppended.kind]
         let since = episode.unavailableSince ?? episode.start
         var firsts: [LogIndex] = []
         for (trace, outline) in zip(traces, outlines) where outline.records.first?.member == episode.members.first {
