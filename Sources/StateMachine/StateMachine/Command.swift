@@ -164,7 +164,10 @@ extension Command.Kind {
         case .v2, .clusterMemberAttrSet, .clusterVersionSet, .downgradeInfoSet: .memberAttributes
         case .leaseGrant, .leaseRevoke, .leaseCheckpoint: .lease
         case .nothing, .confChangeV2, .unrecognized: .other
-        default: .auth
+        case .authEnable, .authDisable, .authenticate, .authStatus, .authUserAdd, .authUserDelete, .authUserGet,
+            .authUserChangePassword, .authUserGrantRole, .authUserRevokeRole, .authUserList, .authRoleList,
+            .authRoleAdd, .authRoleDelete, .authRoleGet, .authRoleGrantPermission, .authRoleRevokePermission:
+            .auth
         }
     }
 }
@@ -240,25 +243,5 @@ private struct PutCommand: WireEncodable {
         // The writer fills its buffer from back to front, so the last field goes first.
         writer.required(100, Header(number: number))
         writer.required(4, put)
-    }
-}
-
-extension PutRequest.View: WireEncodable {
-    package func measure(into size: inout WireSize) {
-        size.field(1, key)
-        size.field(2, value)
-        size.field(3, lease)
-        size.field(4, prevKV)
-        size.field(5, ignoreValue)
-        size.field(6, ignoreLease)
-    }
-
-    package func write(to writer: inout WireWriter) {
-        writer.field(6, ignoreLease)
-        writer.field(5, ignoreValue)
-        writer.field(4, prevKV)
-        writer.field(3, lease)
-        writer.field(2, value)
-        writer.field(1, key)
     }
 }

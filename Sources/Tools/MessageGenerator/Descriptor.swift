@@ -109,6 +109,7 @@ struct MessageDescriptor: TypeDescriptor {
     let enums: [EnumDescriptor]
     let oneofs: [String]
     let hasView: Bool
+    let hasEncodableView: Bool
     let swiftName: String?
     /// The event's number if the message declares a trace event (option `swift.event`).
     let event: UInt64?
@@ -123,6 +124,7 @@ struct MessageDescriptor: TypeDescriptor {
         oneofs = try raw.messages(8) { $0.text(1) }
         let options = try raw.options(7)
         hasView = options.flag(50001)
+        hasEncodableView = options.flag(50005)
         swiftName = options.texts(50002).last
         event = options.number(50003)
         isFrequent = options.flag(50004)

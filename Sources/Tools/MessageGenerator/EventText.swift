@@ -183,7 +183,7 @@ extension String {
 /// Generates the Swift files of a module that declares trace events, and the reference page.
 func generateEvents(_ model: Model) throws -> [GeneratedFile] {
     let all = try model.files.flatMap { try model.messages(of: $0) }
-    try checkNumbers(of: all)
+    try checkEvents(in: all)
     let publicTypes = Set(all.filter(\.descriptor.isFrequent).flatMap { $0.fields.map(\.type) })
     var generated: [GeneratedFile] = []
     var page = ["# The events of a trace", "", "<!-- Made by MessageGenerator from the files in Protos. -->"]
@@ -212,11 +212,14 @@ func generateEvents(_ model: Model) throws -> [GeneratedFile] {
     ]
 }
 
-/// Throws unless each event has its own number, from 1 to 255.
-private func checkNumbers(of messages: [Message]) throws(GeneratorError) {
+/// Throws unless each event has a field and its own number, from 1 to 255.
+private func checkEvents(in messages: [Message]) throws(GeneratorError) {
     var owners: [UInt64: String] = [:]
     for message in messages {
         guard let number = message.descriptor.event else { continue }
+        guard !message.fields.isEmpty else {
+            throw GeneratorError(description: "\(message.fullName): an event needs at least one field")
+        }
         let other = owners.updateValue(message.fullName, forKey: number)
         guard other == nil, (1...255).contains(number) else {
             let reason =

@@ -143,7 +143,8 @@ extension Message {
 
     // MARK: Encoding and decoding
 
-    private func writeCoding(to text: inout SwiftText) {
+    /// Writes the two functions of `WireEncodable`, which are the same for a message and its view.
+    func writeEncoding(to text: inout SwiftText) {
         text.block("package func measure(into size: inout WireSize) {") { text in
             writeFields(fields, "size", to: &text)
         }
@@ -151,6 +152,10 @@ extension Message {
         text.block("package func write(to writer: inout WireWriter) {") { text in
             writeFields(fields.reversed(), "writer", to: &text)
         }
+    }
+
+    private func writeCoding(to text: inout SwiftText) {
+        writeEncoding(to: &text)
         text.line()
         let head = "package mutating func merge(from reader: inout WireReader, in owner: ByteSlice) throws(WireError) {"
         text.block(head) { text in writeReading(to: &text, isView: false) }

@@ -227,6 +227,9 @@ struct Model {
         if message.hasView, presence == .packed || (presence == .repeated && kind.isNumber) {
             throw GeneratorError(description: "\(location): a message with repeated numbers cannot have a view")
         }
+        if message.hasEncodableView, kind == .message || presence == .repeated {
+            throw GeneratorError(description: "\(location): an encodable view cannot have lists or nested messages")
+        }
         return Field(
             descriptor: field, kind: kind, presence: presence, name: field.swiftName ?? lowerCamel(field.name),
             type: type, zeroCase: zeroCase, comment: try comment(at: path, of: "\(fullName).\(field.name)", in: file),

@@ -75,6 +75,10 @@ extension Message {
             text.line("/// Copies each field of bytes to memory of its own.")
             text.block("package init(copying view: View) {") { text in writeCopying(to: &text) }
         }
+        if descriptor.hasEncodableView {
+            text.line()
+            text.block("extension \(swiftName).View: WireEncodable {") { text in writeEncoding(to: &text) }
+        }
     }
 
     private func writeCopying(to text: inout SwiftText) {

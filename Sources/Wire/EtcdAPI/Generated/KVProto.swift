@@ -533,6 +533,26 @@ extension PutRequest {
     }
 }
 
+extension PutRequest.View: WireEncodable {
+    package func measure(into size: inout WireSize) {
+        size.field(1, key)
+        size.field(2, value)
+        size.field(3, lease)
+        size.field(4, prevKV)
+        size.field(5, ignoreValue)
+        size.field(6, ignoreLease)
+    }
+
+    package func write(to writer: inout WireWriter) {
+        writer.field(6, ignoreLease)
+        writer.field(5, ignoreValue)
+        writer.field(4, prevKV)
+        writer.field(3, lease)
+        writer.field(2, value)
+        writer.field(1, key)
+    }
+}
+
 /// Confirms that the key was written.
 package struct PutResponse: WireViewable {
     /// `revision` is the `mod_revision` of the written key.

@@ -50,6 +50,33 @@ struct CommandTests {
         #expect(fields == Command.Kind.allCases.count - 4, "all but nothing, memberChange, confChangeV2, unrecognized")
     }
 
+    @Test("every command in the schema has a kind")
+    func everyCommand() throws {
+        let schema = try #require(EtcdAPISchema.messages.first { $0.name == "etcdserverpb.InternalRaftRequest" })
+        let commands = schema.fields.filter { $0.oneof == "command" }
+        #expect(!commands.isEmpty)
+        for field in commands {
+            #expect(Command.Kind(rawValue: UInt32(field.number)) != nil, "add \(field.name) to Command.Kind")
+        }
+    }
+
+    @Test("the fast path for puts keeps every field in the schema")
+    func everyPutField() throws {
+        let schema = try #require(EtcdAPISchema.messages.first { $0.name == "etcdserverpb.PutRequest" })
+        for field in schema.fields {
+            // Set only this field: to the number 1, or to a string of length 1.
+            let hasLength = field.kind == .bytes || field.kind == .string
+            var request = ByteBuffer()
+            request.append(varint: UInt64(field.number) << 3 | (hasLength ? 2 : 0))
+            request.append(varint: 1)
+            if hasLength { request.append(UInt8(ascii: "x")) }
+
+            let fast = Command.put(try PutRequest.View(decoding: request.view), number: 9)
+            let general = try Command.data(.put, request.view, number: 9)
+            #expect(fast == general, "\(field.name)")
+        }
+    }
+
     @Test("request number, user and auth revision are read in any order, also from before 3.1")
     func header() throws {
         var request = InternalRaftRequest(command: .put(PutRequest(key: "k", value: "v")))

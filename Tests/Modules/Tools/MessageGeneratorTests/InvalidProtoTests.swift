@@ -38,6 +38,11 @@ struct InvalidProtoTests {
                 "// m\nmessage M {\noption (swift.event) = 256;\n// a\nbool a = 1; }",
                 "256 is not a number from 1 to 255"
             ),
+            ("// m\nmessage M {\noption (swift.event) = 7; }", "p.M: an event needs at least one field"),
+            (
+                "// m\nmessage M {\noption (swift.encodable_view) = true;\n// a\nrepeated bytes a = 1; }",
+                "an encodable view cannot have lists"
+            ),
         ])
     func rejected(text: String, reason: String) throws {
         let directory = try TemporaryDirectory()
