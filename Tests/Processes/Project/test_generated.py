@@ -4,6 +4,8 @@ Generators that need more setup are tested next to their subject. `pytest Tests/
 lists them all.
 """
 
+import re
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -30,17 +32,37 @@ def output(*command):
     return subprocess.check_output(command, cwd=CHECKOUT, text=True)
 
 
-@pytest.mark.parametrize("module", ["Wire/RaftMessages", "Wire/EtcdAPI", "Base/Trace"])
-def test_swift_code_matches_the_proto_files(module, tmp_path):
-    source = Path(CHECKOUT, "Sources", module)
-    descriptors = tmp_path / "descriptors"
-    generated = tmp_path / "Generated"
+def generate_swift(source, scratch):
+    """Generates the code of the module in `source`, and returns the directory in `scratch` that holds it."""
+    descriptors = scratch / "descriptors"
+    generated = scratch / "Generated"
     protos = sorted(file.name for file in source.glob("Protos/*.proto"))
     generated.mkdir()
     includes = ["-I", "Sources/Wire/Protobuf/Protos", "-I", source / "Protos"]
     output("protoc", *includes, "--include_source_info", "-o", descriptors, *protos)
     output(program("MessageGenerator"), source.name, descriptors, generated)
-    check_generated_directory(source / "Generated", texts_in(generated))
+    return generated
+
+
+@pytest.mark.parametrize("module", ["Wire/RaftMessages", "Wire/EtcdAPI", "Base/Trace"])
+def test_swift_code_matches_the_proto_files(module, tmp_path):
+    source = Path(CHECKOUT, "Sources", module)
+    check_generated_directory(source / "Generated", texts_in(generate_swift(source, tmp_path)))
+
+
+def test_the_example_event_in_trace_proto_generates_what_the_recipe_says(tmp_path):
+    protos = shutil.copytree(Path(CHECKOUT, "Sources/Base/Trace/Protos"), tmp_path / "Trace/Protos")
+    recipe = re.sub(r"(?m)^// *", "", (protos / "trace.proto").read_text())
+    [example] = re.findall(r"//.*\nmessage CacheCleared {[^}]*}", recipe)
+
+    # A reader who is following the recipe has already added the example.
+    store = protos / "store.proto"
+    if "CacheCleared" not in store.read_text():
+        store.write_text(f"{store.read_text()}\n{example}\n")
+
+    swift = "".join(file.read_text() for file in generate_swift(protos.parent, tmp_path).glob("*.swift"))
+    for name in ["CacheCleared", ".cacheCleared", '"cache-cleared"', "freedBytes"]:
+        assert name in recipe and name in swift, name
 
 
 @pytest.mark.parametrize("path", VISUALIZER_OUTPUTS)
