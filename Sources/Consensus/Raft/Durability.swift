@@ -121,7 +121,7 @@ extension Raft {
         checkStep()
     }
 
-    /// Whether the hard state (term, vote and commit index) or the log has changed since the last write.
+    /// Whether the hard state or the log has changed since the last write.
     var hasUnwritten: Bool {
         @inline(__always) get {
             !unwritten.isEmpty || log.committed != persisted.commit || term != persisted.term || vote != persisted.vote

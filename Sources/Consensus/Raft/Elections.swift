@@ -42,8 +42,8 @@ extension Raft {
         guard mayLead else { return }
 
         // Hearing from the leader resets the timer (`follow`), so it only expires if the leader has gone quiet or an
-        // election has produced no winner. There are two shortcuts, which you can skip on a first read. First, if the
-        // leader has been reported as failed (`forgetLeader`), we only wait for the random part of the timeout.
+        // election has produced no winner. There are two shortcuts. First, if the leader has been reported as failed
+        // (`forgetLeader`), we only wait for the random part of the timeout.
         let timeout = leaderHasFailed ? electionTimeout - options.electionTicks : electionTimeout
 
         // Second, a sole voter campaigns immediately, since nobody else could be the leader. Once it's a candidate,
@@ -226,7 +226,7 @@ extension Raft {
     }
 
     /// Handles a hint that the leader has failed, letting a follower vote for someone else right away and campaign
-    /// sooner. This only speeds up failover, so you can skip it on a first read.
+    /// sooner. This only speeds up failover.
     ///
     /// The caller often finds out about a crash early, because the operating system closes the dead leader's
     /// connections.
@@ -377,7 +377,7 @@ extension Raft {
     /// Drops a message from a stale term. If it's a request, we may reply so that the sender learns the current term.
     mutating func rejectOldTerm(of message: Message, into output: inout Output) {
         // Dropping the message is all that safety requires. The replies keep the cluster from getting stuck in some
-        // corner cases, which you can skip on a first read.
+        // corner cases.
         //
         // Normally a stale leader learns the new term from the next election, and a stale candidate catches up by
         // campaigning again. But after membership changes, members can disagree about who the voters are. Here, member
@@ -436,7 +436,7 @@ extension Raft {
     }
 
     /// Advances the commit index to the one reported in a vote rejection, if this member has that entry. This breaks a
-    /// rare election deadlock, and you can skip it on a first read.
+    /// rare election deadlock.
     private mutating func learnCommit(from reply: Message) {
         // A membership change takes effect when it's applied, so a candidate counts votes using the last configuration
         // it knows to be committed. Suppose voters 2 and 3 have been removed, leaving 5 and 6. Member 6 has the longer

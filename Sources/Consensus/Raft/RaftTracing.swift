@@ -4,7 +4,7 @@
 // outside. Each event carries the state after a transition, so they can replay the run from its events alone.
 //
 // The events are declared in Trace/Protos/raft.proto and peers.proto, and this file builds the larger ones from Raft's
-// state. Nothing here affects the algorithm, so you can skip it on a first read.
+// state. Nothing here affects the algorithm.
 //
 // COST       When nobody is listening, a trace point costs one branch and the event is never built.
 // READ NEXT  Flaws.swift

@@ -91,8 +91,8 @@ extension Raft {
     private func entries(from next: LogIndex, limit: Int) -> LatestBatch {
         if next > log.last.index { return LatestBatch() }
 
-        // An optimization you can skip: an up-to-date follower needs exactly the batch the leader appended last, so
-        // share that array instead of copying the entries out of the log for each follower.
+        // An up-to-date follower needs exactly the batch the leader appended last, so share that array instead of
+        // copying the entries out of the log for each follower.
         if latest.entries.first?.index == next, latest.bytes <= limit,
             latest.entries.count == log.last.index - next + 1
         {
@@ -321,8 +321,8 @@ extension Raft {
         // future leader can overwrite an older entry even after it has reached a quorum (paper, 5.4.2 and Figure 8).
         guard let index = committableIndex() else { return false }
 
-        // You can skip this on a first read. If the followers have just overtaken the leader's disk, note how long they
-        // took. HangingDisk.swift uses that to tell whether this disk is stuck or all the disks are slow.
+        // If the followers have just overtaken the leader's disk, note how long they took. HangingDisk.swift uses that
+        // to tell whether this disk is stuck or all the disks are slow.
         if index > log.durable, log.committed <= log.durable { ticksUntilOthersCommitted = writes.age }
 
         // Commit, and start on any reads that were waiting for the term's first commit (thesis 6.4). Then broadcast the

@@ -1,8 +1,8 @@
 // ConsensusHalf.swift: the half of a member that runs Raft.
 //
-// Raft has to keep sending heartbeats and answering its peers even while the serving half, which owns the data, is busy
-// with a background job. So this half never calls the serving half. It runs Raft and routes the resulting effects (the
-// things Raft wants done). Some go to the shell, which does the I/O, and the rest wait here to be picked up:
+// Raft has to keep sending heartbeats and answering its peers even while the serving half is busy with a background
+// job. So this half never calls the serving half. It runs Raft and routes the resulting effects. Some go to the shell,
+// and the rest wait here to be picked up:
 //
 //     persist, send     go straight to the shell
 //     sendDeferred      waits until the WAL write it depends on is durable, then goes to the shell
@@ -131,9 +131,9 @@ struct ConsensusHalf {
 
     /// Advances Raft's clock, normally by one tick.
     mutating func tick(into output: inout Output) {
-        // A startup optimization from etcd that you can skip. Once a newly started member reaches a peer, it should
-        // hear from any existing leader within two ticks. So we fast-forward through all but two ticks of the minimum
-        // election timeout, and a cluster with no leader elects one sooner.
+        // This is a startup optimization from etcd. Once a newly started member reaches a peer, it should hear from any
+        // existing leader within two ticks. So we fast-forward through all but two ticks of the minimum election
+        // timeout, and a cluster with no leader elects one sooner.
         var count = 1
         if !status.connectedSince.isEmpty, let first = fastForwardTicks.take(), raft.leader == .none { count = first }
         for _ in 0..<count { step(.tick, into: &output) }

@@ -9,9 +9,10 @@
 //     WAL   <---> waiting for an fsync      --- committed ---> state machine, watchers <---> database file
 //                                               entries
 //
-// The halves share a thread, so slow work would delay heartbeats. Most steps take a microsecond, long reads pause
-// regularly, and expensive entries run as background jobs (Job.swift). Work/WorkLimits.swift lists the remaining
-// delays. A small third part, the lessor, sits between the halves and tracks lease expiry (Lessor.swift).
+// The halves share a thread, so slow work would delay heartbeats. Most steps take a microsecond, long reads run in
+// slices (bounded pieces of work), and expensive entries run as background jobs (Job.swift). Work/WorkLimits.swift
+// lists the remaining delays. A small third part, the lessor, sits between the halves and tracks lease expiry
+// (Lessor.swift).
 //
 // To follow a request, start at ServingInputs.swift and Requests.swift, then read these files in order:
 //
@@ -146,8 +147,8 @@ package struct Member: ~Copyable {
         // The lessor runs even during a job, so one client's huge delete needn't hold up another's keepalives.
         lastTurnWork += finishLessorTurn(into: &output)
 
-        // An optimization you can skip: if reads are stuck behind a slow ReadIndex round, the leader starts another
-        // one. The timer lives here because Raft only measures time in ticks.
+        // If reads are stuck behind a slow ReadIndex round, the leader starts another one. The timer lives here because
+        // Raft only measures time in ticks.
         if let due = consensus.nextReadRound, now >= due { operate(.pipelineReads, into: &output) }
 
         if trace.isOn { checkSymptoms(after: output) }

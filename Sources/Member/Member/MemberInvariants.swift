@@ -1,9 +1,9 @@
 // MemberInvariants.swift: consistency and leak checks for tests.
 //
-// Each part of the serving half (the client-facing side of a member) counts the resources it holds for requests, and
-// rejects new requests at a limit. If one code path forgets to decrement a counter, nothing fails at first. Months
-// later, the member answers everything with "too many requests". No test runs that long, so the simulated server calls
-// these checks to catch the leak while it's still small.
+// Each part of the serving half counts the resources it holds for requests, and rejects new requests at a limit. If one
+// code path forgets to decrement a counter, nothing fails at first. Months later, the member answers everything with
+// "too many requests". No test runs that long, so the simulated server calls these checks to catch the leak while it's
+// still small.
 //
 // READ NEXT  MemberFlaws.swift
 
@@ -15,14 +15,14 @@ import StateMachine
 import Watch
 
 extension Member {
-    /// Describes a violated invariant, or is nil if none was found. Use it between turns (event loop iterations). It
-    /// checks nothing during a background job or after a fatal error. Otherwise it can visit every lease and watcher,
-    /// and a violation among the watchers traps instead of being returned.
+    /// Describes a violated invariant, or is nil if none was found. Use it between turns. It checks nothing during a
+    /// background job or after a fatal error. Otherwise it can visit every lease and watcher, and a violation among the
+    /// watchers traps instead of being returned.
     package var violatedInvariant: String? {
         if isBusyWithJob || hasFailed { return nil }
 
-        // The lessor, which tracks lease deadlines, hears about grants and revocations through a queue. It only has to
-        // agree with the state machine once that queue is empty.
+        // The lessor hears about grants and revocations through a queue. It only has to agree with the state machine
+        // once that queue is empty.
         if serving.leaseChanges.isEmpty, let rule = lessor.expiry.violatedInvariant(appliedLeases, consensus) {
             return rule
         }

@@ -1,7 +1,7 @@
 // MemberOutput.swift: the I/O that a member asks for during a turn.
 //
-// A member does no I/O itself. During each turn (event loop iteration) it builds a list of effects, which are
-// instructions for the shell, the I/O code that drives it. The shell executes them in order and clears the list.
+// A member does no I/O itself. During each turn it builds a list of effects, which are instructions for the shell. The
+// shell executes them in order and clears the list.
 //
 // Most effects carry their own data. Responses are encoded into one reusable buffer instead, so that a short range
 // request doesn't have to allocate:

@@ -1,8 +1,8 @@
 // MemberStartup.swift: restoring a member from its WAL, snapshot and database.
 //
 // A member keeps its state in several files that are written at different times, so after a crash each of them has
-// reached a different log index. The shell (the I/O code that drives the member) reads the files and passes in what it
-// found. We check that they're consistent and supported, and then restore each part of the state from its own source:
+// reached a different log index. The shell reads the files and passes in what it found. We check that they're
+// consistent and supported, and then restore each part of the state from its own source:
 //
 //     Raft log       S ........... D .............. committed ... last        S: the index of the log's snapshot
 //                                                                             D: the database's applied index
@@ -149,7 +149,7 @@ extension Member {
     }
 
     /// Starts applying the entries that are known to be committed. Call it exactly once, before any other input. Replay
-    /// can take many turns (event loop iterations), but the member takes part in the cluster in the meantime.
+    /// can take many turns, but the member takes part in the cluster in the meantime.
     package mutating func start(into output: inout Output) {
         servingIfAvailable?.start(&consensus, into: &output)
         finishTurn(into: &output)

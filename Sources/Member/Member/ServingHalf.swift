@@ -1,8 +1,8 @@
 // ServingHalf.swift: the half of a member that owns the data and serves clients.
 //
 // A member can't just execute a write when it arrives, because every member has to apply the same writes in the same
-// order. So the serving half numbers the request and proposes it to Raft, batched with the other writes from that turn
-// (event loop iteration). When the entry comes back committed, the number tells it which client to answer:
+// order. So the serving half numbers the request and proposes it to Raft, batched with the other writes from that turn.
+// When the entry comes back committed, the number tells it which client to answer:
 //
 //     request(put) ---> check ---> request number, encoded entry ---> batch of this turn
 //                                                                        | finishTurn proposes the whole batch

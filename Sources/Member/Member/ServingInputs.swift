@@ -1,8 +1,8 @@
 // ServingInputs.swift: the entry points for client requests and the serving half's other inputs.
 //
-// Inputs keep arriving while the serving half, which owns the data, is busy with a background job on another thread.
-// These functions hide that from the shell (the I/O code that drives the member). They deliver an input immediately if
-// they can, and otherwise queue it in the inbox (Inbox.swift). To the serving half, it just seems to arrive later.
+// Inputs keep arriving while the serving half is busy with a background job on another thread. These functions hide
+// that from the shell. They deliver an input immediately if they can, and otherwise queue it in the inbox
+// (Inbox.swift). To the serving half, it just seems to arrive later.
 //
 // Lease keepalives and lease queries are the exception: they go to the lessor (Lessor.swift).
 //

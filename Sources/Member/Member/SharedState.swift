@@ -36,7 +36,7 @@ struct SharedState: ~Copyable {
     var pins = PinnedVersions()
 
     var now: Int64 = 0
-    /// How much work the current turn (event loop iteration) has done, and how much more it may do.
+    /// How much work the current turn has done, and how much more it may do.
     var turn: TurnWork
     var trace: Tracer
     var waiting = WaitingRequests()

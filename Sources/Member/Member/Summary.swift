@@ -1,8 +1,8 @@
 // Summary.swift: facts about a member's data that can be read at any time.
 //
-// The shell (the I/O code that drives the member) needs things like the current revision and the membership to answer
-// peers, serve `/metrics` and write the server's logs. These belong to the serving half, which owns the data. But
-// during a background job that half is on another thread, where we can't touch it (Job.swift).
+// The shell needs things like the current revision and the membership to answer peers, serve `/metrics` and write the
+// server's logs. These belong to the serving half. But during a background job that half is on another thread, where we
+// can't touch it (Job.swift).
 //
 // So the shell reads a summary instead. Normally we build one on demand. During a job, we return the one that was saved
 // when the job started.

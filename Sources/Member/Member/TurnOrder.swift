@@ -1,14 +1,13 @@
 // TurnOrder.swift: what the serving half does at the end of each turn, and in what order.
 //
-// A member has many things to do and one thread to do them on, so it needs a small scheduler. It works in turns, one
-// per event loop iteration. Cheap work, like answering a short read or applying a committed entry, happens as soon as
-// its input arrives. Everything else collects in queues and batches until `finishTurn` runs the steps below, letting
-// each make a little progress. The steps also say when they next need to run, so the event loop knows how long it can
-// sleep.
+// A member has many things to do and one thread to do them on, so it needs a small scheduler. Cheap work, like
+// answering a short read or applying a committed entry, happens as soon as its input arrives. Everything else collects
+// in queues and batches until `finishTurn` runs the steps below, letting each make a little progress. The steps also
+// say when they next need to run, so the event loop knows how long it can sleep.
 //
 // No heartbeats go out during a turn, so a long one could trigger an election. Every step that might be slow therefore
-// has a budget, counted in work units (Work/WorkLimits.swift), and long tasks run in bounded pieces called slices. The
-// lessor does its own work after the last step (Lessor.swift).
+// has a budget, counted in work units (Work/WorkLimits.swift), and long tasks run in slices. The lessor does its own
+// work after the last step (Lessor.swift).
 //
 // IN ETCD    most of these steps are goroutines, launched by Start and run in server/etcdserver/server.go.
 // READ NEXT  Job.swift

@@ -10,8 +10,8 @@
 //     c   14_0                                 50_0 t |               C is 50: a tombstone at C is kept for watchers
 //
 // Deleting all this at once would stall other requests, so applying the log entry only records C, and the member starts
-// rejecting older reads. Each member then deletes the old revisions at its own pace, in slices (bounded pieces of work
-// that take a fraction of a millisecond):
+// rejecting older reads. Each member then deletes the old revisions at its own pace, in slices that take a fraction of
+// a millisecond each:
 //
 //     scheduled mark --> trim the in-memory index --> delete from the backend --> finished mark
 //     (same batch as     (key by key)                 (oldest revisions first)    (same batch as
@@ -251,10 +251,9 @@ extension Store {
         let key = try history.keyValue().key
         let isKept = index.newestChange(of: key, at: compaction.target.rawValue) == stored.revision
 
-        // The rest computes the same hash as etcd's compaction, and you can skip it on a first read. It follows the
-        // table in KeyspaceHash.swift, with the previous compaction as C and this one as R. Everything since the
-        // previous compaction is hashed, even if we're about to delete it. An older put is only hashed if it survives,
-        // or if nothing at all does.
+        // The rest computes the same hash as etcd's compaction. It follows the table in KeyspaceHash.swift, with the
+        // previous compaction as C and this one as R. Everything since the previous compaction is hashed, even if we're
+        // about to delete it. An older put is only hashed if it survives, or if nothing at all does.
         let isOld = stored.revision.main <= compaction.finished
         let includesPreviousKeyValue = !stored.isTombstone && (isKept || !compaction.keepsAny)
         if !isOld || includesPreviousKeyValue {

@@ -116,7 +116,7 @@ extension Store {
         return cursor
     }
 
-    /// Continues the hash until it's finished or `budget`, the work allowed in one slice, runs out.
+    /// Continues the hash until it's finished or `budget` runs out.
     package mutating func runSlice(
         _ cursor: HashCursor, from backend: borrowing Backend, _ budget: inout Budget
     ) throws(StoreError) -> Completion {

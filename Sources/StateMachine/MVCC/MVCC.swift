@@ -66,7 +66,7 @@ package struct Change: Sendable {
     package let row: UInt32
 }
 
-/// Counts the reads and writes since the store was opened. This only feeds metrics, so you can skip ahead to `Store`.
+/// Counts the reads and writes since the store was opened. This only feeds metrics.
 ///
 /// We count the way etcd does. Each comparison in a transaction counts as a range request, and so does reading the
 /// previous key-value pair for a put or delete. A transaction only counts if it has more than one operation.

@@ -1,7 +1,6 @@
 // StoreTracing.swift: the store's trace events.
 //
-// The store records what it does in a trace, which can later be drawn as a diagram. None of this affects its results,
-// so you can skip this file on a first read.
+// The store records what it does in a trace, which can later be drawn as a diagram. None of this affects its results.
 //
 //     range     range-evaluated                       the range, and how many keys were found
 //     write     txn-decided, revision-written         one event per change; see TxnTracing.swift for comparisons

@@ -17,9 +17,8 @@
 //     2  Check     Validate the leases, keys and revisions that the chosen operations refer to.
 //     3  Execute   Run the operations in order, as one revision.
 //
-// A read-only transaction follows the same steps, but in slices (bounded pieces of work with other requests in
-// between), and sees the store as of the revision it started at. It skips the Raft log unless it contains a nested
-// transaction (`RequestCheck.isReadOnly`).
+// A read-only transaction follows the same steps, but in slices, and sees the store as of the revision it started at.
+// It skips the Raft log unless it contains a nested transaction (`RequestCheck.isReadOnly`).
 //
 // IN ETCD    server/etcdserver/txn/txn.go: Txn, checkTxn, executeTxn.
 // READ NEXT  Comparisons.swift: step 1.
@@ -132,7 +131,7 @@ extension Store {
     /// Does a dry run of steps 1 and 2, and returns the error the transaction would be rejected with right now. A nil
     /// result doesn't prove that it's valid, since the budget may have run out first. Doesn't change any keys.
     ///
-    /// This and `readsMissingRevision` handle a corner case that etcd versions disagree on. Skip both on a first read.
+    /// This and `readsMissingRevision` handle a corner case that etcd versions disagree on.
     package mutating func rejection(
         of request: TxnRequest.View, in backend: borrowing Backend, _ budget: inout Budget, hasLease: (LeaseID) -> Bool
     ) -> APIError? {

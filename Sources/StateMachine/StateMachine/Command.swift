@@ -175,8 +175,8 @@ extension Command.Kind {
 // MARK: - Encoding
 
 extension Command {
-    /// Encodes a put as entry data. This is a fast path for `data` that you can skip on a first read: nearly every
-    /// entry is a put, so we copy the fields straight from the network buffer. It can't record a user.
+    /// Encodes a put as entry data. This is a fast path for `data`: nearly every entry is a put, so we copy the fields
+    /// straight from the network buffer. It can't record a user.
     package static func put(_ put: PutRequest.View, number: UInt64) -> ByteSlice {
         PutCommand(put: put, number: number).encoded()
     }

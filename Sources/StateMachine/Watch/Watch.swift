@@ -68,7 +68,7 @@ package struct WatchStreamID: RawRepresentable, Hashable, Sendable {
 /// An idle watcher takes 48 bytes plus about 10 in a hash table, and a watched range takes 56 bytes plus its keys. Each
 /// change costs one hash lookup and one tree search, plus its responses.
 package struct WatchHub: ~Copyable {
-    /// A compiler hint that you can ignore (PassedByAddress.swift).
+    /// A compiler hint (PassedByAddress.swift).
     private let passedByAddress = PassedByAddress()
 
     /// Every event up to this revision has been sent to the synced watchers (Watch-W2).
@@ -88,7 +88,7 @@ package struct WatchHub: ~Copyable {
     /// Responses waiting for the caller, which must send them in this order.
     package var replies = Queue<WatchReply>()
 
-    // The rest is bookkeeping, which you can skip on a first read.
+    // The rest is bookkeeping.
     let limits: Limits
     var memory = WatchMemory()
     /// Scratch space for `notify` and `catchUp`. It borrows bytes from backend pages, so it must be empty between

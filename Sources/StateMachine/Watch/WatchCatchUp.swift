@@ -97,8 +97,8 @@ extension WatchHub {
         var batch = self.batch.take()
         defer { self.batch = batch.emptied() }
 
-        // Read the slice and send its events. The normal path is `read` followed by `sendToReaders`, and you can skip
-        // the other branches, which handle a revision that's too large for one call.
+        // Read the slice and send its events. The normal path is `read` followed by `sendToReaders`. The other branches
+        // handle a revision that's too large for one call.
         if scan.largeRevision != nil {
             try continueLargeRevision(&batch, store, backend, header, &budget)
         } else if !scan.readers.isEmpty {
@@ -252,8 +252,8 @@ extension WatchHub {
         budget.spend(1 + found.count / 4, bytes: key.count)
         if isComplete { return }
 
-        // An optimization you can skip: the key is in so many ranges that it's cheaper to test the readers' ranges
-        // directly. Only a range's first reader reports it, or we'd send duplicate events.
+        // The key is in so many ranges that it's cheaper to test the readers' ranges directly. Only a range's first
+        // reader reports it, or we'd send duplicate events.
         found = scan.readers.compactMap { reader in
             guard watchers[reader.watcher].state == .reading else { return nil }
             let range = watchers[reader.watcher].range
@@ -288,8 +288,8 @@ extension WatchHub {
                 else { continue }
                 guard !watcher.options.drops(isDelete: change.isDelete) else { continue }
 
-                // A memory limit you can skip: once the batch is full, we postpone any reader that would add to it. The
-                // first reader is exempt, or a slice might make no progress at all.
+                // To limit memory use, we postpone any reader that would add to a full batch. The first reader is
+                // exempt, or a slice might make no progress at all.
                 if reader > 0, isFull(batch) {
                     scan.readers[reader].isPostponed = true
                     continue

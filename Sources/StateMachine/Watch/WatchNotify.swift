@@ -34,7 +34,7 @@ extension WatchHub {
         _ store: borrowing Store, _ backend: borrowing Backend, _ header: HeaderFields, _ budget: inout Budget,
         limit: Int
     ) throws(StoreError) -> Completion {
-        // A rare case you can skip at first: a snapshot has replaced the store since the last call.
+        // In rare cases, a snapshot has replaced the store since the last call.
         if let revision = replacedAt {
             guard watchers.rowCount <= limit else { return .expensive }
             skip(to: revision)
@@ -103,8 +103,8 @@ extension WatchHub {
             // Skip a watcher that starts at a later revision or filters out this type of event.
             guard change.revision >= watcher.next, !watcher.options.drops(isDelete: change.isDelete) else { continue }
 
-            // A memory limit you can skip at first: the revision has produced millions of events, so this watcher will
-            // get all of its share from `catchUp` instead.
+            // The revision has produced millions of events. To limit memory use, this watcher will get all of its share
+            // from `catchUp` instead.
             if isFull(batch) {
                 fallBehind(row, next: change.revision)
                 continue

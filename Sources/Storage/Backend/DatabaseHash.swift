@@ -7,9 +7,9 @@
 //     Maintenance.Hash   hashes a running server's database, except for three bookkeeping keys (see `add`)
 //     snapshot status    hashes every key in a file
 //
-// Reading the whole database takes a while, so we do it in slices (bounded pieces of work), and a running member
-// handles other requests in between. Those can't affect the result, because the member hashes a pinned version, which
-// is a read-only snapshot of the B+tree.
+// Reading the whole database takes a while, so we do it in slices, and a running member handles other requests in
+// between. Those can't affect the result, because the member hashes a pinned version, which is a read-only snapshot of
+// the B+tree.
 //
 // COST     0.4 ns per byte, plus one cursor step per key.
 // READ NEXT  BackendError.swift: this module's errors.

@@ -125,7 +125,7 @@ extension BoltFile {
     }
 
     /// Shrinks `fileLength` as far as is safe and returns it. Returns nil if there's nothing to truncate or we haven't
-    /// been asked to. Only the last phase of a defragmentation asks, so you can skip this on a first read.
+    /// been asked to. Only the last phase of a defragmentation asks.
     private mutating func truncatedLength() -> Int? {
         guard shouldTruncate else { return nil }
         shouldTruncate = false

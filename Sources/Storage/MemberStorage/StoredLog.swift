@@ -134,8 +134,7 @@ extension DataDirectory {
     ) throws(StorageError) -> StoredLog {
         let owner = try owner(of: contents)
 
-        // The WAL and the database can each look valid and still not match. That's rare, so you can skip the individual
-        // checks on a first read.
+        // The WAL and the database can each look valid and still not match, although that's rare.
         if start.snapshot == nil { try checkHasRestoredKeys(applied, contents, start.recorded) }
         try checkIsNotOldLog(applied, contents)
         if start.revivesDiscardedEntries(in: contents) {

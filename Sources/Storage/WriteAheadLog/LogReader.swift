@@ -1,8 +1,8 @@
 // LogReader.swift: replaying the write-ahead log (WAL) to rebuild a member's Raft log and hard state.
 //
 // The WAL isn't a copy of the Raft log, but an append-only history of changes to it. It still contains entries that a
-// new leader later overwrote, and old versions of the hard state (term, vote and commit index). To get back to where it
-// left off, a restarting member picks a snapshot and replays the records in order:
+// new leader later overwrote, and old versions of the hard state. To get back to where it left off, a restarting member
+// picks a snapshot and replays the records in order:
 //
 //     record                     what replaying it does
 //     metadata                   must match in every segment, or segments from two WALs have been mixed

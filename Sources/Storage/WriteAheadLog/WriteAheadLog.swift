@@ -270,7 +270,7 @@ extension WriteAheadLog {
     }
 
     /// Preallocates the next segment, unless it's already there, so that `cut` won't have to wait for it. Call it when
-    /// the disk is idle. This is an optimization that you can skip on a first read.
+    /// the disk is idle.
     package mutating func prepareNextSegment() {
         guard failure == nil, spare == nil, mayPrepare else { return }
         do throws(DiskError) {

@@ -44,7 +44,7 @@ struct LeaderCalls {
     private var waiting: [RequestID] = []
     /// When to recheck the waiting requests, or `.max` if no check is scheduled.
     private var nextAttempt = Int64.max
-    /// Whether the shell (the I/O code that drives the member) has requested a shutdown that we haven't started yet.
+    /// Whether the shell has requested a shutdown that we haven't started yet.
     private var isStopRequested = false
     /// When this member started transferring leadership in order to shut down.
     private var stoppingSince: Int64?

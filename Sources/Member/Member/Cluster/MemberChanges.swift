@@ -167,8 +167,8 @@ struct MemberChanges {
     /// Applies a joint consensus change, which can replace several voters at once (Raft thesis, section 4.3). Returns
     /// false if the entry can't be decoded, which stops this member.
     ///
-    /// etcd never proposes such a change, so you can skip this on a first read. There's no format for its members'
-    /// names and URLs either, so it updates Raft's configuration and the database but not the member list.
+    /// etcd never proposes such a change. There's no format for its members' names and URLs either, so it updates
+    /// Raft's configuration and the database but not the member list.
     static func applyJoint(
         _ entry: Entry, _ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output
     ) -> Bool {

@@ -8,9 +8,9 @@
 // Each member proposes its own attributes. Raft can silently lose a proposal, so the member keeps comparing the
 // replicated state with what it should be, and proposes again if necessary.
 //
-// The cluster version is up to the leader. It has the shell (the I/O code that drives the member) poll all members for
-// their versions (`requestVersions`) at the start of its term and then every 4 s, for as long as the answers could
-// change anything. Membership/ClusterVersion.swift turns those answers into the next step.
+// The cluster version is up to the leader. It has the shell poll all members for their versions (`requestVersions`) at
+// the start of its term and then every 4 s, for as long as the answers could change anything.
+// Membership/ClusterVersion.swift turns those answers into the next step.
 //
 // The member is ready to serve clients once both are known and an entry from the current term has been committed.
 //

@@ -7,8 +7,8 @@
 //     database          up to entry 890      -->   the leader's, up to entry 5000
 //     requests          long reads in progress are ended by the switch; everything else keeps waiting
 //
-// Raft replaces its log first. The shell (the I/O code that drives the member) then opens the received file, rebuilds
-// the state machine from it, and calls `adopt` to switch over.
+// Raft replaces its log first. The shell then opens the received file, rebuilds the state machine from it, and calls
+// `adopt` to switch over.
 //
 // With millions of keys, rebuilding takes seconds, so it runs on another thread. Meanwhile the member keeps acting as a
 // follower and serves serializable reads from its old data, but it doesn't apply entries or write database pages.

@@ -159,8 +159,8 @@ extension Member {
     {
         guard let credentials = call.credentials else { return nil }
 
-        // Users and keys belong to the serving half, which owns the state machine and is unavailable during a job. A
-        // forwarded keepalive doesn't need them, because the follower has done the check.
+        // Users and keys belong to the serving half, which is unavailable during a job. A forwarded keepalive doesn't
+        // need them, because the follower has done the check.
         let wasChecked = call.isForwarded && call.kind == .keepAlive
         if state.authRevision != nil, !wasChecked {
             guard !isBusyWithJob else { return .job }

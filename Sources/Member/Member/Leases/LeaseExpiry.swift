@@ -122,8 +122,8 @@ struct LeaseExpiry {
             if options.checkpointsLeases { nextCheckpoint = now + Self.checkpointMilliseconds }
         }
 
-        // There may be a million leases, so the takeover can span several turns of the event loop. Nothing is renewed
-        // or expired until it's done.
+        // There may be a million leases, so the takeover can span several turns. Nothing is renewed or expired until
+        // it's done.
         while leasesToAdd != nil, !budget.isSpent {
             for id in Self.next(of: &leasesToAdd) {
                 budget.spend()
@@ -292,9 +292,9 @@ struct LeaseExpiry {
 
     /// Proposes an entry that writes the checkpoints that are due and deletes those of renewed leases.
     ///
-    /// Checkpoints are optional, and you can skip them on a first read. Without them, every election restarts a lease's
-    /// TTL, so a one-hour lease may never expire. With the `LeaseCheckpoint` feature gate, the leader periodically
-    /// records the remaining TTL of long-lived leases in the Raft log, and a new leader resumes from there.
+    /// Checkpoints are optional. Without them, every election restarts a lease's TTL, so a one-hour lease may never
+    /// expire. With the `LeaseCheckpoint` feature gate, the leader periodically records the remaining TTL of long-lived
+    /// leases in the Raft log, and a new leader resumes from there.
     mutating func writeCheckpoints(_ state: AppliedLeases, _ consensus: inout ConsensusHalf, into output: inout Output)
     {
         guard isRunning(for: consensus.status) else { return }

@@ -8,7 +8,7 @@
 // Each call is queued with its reason for waiting, a `Wait`, which determines when it resumes:
 //
 //     waiting for                          resumes
-//     turn                                 as soon as the lessor has budget, its work limit per event loop iteration
+//     turn                                 as soon as the lessor has budget again
 //     election, leaseTakeover, quorum,     when something changes that might unblock it, or after at most 50 ms.
 //     apply, login, revocation, job,       These are the "blocked" calls, and they're all retried together
 //     checkpoint, retry
@@ -17,7 +17,7 @@
 //     leaderResponse                       when the leader responds or forwarding fails. A keepalive also resumes
 //                                          if the leader changes
 //
-// On a first read, `Wait`, `add` and `retryBlocked` are enough. Skip the connection pools.
+// On a first read, `Wait`, `add` and `retryBlocked` are enough.
 //
 // READ NEXT  LeaseRequests.swift
 // SHOWN BY   LeaseTests
@@ -221,8 +221,7 @@ struct LeaseQueue {
         forOthers.inFlight[id] = nil
     }
 
-    /// Grows the keepalive pool if the backlog needs it. Call it before `freeConnection`. You can skip this tuning on a
-    /// first read.
+    /// Grows the keepalive pool if the backlog needs it. Call it before `freeConnection`.
     ///
     /// In etcd's protocol, a connection carries one keepalive per round trip. 32 connections are plenty on a LAN, but
     /// with a round-trip time of 200 ms they'd carry only 160 keepalives per second, and leases would expire in this

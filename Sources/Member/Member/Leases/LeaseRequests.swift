@@ -1,7 +1,7 @@
 // LeaseRequests.swift: the serving half's part in lease requests.
 //
 // If leases are new to you, read Leases/Leases.swift first. The lessor (Lessor.swift) has their timers, but users and
-// keys belong to the serving half, the part of a member that owns the state machine. For each request, that half:
+// keys belong to the serving half. For each request, that half:
 //
 //     LeaseGrant, LeaseRevoke         proposes a log entry, as for any write, and reports the result to the lessor
 //     LeaseKeepAlive                  with auth enabled, checks that the user may write all of the lease's keys
@@ -89,8 +89,8 @@ extension ServingHalf {
             return nil
         }
 
-        // Checking a huge lease would stall the event loop, so we do one slice (a bounded amount of work) per attempt
-        // and record in the call where to resume. You can skip this on a first read.
+        // Checking a huge lease would stall the event loop, so we do one slice per attempt and record in the call where
+        // to resume.
         var keys = LeaseCheck(lease: call.lease, access: .write, identity: user, nextKey: call.nextKey)
         var slice = shared.turn.slice
         defer { budget.spend(slice.spent) }

@@ -7,10 +7,10 @@
 //     no keepalive that arrived in time is still queued at the leader                LeaseQueue.swift
 //     a quorum (majority) has recently confirmed that it's still the leader          LeaseExpiry.swift
 //
-// Most requests can wait while the serving half, which owns the data, runs an expensive write as a background job
-// (Job.swift). A keepalive shouldn't, or one client could lose its lock because another deleted a million keys. So the
-// lessor is separate from both the serving half and the consensus half, which runs Raft. It stays on the event loop,
-// and during a job it works from a copy of the lease state:
+// Most requests can wait while the serving half runs an expensive write as a background job (Job.swift). A keepalive
+// shouldn't, or one client could lose its lock because another deleted a million keys. So the lessor is separate from
+// both the serving half and the consensus half, which runs Raft. It stays on the event loop, and during a job it works
+// from a copy of the lease state:
 //
 //     clients --- keepalives ---> Lessor --- revocations, "am I still the leader?" ---> ConsensusHalf (Raft)
 //                                   |
@@ -73,7 +73,7 @@ struct AppliedLeases {
 struct Lessor {
     var queue: LeaseQueue
     var expiry: LeaseExpiry
-    /// Limits the total work spent on lease calls in the current turn (one event loop iteration).
+    /// Limits the total work spent on lease calls in the current turn.
     var budget: Budget
     /// The earliest time for another warning about delayed keepalives.
     fileprivate var nextWarning = Int64.min

@@ -64,8 +64,8 @@ struct AutoCompaction {
         }
     }
 
-    /// Returns the revision to compact at, or nil if no compaction is due. Call it on every turn of the event loop with
-    /// the store's current and compacted revisions.
+    /// Returns the revision to compact at, or nil if no compaction is due. Call it on every turn with the store's
+    /// current and compacted revisions.
     mutating func target(at now: Int64, _ revision: Revision, compacted: Revision, isLeader: Bool) -> Revision? {
         guard retention != .everything, now >= nextCheck ?? .min else { return nil }
         let isStart = nextCheck == nil

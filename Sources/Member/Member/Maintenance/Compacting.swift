@@ -2,7 +2,7 @@
 //
 // A compaction can have millions of revisions to delete, which is too much to do while applying one log entry. So
 // applying it only records the revision before which history is no longer needed. The store does the deleting later, in
-// slices (bounded pieces of work), at most one per turn of the event loop. This file decides when they run.
+// slices, at most one per turn. This file decides when they run.
 //
 // Slices compete with writes, so they're rate limited. The first 32 or so run back to back, which gets a small
 // compaction done quickly. After that, as long as clients are writing, we normally run one slice every 10 ms, which

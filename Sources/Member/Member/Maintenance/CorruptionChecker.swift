@@ -3,7 +3,7 @@
 // All members apply the same entries, so they should all have the same data. But a faulty disk, a bug or an operator
 // copying files around can change one member's database. Raft won't notice, because it only compares logs, and clients
 // would get different answers from different members. To detect this, the leader can hash its keys and have the shell
-// (the I/O code around the member) fetch everyone else's hash:
+// fetch everyone else's hash:
 //
 //     leader                                         shell                              other members
 //     hash of its keys at revision 90  --compare-->  GET /members/hashkv, revision 90  ====>  hash at revision 90
@@ -143,9 +143,9 @@ struct CorruptionChecker {
             if isFullCheckDue, hash == nil { hash = try? shared.state.store.openHash(at: .zero) }
         }
 
-        // Hashing the whole keyspace at once would hold up requests and heartbeats, so do one slice (a bounded piece of
-        // work) per call. The cursor's revision is fixed, so writes in between don't affect the result. When it's done,
-        // ask the peers for their hashes at the same revision.
+        // Hashing the whole keyspace at once would hold up requests and heartbeats, so do one slice per call. The
+        // cursor's revision is fixed, so writes in between don't affect the result. When it's done, ask the peers for
+        // their hashes at the same revision.
         guard let cursor = hash else { return }
         var slice = shared.turn.slice
         defer { shared.turn.charge(slice) }

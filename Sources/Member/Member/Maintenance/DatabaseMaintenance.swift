@@ -23,7 +23,7 @@ import Work
 
 extension ServingHalf {
     /// The maximum number of concurrent backup, hash and defragmentation requests. We need a limit because each backup
-    /// holds 256 KB, and all of a defragmentation's clients are answered in a single turn of the event loop.
+    /// holds 256 KB, and all of a defragmentation's clients are answered in a single turn.
     private static let requestLimit = threshold(256, atLeast: 3)
 
     /// Whether new backup, hash and defragmentation requests on this connection should be rejected.

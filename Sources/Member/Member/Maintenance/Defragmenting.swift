@@ -4,8 +4,8 @@
 // it back to the file system by moving pages toward the front of the file and truncating it. The algorithm is in
 // BoltFile/Maintenance/Defragmentation.swift, and this file decides when it runs.
 //
-// We run one slice (a bounded piece of the work) per turn of the event loop, pausing now and then for a page batch to
-// reach the disk (PageBatches.swift). The member keeps serving requests throughout:
+// We run one slice per turn, pausing now and then for a page batch to reach the disk (PageBatches.swift). The member
+// keeps serving requests throughout:
 //
 //     turn     1      2      3      4                        90
 //     slice    copy   copy   copy   - wait for the batch -   copy   ...   truncate the file, answer the client

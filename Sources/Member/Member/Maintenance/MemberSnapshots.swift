@@ -105,10 +105,9 @@ struct MemberSnapshots {
     mutating func compactLog(
         _ shared: borrowing SharedState, _ consensus: inout ConsensusHalf, into output: inout Output
     ) {
-        // This first step is a memory optimization you can skip. With Kubernetes, the entries between two snapshots
-        // make up most of a member's memory. Once they're in the database file they don't have to wait for a snapshot,
-        // because a restart reads the WAL and a follower's snapshot is made from that file. So after each page batch we
-        // trim the log by size.
+        // This first step saves memory. With Kubernetes, the entries between two snapshots make up most of a member's
+        // memory. Once they're in the database file they don't have to wait for a snapshot, because a restart reads the
+        // WAL and a follower's snapshot is made from that file. So after each page batch we trim the log by size.
         if examined != shared.state.backend.durableApplied.index {
             examined = shared.state.backend.durableApplied.index
             compactable = max(compactable, lastOverSizeLimit(shared.options, consensus))
@@ -118,8 +117,8 @@ struct MemberSnapshots {
         if compactable > shared.raft.compacted { limit = catchUpLimit(shared, consensus, into: &output) }
         guard mayCompactLog(shared) else { return }
 
-        // Freeing a long log all at once would stall the event loop, so drop one slice (a bounded piece of work) per
-        // call. Ten entries cost about one work unit.
+        // Freeing a long log all at once would stall the event loop, so drop one slice per call. Ten entries cost about
+        // one work unit.
         let sliceEnd = shared.raft.compacted + 10 * shared.options.work.slice
         consensus.step(.compact(through: min(lastToCompact(shared), sliceEnd)), into: &output)
     }

@@ -3,7 +3,7 @@
 // The WAL already makes writes durable, so the database file can afford to lag behind. Dirty pages collect in memory
 // and are committed in batches, every 100 ms or sooner if there are many changes (Backend.swift). Each batch is one
 // numbered backend transaction. Committing it happens in memory and has nothing to do with a Raft commit. The batch is
-// then in flight until the shell (the I/O code around the member) has written and fsynced it.
+// then in flight until the shell has written and fsynced it.
 //
 // A put's reply never waits for this. To follow its pages to disk, read `issueIfDue`, `release` and PageThread.swift.
 // Most of the other code is for operations that do need a file containing everything applied so far:
@@ -18,7 +18,7 @@
 //     shutdown                   saves reapplying the entries at the next startup    `isClosed`
 //
 // They share one queue, except for shutdown, which just sets a flag. A waiting operation forces a commit, normally at
-// the end of the same turn (event loop iteration), and resumes when that transaction is durable.
+// the end of the same turn, and resumes when that transaction is durable.
 //
 // IN ETCD    server/storage/backend/batch_tx.go: batchTx.
 // READ NEXT  PinnedVersions.swift

@@ -69,8 +69,8 @@ struct Quota {
 
     /// Whether a transaction fits. `bytes` is its encoded size.
     static func hasSpace(for txn: TxnRequest.View, bytes: Int, _ shared: borrowing SharedState) -> Bool {
-        // This fast path is an optimization you can skip. Each put takes at least four bytes of the message, which
-        // gives us an upper bound on the cost without decoding anything.
+        // Try a fast path first. Each put takes at least four bytes of the message, which gives us an upper bound on
+        // the cost without decoding anything.
         if hasSpace(for: bytes + overheadBytes * (1 + bytes / 4), shared) { return true }
 
         // Otherwise work out the real cost. A transaction with no puts is allowed even over quota, so that clients can

@@ -138,14 +138,14 @@ struct LinearizableReads {
         // With nothing in flight, ask right away, so a lone read doesn't pay for batching.
         guard let newest = awaitingIndex.last?.since else { return .atOnce }
 
-        // The rest is an optimization that you can skip on a first read. It would be correct to always wait for the
-        // response, but if that's slow to arrive, we pipeline another request behind it (see `batchMilliseconds`).
+        // The rest is an optimization. It would be correct to always wait for the response, but if that's slow to
+        // arrive, we pipeline another request behind it (see `batchMilliseconds`).
         guard awaitingIndex.count < Self.maxRequests, shared.raft.leader != .none, !isLeaderEtcd else { return nil }
         return newest + Self.batchMilliseconds
     }
 
-    /// Asks Raft for a ReadIndex if a new batch or a retry is due. Called at the end of each turn (event loop
-    /// iteration), so reads that arrive together share a request.
+    /// Asks Raft for a ReadIndex if a new batch or a retry is due. Called at the end of each turn, so reads that arrive
+    /// together share a request.
     mutating func requestIndex(_ shared: inout SharedState, _ consensus: inout ConsensusHalf, into output: inout Output)
     {
         // The request or its response can get lost, and Raft drops the request if it doesn't know of a leader. So we

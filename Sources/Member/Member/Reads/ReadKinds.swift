@@ -1,7 +1,7 @@
 // ReadKinds.swift: the kinds of reads that can run in slices.
 //
-// SlicedReads.swift runs a large read one slice (a bounded piece of work) at a time, without knowing what it's reading.
-// This file adapts four types to its `LongRead` protocol, and LeaseLists.swift adds two more:
+// SlicedReads.swift runs a large read one slice at a time, without knowing what it's reading. This file adapts four
+// types to its `LongRead` protocol, and LeaseLists.swift adds two more:
 //
 //     Response      key-value pairs for a range request, a transaction or `prev_kv`, and the comparisons in a
 //                   read-only transaction
@@ -10,8 +10,8 @@
 //     ReplyParts    a long response that's already encoded, such as a role with a million permissions
 //
 // Writes can be applied between slices, but each read still has to see one consistent state. The first two read at a
-// fixed revision, which the store protects from compaction. The third reads a pinned version, which is a read-only
-// snapshot of the B+tree.
+// fixed revision, which the store protects from compaction. The third reads a pinned version of the B+tree
+// (PinnedVersions.swift).
 //
 // READ NEXT  Watching.swift
 

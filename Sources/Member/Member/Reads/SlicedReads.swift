@@ -1,13 +1,13 @@
 // SlicedReads.swift: scheduling reads that may be large, and sending their responses to slow clients.
 //
 // A member runs on a single thread. If it served a range of a million keys in one go, heartbeats would stall for half a
-// second. So a read runs one slice (a bounded piece of work) at a time, as described in MVCC/Ranges/Reader.swift. What
-// happens next depends on what the slice produced:
+// second. So a read runs one slice at a time, as described in MVCC/Ranges/Reader.swift. What happens next depends on
+// what the slice produced:
 //
 //     nothing to send yet         the read joins a queue, which is served round-robin by connection
 //     the whole response          the call ends. Most reads get here in their first slice, which `begin` runs
 //     the response's size,        the read is paused until the client is ready for more, at which point the shell
-//     or a piece of it            (the I/O code that drives the member) calls `continueStream`
+//     or a piece of it            calls `continueStream`
 //
 // An unfinished read ties up two resources, so we limit both. One is memory: if all reads together use too much, some
 // of them fail with `too many requests` (see `freeMemory`). The other is history: compaction can't delete revisions
@@ -103,8 +103,7 @@ struct SlicedReads {
         queue.append(call.id, of: call.connection.number)
     }
 
-    /// Aborts reads that have timed out, then runs slices of queued reads. Call it once per turn (event loop
-    /// iteration).
+    /// Aborts reads that have timed out, then runs slices of queued reads. Call it once per turn.
     mutating func runSlices(_ shared: inout SharedState, into output: inout Output) {
         endSlowReads(&shared, into: &output)
 

@@ -1,8 +1,8 @@
 // Watching.swift: scheduling watch work on the member's event loop.
 //
 // The hub knows who is watching which keys and reads their events from the store. Read Watch/Watch.swift first, which
-// explains it. Writes don't call the hub. Instead, `update` runs at the end of a turn (one event loop iteration), sees
-// that the store's revision has advanced, and has the hub read what's new. The hub runs:
+// explains it. Writes don't call the hub. Instead, `update` runs at the end of a turn, sees that the store's revision
+// has advanced, and has the hub read what's new. The hub runs:
 //
 //     once per turn         to send the turn's new events to the synced (up-to-date) watchers
 //     right after that      to replay a bounded slice of history to the unsynced ones, which are behind
@@ -13,7 +13,7 @@
 // guarantee it either.
 //
 // For backpressure, the hub counts the bytes it has produced for each stream and connection, and stops sending events
-// at a limit. The shell (the I/O code) calls `watchDrained` once it has sent them all, which lets the events resume.
+// at a limit. The shell calls `watchDrained` once it has sent them all, which lets the events resume.
 //
 // On a first read, follow `request`, `update` and `sendReplies`. Skip `needsJob`, and the budgets (`budget`,
 // `shared.turn`), which only keep a turn short.

@@ -1,9 +1,9 @@
 // Callers.swift: authenticating requests and checking who may make each call.
 //
-// When auth is enabled, the member has to work out who sent each request and whether they're allowed to. The shell (the
-// I/O code that drives the member) passes in the client's credentials, and `Admission` checks them before the request
-// is even decoded. (Keepalives and lease queries have their own check, in LeaseRequests.swift.) The call table in
-// EtcdAPI gives each call one of five permission levels:
+// When auth is enabled, the member has to work out who sent each request and whether they're allowed to. The shell
+// passes in the client's credentials, and `Admission` checks them before the request is even decoded. (Keepalives and
+// lease queries have their own check, in LeaseRequests.swift.) The call table in EtcdAPI gives each call one of five
+// permission levels:
 //
 //     anyone    no login needed: Authenticate, health checks, and AuthStatus in a 3.7 cluster
 //     user      any logged-in user: MemberList, Status, ...

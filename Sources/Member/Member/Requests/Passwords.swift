@@ -1,8 +1,8 @@
 // Passwords.swift: logging in and setting passwords without blocking the member.
 //
 // Passwords are hashed with bcrypt, which is deliberately slow and takes 50 ms. Running it on the member's thread would
-// stall heartbeats and every other request. Instead, the member emits a `password` effect, which asks the shell (the
-// I/O code around it) to do the work on another thread and report back. A login goes like this:
+// stall heartbeats and every other request. Instead, the member emits a `password` effect, which asks the shell to do
+// the work on another thread and report back. A login goes like this:
 //
 //     client --Authenticate--> member: does a linearizable read of the user's stored hash           `logIn`
 //                              shell:  checks the password against it, calls `passwordCompared`

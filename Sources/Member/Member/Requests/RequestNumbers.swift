@@ -25,8 +25,8 @@
 import Identifiers
 import Work
 
-/// Generates request numbers. The serving half (which holds the member's data) and the lessor share one counter. It
-/// needs no lock, because only the event loop uses it: a background job never proposes anything.
+/// Generates request numbers. The serving half and the lessor share one counter. It needs no lock, because only the
+/// event loop uses it: a background job never proposes anything.
 final class RequestCounter {
     private let prefix: UInt64
     private var suffix: UInt64

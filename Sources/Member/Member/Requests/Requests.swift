@@ -1,7 +1,7 @@
 // Requests.swift: validating client requests and deciding how to serve them.
 //
-// This is where requests enter the serving half, the part of a member that holds the data. How we serve one depends on
-// how much it needs from the rest of the cluster:
+// This is where requests enter the serving half. How we serve one depends on how much it needs from the rest of the
+// cluster:
 //
 //     serializable read     Served right away from this member's data, which may be stale.
 //     linearizable read     Must see every acknowledged write, so it waits until this member has applied everything
@@ -193,7 +193,7 @@ extension ServingHalf {
         }
 
         // A write gets proposed, unless the etcd members in a mixed cluster might disagree on its outcome, which would
-        // make their data diverge. There are three such cases, and you can skip them on a first read.
+        // make their data diverge. There are three such cases.
         //
         // First, every member should reject puts during a NOSPACE alarm, but etcd before 3.5.33 misses nested ones.
         let lacksSpace = shared.state.alarms.contains(.nospace) && request.hasOnlyNestedPuts
@@ -337,9 +337,9 @@ extension ServingHalf {
         }
 
         // A range can cover one key or millions, and reading millions in one go would hold up heartbeats and other
-        // clients. So the store works in slices, or bounded pieces of work (MVCC/Ranges/Range.swift). A single small
-        // key-value pair is encoded straight into the output, and Turn.swift sends it as a `.reply` effect. Anything
-        // else goes to SlicedReads.swift, even a short range that will finish in its first slice.
+        // clients. So the store works in slices (MVCC/Ranges/Range.swift). A single small key-value pair is encoded
+        // straight into the output, and Turn.swift sends it as a `.reply` effect. Anything else goes to
+        // SlicedReads.swift, even a short range that will finish in its first slice.
         let start = output.bytes.count
         let header = shared.header
         var slice = shared.turn.firstSlice

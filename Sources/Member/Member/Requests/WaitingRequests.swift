@@ -1,9 +1,9 @@
 // WaitingRequests.swift: the table of client requests that haven't been answered yet.
 //
-// Most requests have to wait for something: their log entry, a leader, a batch of database pages, or the next slice
-// (bounded piece) of their own work. Meanwhile their client can disconnect at any time, and some can time out. To
-// handle that in one place, we keep them all in one table. The exceptions are the lease calls that have to keep going
-// during a background job (LeaseQueue.swift), and requests that are still queued behind a job (Inbox.swift).
+// Most requests have to wait for something: their log entry, a leader, a batch of database pages, or the next slice of
+// their own work. Meanwhile their client can disconnect at any time, and some can time out. To handle that in one
+// place, we keep them all in one table. The exceptions are the lease calls that have to keep going during a background
+// job (LeaseQueue.swift), and requests that are still queued behind a job (Inbox.swift).
 //
 //     slot    request   since    waiting for          one component's queue
 //     1       #7001     10 ms    its entry
@@ -53,8 +53,8 @@ struct Call {
     }
 }
 
-/// The waiting requests, indexed by the slot in their `RequestID`. The shell (the I/O code that drives the member)
-/// assigns the slots. Requests with a deadline are also on a doubly linked list, oldest first.
+/// The waiting requests, indexed by the slot in their `RequestID`. The shell assigns the slots. Requests with a
+/// deadline are also on a doubly linked list, oldest first.
 struct WaitingRequests {
     struct Request {
         let call: Call

@@ -12,7 +12,7 @@
 // members. What the entry does must be the same everywhere (Member-M4), so that's left to StateMachine.swift.
 //
 // Most entries are applied directly on the event loop. An expensive one, such as deleting a million keys, is applied in
-// a job on a background thread (Job.swift). You can skip that path on a first read.
+// a job on a background thread (Job.swift).
 //
 // IN ETCD    server/etcdserver/server.go: apply, applyEntryNormal.
 // READ NEXT  RequestNumbers.swift
@@ -55,8 +55,8 @@ extension ServingHalf {
             && !shared.state.backend.isCongested
     }
 
-    /// Applies as many committed entries as fit in this turn (event loop iteration), and reports the new applied index
-    /// to Raft. Returns false if there was nothing to report. Called by `reactToRaft` in ServingHalf.swift.
+    /// Applies as many committed entries as fit in this turn, and reports the new applied index to Raft. Returns false
+    /// if there was nothing to report. Called by `reactToRaft` in ServingHalf.swift.
     mutating func applyCommitted(_ consensus: inout ConsensusHalf, into output: inout Output) -> Bool {
         // Apply entries strictly in log order, until the turn's budget of work is spent. Raft runs on this thread too,
         // so working through a long backlog in one go would delay heartbeats and could trigger an election.
@@ -76,7 +76,7 @@ extension ServingHalf {
     /// Applies one entry and replies to its request. Returns false, leaving the entry unapplied, if it has to wait for
     /// a job or for the watchers. An entry that can't be applied stops the member.
     private mutating func apply(_ entry: Entry, _ consensus: inout ConsensusHalf, into output: inout Output) -> Bool {
-        // The real server doesn't use joint consensus, so you can skip this case.
+        // The real server doesn't use joint consensus, so it never takes this branch.
         if case .confChangeV2 = entry.type, shared.options.appliesJointChanges {
             if MemberChanges.applyJoint(entry, &shared, &consensus, into: &output) { noteMembership(into: &output) }
             return true

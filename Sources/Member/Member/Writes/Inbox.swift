@@ -1,8 +1,7 @@
 // Inbox.swift: queuing inputs and timing out requests during a background job.
 //
-// The serving half (the client-facing side of a member) can't take any input while it's busy with a job on another
-// thread (Job.swift). Client requests, disk completions and its other inputs wait in the inbox instead, and are
-// delivered in arrival order when it returns.
+// The serving half can't take any input while it's busy with a job on another thread (Job.swift). Client requests, disk
+// completions and its other inputs wait in the inbox instead, and are delivered in arrival order when it returns.
 //
 // A job can take minutes, and the code that normally times out requests is part of the serving half. So the inbox also
 // makes sure that no call waits for a job longer than the request timeout (7 s by default):

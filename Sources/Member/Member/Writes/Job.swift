@@ -10,7 +10,7 @@
 //     other thread                  +---> apply 42 ----------------------------+
 //
 // The halves share no mutable state, so there are no locks. The member doesn't even know about threads. It hands the
-// job to the shell (the I/O code that drives it) as a `job` effect, and the shell decides where and when to call `run`.
+// job to the shell as a `job` effect, and the shell decides where and when to call `run`.
 //
 // A job can apply one entry, and it can notify the synced watchers of one write whose events are very numerous or slow
 // to read. Reads never need a job.

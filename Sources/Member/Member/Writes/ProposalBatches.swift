@@ -1,8 +1,8 @@
 // ProposalBatches.swift: batching many clients' writes into one Raft proposal.
 //
-// Each turn (one event loop iteration) reads whatever has arrived on all sockets, so sixteen clients with sixteen
-// requests each can deliver 256 writes at once. Proposing them one by one would be wasteful: a Raft step costs about a
-// microsecond however many entries it carries, and every WAL write is a handoff to another thread.
+// Each turn reads whatever has arrived on all sockets, so sixteen clients with sixteen requests each can deliver 256
+// writes at once. Proposing them one by one would be wasteful: a Raft step costs about a microsecond however many
+// entries it carries, and every WAL write is a handoff to another thread.
 //
 // So the member queues the turn's entries and proposes them together at the end. That usually takes one step, one WAL
 // write and one message to each follower. If this member is a follower, Raft forwards the batch to the leader.
@@ -277,8 +277,7 @@ struct Proposals {
     /// When `proposePending` should run again even if no input arrives, or nil if there's no need.
     func nextWake(_ shared: borrowing SharedState) -> Int64? { hasMoreToForward ? .atOnce : batchDeadline(shared) }
 
-    /// When the leader has to propose the entries it's holding back, or nil if it isn't holding any back. This is an
-    /// optimization that you can skip on a first read.
+    /// When the leader has to propose the entries it's holding back, or nil if it isn't holding any back.
     private func batchDeadline(_ shared: borrowing SharedState) -> Int64? {
         // Every batch costs each follower a message, an fsync and a reply, so under load it pays to send fewer, larger
         // ones. While 8 or more entries are uncommitted, the leader collects new ones over several turns, until at most

@@ -2,7 +2,7 @@
 //
 // At startup we read the keys in revision order, but KeyOrder needs them in key order. Inserting them into its B+tree
 // one by one would take half a microsecond per key. Sorting them first takes a fraction of that, because it rarely has
-// to compare whole keys. This is an optimization you can skip on a first read.
+// to compare whole keys.
 //
 // Like a radix sort, it works through the keys from left to right. Each round sorts a group of keys by the eight bytes
 // after their common prefix, treated as an integer, and only the keys that tie need another round:

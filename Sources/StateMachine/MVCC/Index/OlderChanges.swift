@@ -9,8 +9,8 @@
 //                                      '-----------------^
 //              '-----------------------------------------^
 //
-// Jumps nest inside each other and never cross. They only make searches faster, so you can ignore them on a first read.
-// The data structure comes from Eugene Myers, "An applicative random-access stack" (1983).
+// Jumps nest inside each other and never cross. They only make searches faster. The data structure comes from Eugene
+// Myers, "An applicative random-access stack" (1983).
 //
 // COST     24 bytes per change. Adding one takes constant time, and a search or a cut takes about 2 log2(n) steps.
 // READ NEXT  KeyHashTable.swift: finding a key's row. That file and the next two are about making the index fast, so

@@ -1,7 +1,7 @@
 // KeyCursor.swift: iterating over the keys in a range as they were at one revision.
 //
 // A range can hold millions of keys, and scanning them all at once would hold up every other request. So the cursor
-// pauses whenever it has used up its budget (its allowance of work), and other requests run until it resumes:
+// pauses whenever it has used up its budget, and other requests run until it resumes:
 //
 //     caller  next, next, next: paused      put, put, get      next, next, next: paused      put      next: nil
 //     finds   keys a...f                                       keys g...m                             keys n...z

@@ -50,8 +50,7 @@ extension Store {
     /// the same `progress` to resume.
     func read(_ plan: RangePlan, _ progress: inout RangeProgress, _ reader: inout Reader) throws(StoreError) {
         // The response's `count` covers every key in the range, regardless of the limit and filters. As an
-        // optimization, we may remember it from an earlier scan (PageCounts.swift). On a first read, assume `total` is
-        // nil.
+        // optimization, we may remember it from an earlier scan (PageCounts.swift).
         let total = try progress.total?.value(in: index, &reader)
 
         // Scan the range in key order. Unless we know the total, we have to keep going past the limit just to count the
@@ -116,8 +115,8 @@ extension Store {
         operations.countRange()
         let plan = try RangePlan(request, current: revision, compacted: compacted)
 
-        // This is a fast path, which you can skip on a first read. Most requests ask for one key with a small value, so
-        // try to answer right away, without allocating a `Response` or copying the key for later.
+        // This is a fast path. Most requests ask for one key with a small value, so try to answer right away, without
+        // allocating a `Response` or copying the key for later.
         if case .point = plan.end {
             let start = buffer.count
             buffer.append(header: header, revision: revision)

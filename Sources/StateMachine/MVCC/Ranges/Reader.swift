@@ -43,8 +43,8 @@ struct Tally {
     init() {}
 
     /// Creates a tally that allows a kilobyte of output per unit left in `budget`, normally clamped to 8 to 128 KB. The
-    /// allowance shrinks with the budget because thousands of requests can arrive in one turn (event loop iteration),
-    /// and we can't afford to let them all write the maximum.
+    /// allowance shrinks with the budget because thousands of requests can arrive in one event loop iteration, and we
+    /// can't afford to let them all write the maximum.
     init(within budget: Budget) {
         let kilobytes = min(Self.shortBytes / 1024, max(8, budget.left))
         writableBytes = kilobytes * 1024

@@ -11,8 +11,8 @@
 //     get a                                range: a, before 91_3
 //
 // Because the store keeps old versions, we can do these reads afterward and get the same answers. The member with the
-// client treats them like any other range request, reading large ones in slices (bounded pieces of work), and combines
-// them with the response's other fields. Meanwhile it can go on applying later log entries.
+// client treats them like any other range request, reading large ones in slices, and combines them with the response's
+// other fields. Meanwhile it can go on applying later log entries.
 //
 // IN ETCD    server/etcdserver/txn/txn.go: executeTxn reads the ranges while applying the entry, if a client waits.
 // READ NEXT  Response.swift: turning a result into bytes for the client.

@@ -13,8 +13,8 @@
 //     response      | header, length | contents of range 1 ......... | length | contents of range 2 ... |
 //     in memory       these bytes                 [ one piece ]        these
 //
-// Both passes over the data run in slices (bounded pieces of work), with other requests in between. A sorted range is
-// sorted in each pass, and holds its list of keys in memory while it's being read.
+// Both passes over the data run in slices, with other requests in between. A sorted range is sorted in each pass, and
+// holds its list of keys in memory while it's being read.
 //
 // RULES    MVCC-L1  Both passes produce the same bytes, no matter what is written or compacted in between.
 //          MVCC-L2  A response stops compaction from deleting the revisions it reads (MVCC-G1). The caller must run it

@@ -13,8 +13,8 @@
 //         the root has at least two children.
 //     BoltFile-C6  (writer only) Every page is either reachable, free or pending (waiting to become free).
 //
-// You can check a file that no process has open, or a running member's frozen version (a read-only snapshot of the
-// tree). Tests also check the writer's own state after each step.
+// You can check a file that no process has open, or a running member's frozen version. Tests also check the writer's
+// own state after each step.
 //
 // COST     Reads each of the tree's pages once, and needs one bit of memory per page.
 // READ NEXT  Copying.swift: copying a file while it's in use.

@@ -1,9 +1,9 @@
 // Copying.swift: copying the whole file without blocking the writer.
 //
 // Both a backup and the snapshot sent to a new member are copies of the database file. A plain file copy could mix
-// pages from different transactions, so we copy a pinned version: a read-only snapshot of the B+tree, whose pages the
-// writer won't reuse. We send every page up to its high-water mark (the end of the allocated pages), even the free
-// ones. There's nothing to traverse or convert, so copying runs as fast as the disk and network allow:
+// pages from different transactions, so we copy a pinned version, whose pages the writer won't reuse. We send every
+// page up to its high-water mark, even the free ones. There's nothing to traverse or convert, so copying runs as fast
+// as the disk and network allow:
 //
 //     page 0   the pinned version's meta page, for transaction T
 //     page 1   the same, but labeled as transaction T - 1
@@ -12,7 +12,7 @@
 // The writer may overwrite a free page while we're sending it. That's harmless, because nothing in the copied tree
 // refers to it.
 //
-// COST     Only the meta pages take memory. All other chunks are views (borrowed bytes) of the mapping.
+// COST     Only the meta pages take memory. All other chunks are views of the mapping.
 // READ NEXT  RawPages.swift: reading a file whose tree is corrupt.
 
 package import Bytes

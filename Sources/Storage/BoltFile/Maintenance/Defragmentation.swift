@@ -16,8 +16,8 @@
 //     walking    Visit every leaf. Pack sparse leaves into fewer pages, and move leaves away from the end.
 //     settling   Commit until the old pages are free. Then either walk again, or truncate the file and erase.
 //
-// A reader such as a backup holds on to old pages by pinning a version, which is a read-only snapshot of the tree
-// (Versions.swift). A defragmentation can't finish until every reader that started before it is done.
+// A reader such as a backup holds on to old pages by pinning a version (Versions.swift). A defragmentation can't finish
+// until every reader that started before it is done.
 //
 // We don't look for nested buckets to move, since etcd doesn't use them.
 //
@@ -63,7 +63,7 @@ package struct Defragmentation: Sendable {
     private var next = ByteSlice()
     /// Where the file would end if it had no free pages. We try to move every leaf at or beyond this page.
     private var end: UInt64 = 0
-    /// The high-water mark (the end of the allocated pages) when the current walk started.
+    /// The high-water mark when the current walk started.
     private var highWaterBeforeWalk: UInt64 = 0
     /// The number of pages we've replaced since we last asked for a commit.
     private var replacedPages = 0

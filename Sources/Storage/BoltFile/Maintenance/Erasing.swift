@@ -63,7 +63,7 @@ extension BoltFile {
         writes.sort { $0.offset < $1.offset }
     }
 
-    /// Returns the first unused page at or after `page`. That includes pages past the high-water mark (the end of the
-    /// allocated pages), which left the freelist when the mark was lowered but may still hold old data.
+    /// Returns the first unused page at or after `page`. That includes pages past the high-water mark, which left the
+    /// freelist when the mark was lowered but may still hold old data.
     private func nextUnusedPage(from page: UInt64) -> UInt64 { freePages.free.next(from: page) ?? max(page, highWater) }
 }

@@ -53,10 +53,10 @@ struct FreePages {
 
         // A large node needs consecutive pages, and gets the first run that's long enough (first fit).
         //
-        // The hints are an optimization you can skip. Without them, every search in a fragmented file would revisit all
-        // the holes that are too small. So we advance this length's hint to the first run that fits, or far past the
-        // end if there isn't one, and search from there. Lengths over 8 share the hint for 8, which works because a run
-        // of 20 pages also starts with a run of 8.
+        // The hints are an optimization. Without them, every search in a fragmented file would revisit all the holes
+        // that are too small. So we advance this length's hint to the first run that fits, or far past the end if there
+        // isn't one, and search from there. Lengths over 8 share the hint for 8, which works because a run of 20 pages
+        // also starts with a run of 8.
         let hintLength = min(length, Self.longRun)
         runStarts[hintLength] = free.run(of: hintLength, from: runStarts[hintLength]) ?? UInt64(UInt32.max)
         let found = free.run(of: length, from: runStarts[hintLength])

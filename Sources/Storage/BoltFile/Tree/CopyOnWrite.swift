@@ -150,9 +150,9 @@ extension BoltFile {
     /// Points `path` at the leaf where `key` belongs, and makes every node along the way writable.
     @inline(__always)
     mutating func seek(_ key: ByteView, in bucket: Int) throws(BoltError) {
-        // This check is an optimization that you can skip on a first read. Most writes arrive in key order, since each
-        // new revision sorts after all earlier ones. They usually land in the same leaf as the previous write, so one
-        // or two comparisons can save us the descent from the root.
+        // This check is an optimization. Most writes arrive in key order, since each new revision sorts after all
+        // earlier ones. They usually land in the same leaf as the previous write, so one or two comparisons can save us
+        // the descent from the root.
         if path.bucket == bucket, try pathAccepts(key) { return }
         try descend(to: key, in: bucket)
     }

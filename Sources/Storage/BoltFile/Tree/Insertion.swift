@@ -113,8 +113,8 @@ extension BoltFile {
     ) throws(BoltError) -> Bool {
         let size = Node.elementBytes + key.count + value.count
 
-        // You can skip this special case for large values on a first read. We give the leaf more pages if it's empty,
-        // since there's nothing to split, or if we're appending to the last leaf and sharing a node saves a page.
+        // Large values are a special case. We give the leaf more pages if it's empty, since there's nothing to split,
+        // or if we're appending to the last leaf and sharing a node saves a page.
         let isLast = index == path.leaf.count && path.isRightmost
         if path.leaf.count == 0 || (isLast && savesPage(joining: path.leaf.used, with: Node.headerBytes + size)) {
             try resize(path.depth, to: path.leaf.used + size, in: bucket)
