@@ -22,8 +22,8 @@
 //         using a version older than T.
 //     BoltFile-P3  T's dirty (modified) pages stay in memory until `becameDurable(T)`, since its batch borrows them.
 //     BoltFile-P4  The memory mapping's address range is reserved up front and never moves.
-//     BoltFile-P5  Keys and values are returned as views (borrowed bytes), which are only valid until the next change
-//         or commit. Copy them if you need them for longer.
+//     BoltFile-P5  Keys and values are returned as views (borrowed bytes), which are only valid until the next change,
+//         commit or `becameDurable`. Copy them if you need them for longer.
 // IN ETCD    db.go in the go.etcd.io/bbolt library: DB.
 // READ NEXT  Meta.swift: how we find the current root.
 
@@ -157,7 +157,8 @@ package struct BoltFile: ~Copyable {
         return bytes.slice()
     }
 
-    /// The pages as the writer sees them, including uncommitted changes. Valid until the next change or commit.
+    /// The pages as the writer sees them, including uncommitted changes. Valid until the next change, commit or
+    /// `becameDurable`.
     @inline(__always)
     var source: PageSource {
         PageSource(mapping: mapping, pageSize: pageSize, highWater: durable.highWater, lookup: memory.lookup)

@@ -77,7 +77,7 @@ extension ServingHalf {
                 slicedReads.enqueue(try FileHash(ofPinned: shared.pins.pin(&shared.state.backend)), for: call, &shared)
             } catch { shared.readFailed(.file(error), for: call, into: &output) }
         case .offer(let message, let event):
-            // If the file has moved past the snapshot's index, requeue the operation to capture a fresh snapshot.
+            // If the file isn't at the snapshot's index, requeue the operation to capture a fresh snapshot.
             if !snapshots.offer(message, event, snapshot, &shared, into: &output) { pages.wait(to: operation) }
         case .save:
             guard let snapshot else { return }

@@ -160,15 +160,16 @@ struct MemberSnapshots {
         return limit
     }
 
-    /// Sends a follower the database file along with `snapshot`, its Raft snapshot. Returns false if the two are no
-    /// longer at the same index, in which case the caller should retry after another batch.
+    /// Sends a follower the database file along with `snapshot`, its Raft snapshot. Returns false if the two aren't at
+    /// the same index, in which case the caller should retry after another batch.
     func offer(
         _ request: Message, _ event: EventSequence, _ snapshot: Snapshot?, _ shared: inout SharedState,
         into output: inout Output
     ) -> Bool {
         // The follower takes its membership and log position from the snapshot and its keys from the file, so both must
-        // describe exactly the same point in the log. They won't if a later batch has become durable since the snapshot
-        // was captured.
+        // describe exactly the same point in the log. They normally do, because this runs as soon as the snapshot's
+        // batch is durable. But if a shutdown forces a commit during log replay, the snapshot is captured while the
+        // member is still behind its own file.
         guard let snapshot, snapshot.metadata.index == shared.state.backend.durableApplied.index else { return false }
         var message = request
         message.snapshot = snapshot

@@ -4,13 +4,16 @@
 // completions and its other inputs wait in the inbox instead, and are delivered in arrival order when it returns.
 //
 // A job can take minutes, and the code that normally times out requests is part of the serving half. So the inbox also
-// makes sure that no call waits for a job longer than the request timeout (7 s by default):
+// makes sure that none of that half's calls waits for a job longer than the request timeout (7 s by default):
 //
 //     a call that arrives during the job     fails 7 s after it arrived, and the serving half never sees it
 //     a call that was already in progress    fails 7 s after the job started, and is cleaned up when the job ends
 //
 // The second kind includes long reads, and even the write that the job is applying. As with any timeout, the client
 // can't tell whether its write took effect.
+//
+// Keepalives and lease queries bypass the inbox and go to the lessor. A keepalive can wait longer than the timeout,
+// because the lessor keeps extending its deadline during a job (LeaseCalls.swift).
 //
 // READ NEXT  ServingInputs.swift
 // SHOWN BY   JobTests

@@ -74,7 +74,8 @@ extension BoltFile {
         return registerBucket(name, in: parent, root: 0, sequence: 0)
     }
 
-    /// Returns the bucket's tree, including uncommitted changes. It's valid until the next change or commit.
+    /// Returns the bucket's tree, including uncommitted changes. It's valid until the next change, commit or
+    /// `becameDurable`.
     package func tree(of bucket: BucketHandle) throws(BoltError) -> Tree {
         let state = buckets[bucket.index]
         if state.root != 0 { return Tree(source: source, root: state.root, sequence: state.sequence) }
@@ -86,7 +87,8 @@ extension BoltFile {
         return tree
     }
 
-    /// Returns the value for `key`, or nil if there is none. It's valid until the next change or commit.
+    /// Returns the value for `key`, or nil if there is none. It's valid until the next change, commit or
+    /// `becameDurable`.
     package func get(_ key: ByteView, in bucket: BucketHandle) throws(BoltError) -> ByteView? {
         try tree(of: bucket).get(key)
     }

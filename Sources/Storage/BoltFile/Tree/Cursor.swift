@@ -10,8 +10,8 @@
 //
 // RULES    BoltFile-S1  Keys ascend from leaf to leaf, and from each leaf's first key to its last. The cursor checks
 //              this and limits its depth, so a scan terminates even if the file is corrupt.
-//          BoltFile-S2  A cursor, its key and its value are valid until the writer's next change. On a pinned version
-//              (a read-only snapshot, see Versions.swift), they're valid until it's unpinned.
+//          BoltFile-S2  A cursor, its key and its value are valid until the writer's next change, commit or
+//              `becameDurable`. On a pinned version (Versions.swift), they're valid until it's unpinned.
 // COST     A step within a leaf takes two loads and a comparison. The path is a fixed-size array inside the cursor,
 //          so nothing is allocated.
 // IN ETCD    bbolt's cursor.go: Cursor.
