@@ -9,7 +9,7 @@
 // A forwarded keepalive goes through `serveLeaseCall` on both members:
 //
 //     follower   `serveLeaseCall` queues it, `forwardLeaseCalls` emits an effect, and PeerMessages.swift sends the POST
-//     leader     PeerPages.swift turns the POST back into a keepalive request, and `serveLeaseCall` passes it to `renew`
+//     leader     PeerPages.swift turns the POST back into a keepalive, and `serveLeaseCall` passes it to `renew`
 //     follower   `receivedLeaseResponse` receives the leader's response and answers the client
 //
 // These calls don't go through the Raft log, so they need their own protection against a stale leader, one that has
