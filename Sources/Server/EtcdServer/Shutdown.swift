@@ -123,7 +123,7 @@ package final class Shutdown {
         // it forever if it ended without this message.
         ThisProcess.reportReady()
         let timer = Timer(on: server.loop) { [unowned self] in
-            server.member.trace.emit(MemberStopped(reason: "removed from the cluster"))
+            server.member.trace.emit(MemberStopped.removal)
             server.trace.close()
             ThisProcess.exit(0)
         }

@@ -44,6 +44,8 @@ package struct BrokenRule: Error {
         case refusedWritesHaveNoEffect = "Course-K1"
     }
 
+    /// Such as "Raft-E2".
+    let label: String
     /// Such as "Raft-E2 (one vote per term)".
     package let rule: String
     /// What was observed, and what to look at.
@@ -60,6 +62,7 @@ package struct BrokenRule: Error {
 
     private init(named rule: some RawRepresentable<String>, _ what: String) {
         let words = "\(rule)".map { $0.isUppercase ? " \($0.lowercased())" : "\($0)" }.joined()
+        label = rule.rawValue
         self.rule = "\(rule.rawValue) (\(words))"
         self.what = what
     }
@@ -69,7 +72,7 @@ package struct BrokenRule: Error {
     /// Whether the cluster has failed to make progress, so that no single input is to blame.
     package var isStandstill: Bool {
         own == .messagesComeToAnEnd || own == .bareMajorityIsEnough
-            || rule.hasPrefix(RuleViolation.Rule.clusterRecovers.rawValue)
+            || label == RuleViolation.Rule.clusterRecovers.rawValue
     }
     /// Whether the processes must be restarted: one has ended, or has written an invalid line, after which its real
     /// answer may still be in the pipe.

@@ -60,14 +60,14 @@ package final class StudentTrace {
     func crash(_ id: Int) { record(id, .faultInjected(FaultInjected(.crash))) }
 
     func stop(_ id: Int, _ finding: BrokenRule) {
-        note(id, "breaks \(finding.rule.prefix { $0 != " " }): \(finding.what.split(separator: ". ")[0].prefix(200))")
+        note(id, "breaks \(finding.label): \(finding.what.split(separator: ". ")[0].prefix(200))")
         offence = records.count
     }
 
     /// Adds a remark to the diagram. It is recorded as a fault, the only event that can carry any text without stopping
-    /// its member. If the text begins with "! ", diagrams print nothing else.
+    /// its member.
     private func note(_ id: Int, _ words: String) {
-        record(id, .faultInjected(FaultInjected(.messagesDisturbed, what: "! " + words)))
+        record(id, .faultInjected(FaultInjected(.messagesDisturbed, what: FaultDetail.remark(words).text)))
     }
 
     /// Extends the traces by two seconds. The visualizer takes a message for lost only if the trace of its receiver

@@ -140,7 +140,7 @@ final class BareMember {
             }
         }
         for offer in offers { outbox.append(Envelope(message: offer.message, database: shell.database(for: offer))) }
-        if wasRemoved { shell.member.trace.emit(MemberStopped(reason: "removed from the cluster")) }
+        if wasRemoved { shell.member.trace.emit(MemberStopped.removal) }
         if wasRemoved || shell.member.hasFailed { return self.shell = nil }
         if shell.member.hasWork || shell.job != nil || !offers.isEmpty { finishTurn(of: shell) }
     }

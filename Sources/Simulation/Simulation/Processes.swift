@@ -133,7 +133,7 @@ extension Cluster {
     /// Ends the process of a member that was removed from the cluster. It never starts again.
     func retire(_ member: SimulatedMember) {
         member.wasRemoved = true
-        member.member?.trace.emit(MemberStopped(reason: "removed from the cluster"))
+        member.member?.trace.emit(MemberStopped.removal)
         end(member, .everything)
         onExternalEvent?(.removed(member.id))
     }
@@ -251,9 +251,8 @@ extension Cluster {
     package func setDelay(of id: MemberID, _ milliseconds: Int) {
         guard let amount = milliseconds > 0 ? milliseconds : network.extraDelays[id] else { return }
         network.extraDelays[id] = milliseconds > 0 ? milliseconds : nil
-        let (fault, what): (TraceFault, String) = (
-            milliseconds > 0 ? .messagesDisturbed : .messagesNormal, "messages take \(amount) ms longer"
-        )
+        let fault: TraceFault = milliseconds > 0 ? .messagesDisturbed : .messagesNormal
+        let what = FaultDetail.delay(messages: "messages", milliseconds: amount).text
         note(FaultInjected(fault: fault, what: what, delay: milliseconds), on: member(id))
     }
 

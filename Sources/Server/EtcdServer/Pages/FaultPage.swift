@@ -242,7 +242,7 @@ final class FaultPage: HTTPService {
         return switch fault.kind {
         case .cut: "\(messages) are lost"
         case .drop: "\(fault.amount)% of \(messages) are lost"
-        case .delay: "\(messages) take \(fault.amount) ms longer"
+        case .delay: FaultDetail.delay(messages: messages, milliseconds: fault.amount).text
         case .slowDisk: "each fsync takes \(fault.amount) ms longer"
         case .hangDisk: "no fsync completes"
         case .failDisk: "the next fsync fails, and this member stops"

@@ -241,8 +241,8 @@ struct EventWords: Sendable {
 
     private func fault(_ fault: FaultInjected) -> Sentence {
         // The examiner's remarks about a student's program (StudentTrace.swift).
-        if fault.fault == .messagesDisturbed, fault.what.hasPrefix("! ") {
-            return Sentence(.failure, String(fault.what.dropFirst(2)), .failure)
+        if fault.fault == .messagesDisturbed, case .remark(let remark) = fault.detail {
+            return Sentence(.failure, remark, .failure)
         }
         let others = names.sortedList(fault.unreachable)
         let words =
@@ -258,12 +258,18 @@ struct EventWords: Sendable {
             case .diskNormal: "has a working disk again"
             case .diskHangs: "gets a hanging disk: fsync never returns"
             case .diskFails: "gets a disk that fails at the next fsync"
-            case .messagesDisturbed where fault.what.hasSuffix(" \(fault.delay) ms longer"):
-                "is delayed by \(fault.delay) ms each way"
-            case .messagesDisturbed: "gets a bad network: \(fault.what)"
-            case .messagesNormal where fault.what.hasSuffix(" ms longer"):
-                "is no longer delayed by \(fault.what.split(separator: " ").dropLast(2).last ?? "") ms"
-            case .messagesNormal: "no longer has this fault: \(fault.what)"
+            case .messagesDisturbed:
+                if case .delay(_, let milliseconds) = fault.detail, milliseconds == fault.delay {
+                    "is delayed by \(milliseconds) ms each way"
+                } else {
+                    "gets a bad network: \(fault.what)"
+                }
+            case .messagesNormal:
+                if case .delay(_, let milliseconds) = fault.detail {
+                    "is no longer delayed by \(milliseconds) ms"
+                } else {
+                    "no longer has this fault: \(fault.what)"
+                }
             }
         return Sentence(
             fault.fault.isEnd ? .start : .failure, words, fault.fault.isEnd ? .success : .failure)

@@ -70,7 +70,3 @@ extension FaultInjected {
     /// Whether it lists all members that its member cannot reach.
     package var isAboutLinks: Bool { fault == .linksCut || fault == .linksHealed }
 }
-
-extension MemberStopped {
-    var isRemoval: Bool { reason == "removed from the cluster" }
-}
