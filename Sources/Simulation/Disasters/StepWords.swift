@@ -46,13 +46,21 @@ struct StepWords {
         }
     }
 
+    /// Whether the step's first sentence is about the acting member, so the next one can call it "It".
+    private var isActingMemberTheSubject: Bool {
+        switch step {
+        case .timeout, .heartbeat, .hang, .crash: true
+        case .request, .deliver, .repeatSnapshot, .wait, .end: false
+        }
+    }
+
     var text: String {
         guard result.happened else { return impossibility }
         guard let acting else { return passage }
         let (old, new) = (before[acting.column], result.members[acting.column])
         let effects = changes(at: acting, from: old, to: new) + reactions(from: old, to: new)
         let (cause, remark) = (cause(at: acting, old), remark(about: acting, from: old, to: new))
-        let subject = cause.hasPrefix(acting.name) ? "It" : acting.name
+        let subject = isActingMemberTheSubject ? "It" : acting.name
         return cause + (effects.isEmpty ? "" : " \(subject) \(effects.listed).") + (remark.map { " \($0)." } ?? "")
     }
 
@@ -72,7 +80,9 @@ struct StepWords {
                 lines[lines.count - 1].members.append(reply.member.name)
             }
         }
-        let isAnswered = lines.contains { $0.text == "Client gets OK for \(result.key)" }
+        let isAnswered = result.replies.contains { reply in
+            if case .written(let key) = reply.content { key == result.key } else { false }
+        }
         if step == .end, !result.key.isEmpty, !isAnswered {
             lines.append(([], "Client never gets a reply for \(result.key)"))
         }
@@ -148,10 +158,10 @@ struct StepWords {
             )
             if let ours, let theirs, ours != theirs, receiver.role == .leader, message.term == receiver.term {
                 return
-                    "\(sender) acknowledged \(theirs.words.name). That reply arrives now, and counts for "
-                    + "\(ours.words.name)."
+                    "\(sender) acknowledged \(theirs.name). That reply arrives now, and counts for "
+                    + "\(ours.name)."
             }
-            return "The reply from \(sender) about \((theirs ?? ours)?.words.name ?? "its log") arrives."
+            return "The reply from \(sender) about \((theirs ?? ours)?.name ?? "its log") arrives."
         case .snap: return "\(sender) sends a snapshot."
         case .prop: return "\(sender) forwards \(message.entries.names)."
         default: return "\(sender) \(told(RaftMessageReceived.kind, at: message.to).listed)."
@@ -190,7 +200,7 @@ struct StepWords {
 
     /// A sentence that points out what a reader could overlook in the logs.
     private func remark(about acting: MemberID, from old: MemberState, to new: MemberState) -> String? {
-        if result.sent.contains(where: { $0.type == .prop && $0.entries.contains { $0.words.label == "end" } }) {
+        if result.sent.contains(where: { $0.type == .prop && $0.entries.contains { $0.content == .leaseRevocation } }) {
             return "By its clock, the lease has expired"
         }
         if let request = result.arrived, request.type == .vote, new.vote == request.from, let last = new.entries.last {
@@ -314,20 +324,29 @@ extension MemberID {
 }
 
 extension Entry {
-    /// A label for a small box, and a name for a sentence.
-    var words: (label: String, name: String) {
+    var content: Story.Content {
         if let change = Raft.Change(self)?.asV2 {
             let names = change.changes.map(\.nodeID.name)
-            return (
-                names.count == 1 ? "-\(names[0])" : "joint",
-                names.count == 1 ? "“remove \(names[0])”" : "the joint change"
-            )
+            return names.count == 1 ? .removal(member: names[0]) : .jointChange
         }
         switch (try? InternalRaftRequest(decoding: data))?.command {
-        case .put(let put): return (put.key.lossyText, put.key.lossyText)
-        case .leaseGrant: return ("lease", "the lease")
-        case .leaseRevoke: return ("end", "the lease revocation")
-        default: return ("", "the empty entry t\(term)")
+        case .put(let put): return .put(key: put.key.lossyText)
+        case .leaseGrant: return .leaseGrant
+        case .leaseRevoke: return .leaseRevocation
+        default: return .empty
+        }
+    }
+
+    /// What a sentence calls this entry.
+    var name: String {
+        switch content {
+        case .put(let key): key
+        case .removal(let member): "“remove \(member)”"
+        case .jointChange: "the joint change"
+        case .leaseGrant: "the lease"
+        case .leaseRevocation: "the lease revocation"
+        case .empty: "the empty entry t\(term)"
+        case .snapshot: "the snapshot"
         }
     }
 }
@@ -336,7 +355,7 @@ extension [Entry] {
     /// Empty entries are named only if there are no others.
     fileprivate var names: String {
         let commands = filter { !$0.data.isEmpty }
-        return (commands.isEmpty ? Array(suffix(1)) : commands).map(\.words.name).listed
+        return (commands.isEmpty ? Array(suffix(1)) : commands).map(\.name).listed
     }
 }
 

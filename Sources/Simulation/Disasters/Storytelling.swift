@@ -16,21 +16,43 @@ package struct Story {
     /// The words for an event, without their subject. The visualizer has them, and this layer cannot import it.
     package typealias Wording = (TraceRecord) -> String
 
+    /// What a box in a member's log stands for.
+    package enum Content: Equatable {
+        case empty
+        case put(key: String)
+        case leaseGrant
+        case leaseRevocation
+        case removal(member: String)
+        case jointChange
+        case snapshot(keys: [String])
+    }
+
     /// An entry, or a snapshot that has replaced entries.
     package struct Box {
-        /// The key, a short form of another command, nothing for an empty entry, or the keys in a snapshot.
-        package let label: String
+        package let content: Content
         /// Nil for a snapshot.
         package let term: UInt64?
         /// Whether this member believes that it is committed.
         package let isCommitted: Bool
         package let isDurable: Bool
 
+        package var label: String {
+            switch content {
+            case .empty: ""
+            case .put(let key): key
+            case .leaseGrant: "lease"
+            case .leaseRevocation: "end"
+            case .removal(let member): "-\(member)"
+            case .jointChange: "joint"
+            case .snapshot(let keys): keys.joined(separator: " ")
+            }
+        }
+
         /// The label, and below it the term.
         package var lines: [String] { [label, term.map { "t\($0)" } ?? "snap"].filter { !$0.isEmpty } }
 
-        package init(label: String, term: UInt64?, isCommitted: Bool, isDurable: Bool) {
-            self.label = label
+        package init(content: Content, term: UInt64?, isCommitted: Bool, isDurable: Bool) {
+            self.content = content
             self.term = term
             self.isCommitted = isCommitted
             self.isDurable = isDurable
@@ -182,12 +204,12 @@ extension Story.Card {
         }
         term = state.term.rawValue
         let snapshot = Story.Box(
-            label: state.snapshotKeys.joined(separator: " "), term: nil, isCommitted: true, isDurable: true)
+            content: .snapshot(keys: state.snapshotKeys), term: nil, isCommitted: true, isDurable: true)
         log =
             (state.base > start ? [snapshot] : [])
             + state.entries.map { entry in
                 Story.Box(
-                    label: entry.words.label, term: entry.term.rawValue, isCommitted: entry.index <= state.committed,
+                    content: entry.content, term: entry.term.rawValue, isCommitted: entry.index <= state.committed,
                     isDurable: entry.index <= state.durable)
             }
     }

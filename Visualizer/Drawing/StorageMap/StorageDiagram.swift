@@ -57,7 +57,7 @@ extension StorageMap {
         let isCurrent = page == tree.current
         return TreeShape(
             title: "meta page \(page)", detail: "transaction \(meta.transaction), \(isCurrent ? "current" : "older")",
-            children: isCurrent ? [TreeShape(meta.root, in: tree)] : [])
+            isOlderMeta: !isCurrent, children: isCurrent ? [TreeShape(meta.root, in: tree)] : [])
     }
 
     private func problems(of tree: TreeMap) -> [String] {
@@ -250,7 +250,7 @@ private struct StorageSheet {
     private mutating func draw(
         _ shape: TreeShape, at middle: Point, childrenAround x: Double, step: Double, width: Double
     ) -> Double {
-        let look = shape.isCorrupt ? Palette.harm : shape.detail.hasSuffix("older") ? Palette.head : Self.used
+        let look = shape.isCorrupt ? Palette.harm : shape.isOlderMeta ? Palette.head : Self.used
         let lines = [shape.title, shape.detail].flatMap { Lettering.wrapped($0, width: width - 12, size: 9) }
         canvas.box(at: middle, width: width - 6, height: 46, look, words: Words(lines.joined(separator: "\n")))
         var (left, bottom) = (x - step * Double(shape.leaves) / 2, middle.y)

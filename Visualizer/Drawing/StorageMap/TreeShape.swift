@@ -11,6 +11,8 @@ struct TreeShape {
     var title: String
     var detail: String
     var isCorrupt = false
+    /// Whether this is the meta page that is not in use.
+    var isOlderMeta = false
     var children: [TreeShape] = []
 
     /// The width of the diagram, in boxes.

@@ -54,7 +54,8 @@ extension [Write] {
         }
         let first = first { write in
             guard write.isCommand else { return false }
-            if write.writer.certainty == .recorded { return !["kubeadm", "k3s"].contains(write.writer.lane) }
+            let installers: [Writer.Program] = [.client("kubeadm"), .client("k3s")]
+            if write.writer.certainty == .recorded { return !installers.contains(write.writer.program) }
             // The control plane creates some objects that name no writer.
             return !write.isCreation || !(write.namespace.isEmpty || write.namespace.hasPrefix("kube-"))
         }
@@ -65,7 +66,7 @@ extension [Write] {
     var lastCommand: Int? {
         let commands = filter(\.isCommand)
         // Other programs than kubectl may write all the time.
-        let typed = commands.filter { $0.writer.lane == "kubectl" || $0.writer.certainty == .unknown }
+        let typed = commands.filter(\.writer.mayBePerson)
         guard var start = (typed.isEmpty ? commands : typed).last else { return nil }
         var objects: Set = [start.key]
         for earlier in typed.reversed().dropFirst() {

@@ -138,8 +138,9 @@ package struct Story {
         lanes = writers.sorted { $0.role < $1.role }.map(\.lane)
         guard lanes.count > Self.laneLimit else { return }
         let counts = Dictionary(grouping: steps, by: \.writer.lane).mapValues(\.count)
+        let alwaysKept = writers.filter(\.mayBePerson).map(\.lane)
         let weight = { (lane: String) in
-            ["kubectl", "unknown client"].contains(lane) ? Int.max : counts[lane, default: 0]
+            alwaysKept.contains(lane) ? Int.max : counts[lane, default: 0]
         }
         let kept = lanes.sorted { weight($0) > weight($1) }.prefix(Self.laneLimit - 1)
         lanes = lanes.filter(kept.contains) + ["others"]

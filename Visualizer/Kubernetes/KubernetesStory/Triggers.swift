@@ -73,25 +73,26 @@ struct Families {
         case .kubelet: return write.kind == "Pod" ? own.last { $0.changesSpec || $0.beginsDeletion } : nil
         case .client:
             // An operator reacts as a controller does. A person does not.
-            let isOperator = write.writer.certainty != .unknown && write.writer.lane != "kubectl"
+            let isOperator = !write.writer.mayBePerson
             guard isOperator, write.isReport || write.owner != nil else { return nil }
             let family = family(of: write.isReport ? write.uid : write.owner?.uid ?? "")
-            return family.last { $0.writer.lane != write.writer.lane }
+            return family.last { $0.writer.program != write.writer.program }
         case .controller: return triggerOfController(write)
         }
     }
 
     private func triggerOfController(_ write: Write) -> Write? {
-        let (own, lane) = (writes(of: write.uid), write.writer.lane)
-        if lane == "Namespace controller" {
+        let own = writes(of: write.uid)
+        let program = write.writer.program
+        if program == .controller(kind: "Namespace") {
             return write.kind == "Namespace" ? own.last(where: \.beginsDeletion) : terminatingNamespace(of: write)
         }
-        if lane == "garbage collector" {
+        if program == .garbageCollector {
             return writes(of: write.wasTerminating ? write.uid : write.owner?.uid ?? "")
                 .last { $0.isDeletion || $0.beginsDeletion }
         }
         if write.kind.hasPrefix("Endpoint") { return triggerOfEndpoints(write) }
-        if lane == write.kind + " controller", !write.isCreation { return triggerOfReport(write) }
+        if program == .controller(kind: write.kind), !write.isCreation { return triggerOfReport(write) }
         guard let owner = write.owner else {
             let namespace = latestByName[["Namespace", "", write.namespace]]
             return write.isCreation ? (namespace?.isCreation == true ? namespace : nil) : own.last
@@ -100,7 +101,7 @@ struct Families {
         let waitsForProgress = !["ReplicaSet", "ReplicationController"].contains(owner.kind)
         return family(of: owner.uid).last { earlier in
             if earlier.uid == owner.uid { return earlier.changesSpec }
-            guard earlier.writer.lane != lane else { return false }
+            guard earlier.writer.program != program else { return false }
             let isProgress = earlier.changesReadiness || earlier.isDeletion
             return earlier.beginsDeletion || (waitsForProgress && isProgress)
         }

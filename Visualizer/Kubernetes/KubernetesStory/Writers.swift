@@ -25,25 +25,66 @@ struct Writer {
     /// In the order of the lanes.
     enum Role: Comparable { case client, apiServer, controller, scheduler, kubelet }
 
-    let lane: String
-    let role: Role
+    enum Program: Equatable {
+        case kubectl
+        /// Any other client, by the name of its manager.
+        case client(String)
+        case unknownClient
+        case apiServer
+        case controller(kind: String)
+        /// One of kube-controller-manager's controllers, if we can't tell which.
+        case controllerManager
+        case garbageCollector
+        case scheduler
+        case kubelet
+    }
+
+    let program: Program
     var certainty = Certainty.inferred
     /// How we know, as a sentence.
     var reason: String
+
+    /// The title of this writer's lane.
+    var lane: String {
+        switch program {
+        case .kubectl: "kubectl"
+        case .client(let manager): manager
+        case .unknownClient: "unknown client"
+        case .apiServer: "API server"
+        case .controller(let kind): "\(kind) controller"
+        case .controllerManager: "controller manager"
+        case .garbageCollector: "garbage collector"
+        case .scheduler: "scheduler"
+        case .kubelet: "kubelet"
+        }
+    }
+
+    var role: Role {
+        switch program {
+        case .kubectl, .client, .unknownClient: .client
+        case .apiServer: .apiServer
+        case .controller, .controllerManager, .garbageCollector: .controller
+        case .scheduler: .scheduler
+        case .kubelet: .kubelet
+        }
+    }
+
+    /// Whether a person may have typed the command.
+    var mayBePerson: Bool { program == .kubectl || program == .unknownClient }
 
     /// As the subject of a sentence.
     var name: String { certainty == .unknown ? "a client" : role == .client ? lane : "the \(lane)" }
 
     static func unknown(_ reason: String) -> Writer {
-        Writer(lane: "unknown client", role: .client, certainty: .unknown, reason: reason)
+        Writer(program: .unknownClient, certainty: .unknown, reason: reason)
     }
 
     static func controller(_ kind: String, _ reason: String) -> Writer {
-        Writer(lane: kind + " controller", role: .controller, reason: reason)
+        Writer(program: .controller(kind: kind), reason: reason)
     }
 
     func inferred(_ reason: String) -> Writer {
-        Writer(lane: lane, role: role, certainty: certainty == .unknown ? .unknown : .inferred, reason: reason)
+        Writer(program: program, certainty: certainty == .unknown ? .unknown : .inferred, reason: reason)
     }
 }
 
@@ -53,7 +94,7 @@ extension Families {
         guard write.isReadable else { return .unknown("The value cannot be read, so the writer is unknown.") }
         if write.isBinding {
             let reason = "A pod binding doesn't identify the writer, but binding is the scheduler's job."
-            return Writer(lane: "scheduler", role: .scheduler, reason: reason)
+            return Writer(program: .scheduler, reason: reason)
         }
         if let entry = OwnershipSearch.entry(for: write) { return Self.writer(entry, of: write) }
         return Self.writerWithoutEntry(write) ?? .unknown("`managedFields` does not name the writer of this change.")
@@ -62,22 +103,22 @@ extension Families {
     private static func writer(_ entry: JSONValue, of write: Write) -> Writer {
         let manager = entry["manager"]?.string?.clipped(to: 128) ?? "unnamed"
         let reason = "`managedFields` names \(manager)"
-        func recorded(_ lane: String, _ role: Writer.Role) -> Writer {
-            Writer(lane: lane, role: role, certainty: .recorded, reason: reason + ".")
+        func recorded(_ program: Writer.Program) -> Writer {
+            Writer(program: program, certainty: .recorded, reason: reason + ".")
         }
         switch manager {
         case "kube-apiserver", "api-priority-and-fairness-config-producer-v1",
             "api-priority-and-fairness-config-consumer-v1":
-            return recorded("API server", .apiServer)
-        case "kube-scheduler": return recorded("scheduler", .scheduler)
-        case "clusterrole-aggregation-controller": return recorded("ClusterRole controller", .controller)
-        case "kubelet": return recorded("kubelet", .kubelet)
+            return recorded(.apiServer)
+        case "kube-scheduler": return recorded(.scheduler)
+        case "clusterrole-aggregation-controller": return recorded(.controller(kind: "ClusterRole"))
+        case "kubelet": return recorded(.kubelet)
         case "kube-controller-manager":
-            guard let lane = controller(of: write, subresource: entry["subresource"]?.string) else {
-                return recorded("controller manager", .controller)
+            guard let kind = controller(of: write, subresource: entry["subresource"]?.string) else {
+                return recorded(.controllerManager)
             }
-            return .controller(lane, reason + ". The specific controller is inferred from the kind and the owner.")
-        default: return recorded(manager.hasPrefix("kubectl") ? "kubectl" : manager, .client)
+            return .controller(kind, reason + ". The specific controller is inferred from the kind and the owner.")
+        default: return recorded(manager.hasPrefix("kubectl") ? .kubectl : .client(manager))
         }
     }
 
@@ -97,7 +138,7 @@ extension Families {
     /// A field that was removed has no manager, and neither has what the API server stores for itself.
     private static func writerWithoutEntry(_ write: Write) -> Writer? {
         if ["RangeAllocation", "IPAddress"].contains(write.kind) {
-            return Writer(lane: "API server", role: .apiServer, reason: "Only the API server assigns addresses.")
+            return Writer(program: .apiServer, reason: "Only the API server assigns addresses.")
         }
         if write.kind == "ServiceAccount", write.name == "default", write.isCreation {
             return .controller(write.kind, "No field has a manager. This controller gives each namespace this account.")
@@ -129,14 +170,14 @@ extension Families {
             return .controller("Namespace", "Its namespace has been terminating since revision \(namespace.revision).")
         }
         if write.kind == "IPAddress" {
-            return Writer(lane: "API server", role: .apiServer, reason: "Only the API server assigns addresses.")
+            return Writer(program: .apiServer, reason: "Only the API server assigns addresses.")
         }
         if write.kind == "Endpoints", let service = service(of: write), service.isDeletion {
             return service.writer.inferred("The request that deletes a Service also deletes its Endpoints.")
         }
         guard let owner = write.owner else { return .unknown("A deletion doesn't identify the writer.") }
         if let last = writes(of: owner.uid).last, last.isDeletion || last.isTerminating {
-            return Writer(lane: "garbage collector", role: .controller, reason: "Its owner was deleted earlier.")
+            return Writer(program: .garbageCollector, reason: "Its owner was deleted earlier.")
         }
         if let event = deletionEvent(for: write) {
             return .controller(owner.kind, "The Event at revision \(event.revision) says that it deleted this pod.")
@@ -149,13 +190,13 @@ extension Families {
         if write.kind == "Namespace" { return .controller("Namespace", "This controller empties a namespace.") }
         if write.isDeletion, !finalizers.isEmpty {
             return finalizers.allSatisfy { $0.string == "foregroundDeletion" || $0.string == "orphan" }
-                ? Writer(lane: "garbage collector", role: .controller, reason: "The object waited for its finalizer.")
+                ? Writer(program: .garbageCollector, reason: "The object waited for its finalizer.")
                 : .unknown("Removing the last finalizer deletes an object without identifying the writer.")
         }
         if write.endsGracePeriod, write.node != nil {
             let reason =
                 "A deletion doesn't identify the writer. The kubelet confirms it when the containers have stopped."
-            return Writer(lane: "kubelet", role: .kubelet, reason: reason)
+            return Writer(program: .kubelet, reason: reason)
         }
         let earlier = writes(of: write.uid).last { $0.beginsDeletion || $0.endsGracePeriod }
         return earlier?.writer.inferred("One request ends the grace period and deletes the key.")

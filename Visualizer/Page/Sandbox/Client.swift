@@ -66,13 +66,13 @@ extension Sandbox {
         switch reply {
         case .error(let why):
             let rule = why == APIError.unhealthy.text ? "\n" + Self.healthRule : ""
-            print("Error: \(why)\(rule)", isError: true, for: line)
+            printFailure(why + rule, for: line)
         case .response(let bytes):
             notePromise(for: line)
             defer { survey() }
             lastLease = call.grantedLease(in: bytes) ?? lastLease
             do { print(try call.printout(bytes), for: line) } catch {
-                print("Error: \(error)", isError: true, for: line)
+                printFailure("\(error)", for: line)
             }
         }
     }

@@ -36,7 +36,7 @@ extension Sandbox {
         let line = lines.count - 1
         askLeader(method, request) { [unowned self] reply in
             guard case .error(let why) = reply else { return print(success, for: line) }
-            print("Error: \(why)", isError: true, for: line)
+            printFailure(why, for: line)
         }
     }
 
@@ -85,7 +85,7 @@ extension Sandbox {
                 let words = "\(why). \(Self.healthRule) Trying again for \(Self.additionSeconds) s."
                 if attempt == 0 { print(words, for: line) }
                 cluster.plan(after: 1000) { [unowned self] in addLearner(for: line, attempt: attempt + 1) }
-            case .error(let why): print("Error: \(why)", isError: true, for: line)
+            case .error(let why): printFailure(why, for: line)
             }
         }
     }
@@ -111,7 +111,7 @@ extension Sandbox {
                     return print("\(name) has caught up and is now a voter.", for: line)
                 }
                 guard attempts > 1, why != APIError.memberNotFound.text else {
-                    return print("Error: \(name) was not promoted: \(why)", isError: true, for: line)
+                    return printFailure("\(name) was not promoted: \(why)", for: line)
                 }
                 promote(id, for: line, attempts: attempts - 1)
             }

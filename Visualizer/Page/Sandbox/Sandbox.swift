@@ -32,6 +32,8 @@ package final class Sandbox {
             let time: Int
             let text: String
             let isError: Bool
+            /// Why the command failed, if this output comes from `printFailure`.
+            var failure: String?
         }
 
         let text: String
@@ -115,7 +117,7 @@ package final class Sandbox {
             lines[lines.count - 1].titles = command.titles
             try operate(command)
             if let words = command.confirmation { print(words) }
-        } catch { print("Error: \(error.description)", isError: true) }
+        } catch { printFailure(error.description) }
         cluster.noteLinks()
         cluster.reportConnections()
         cluster.run(for: 0)
@@ -136,6 +138,12 @@ package final class Sandbox {
         let line = line ?? lines.count - 1
         let text = isError ? text : table(of: text, titles: lines[line].titles)
         lines[line].outputs.append(Line.Output(time: cluster.now, text: text, isError: isError))
+    }
+
+    /// Reports why a command failed, the way etcdctl does.
+    func printFailure(_ reason: String, for line: Int? = nil) {
+        let output = Line.Output(time: cluster.now, text: "Error: \(reason)", isError: true, failure: reason)
+        lines[line ?? lines.count - 1].outputs.append(output)
     }
 
     /// The members that have not learned of their removal, sorted by name.

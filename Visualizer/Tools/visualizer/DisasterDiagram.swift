@@ -251,31 +251,38 @@ struct DisasterDiagram {
                 at: Point(x + 10, y), width: 20, height: 14, role == .leader ? Palette.applying : Self.look(of: role))
             explain(role.rawValue)
         }
+        let put = Story.Content.put(key: "x")
         let samples = [
-            ("x", false, true, "put x, written in term 2; each term has a color"),
-            ("x", true, true, "committed, according to this member"),
-            ("x", false, false, "white: not on disk"), ("", false, true, "empty entry; a new leader starts with one"),
+            (put, false, true, "put x, written in term 2; each term has a color"),
+            (put, true, true, "committed, according to this member"),
+            (put, false, false, "white: not on disk"),
+            (.empty, false, true, "empty entry; a new leader starts with one"),
         ]
         let shown = (story.withoutRule + story.withRule).flatMap(\.cards).flatMap(\.log)
-        for (label, isCommitted, isDurable, text) in samples where isDurable || shown.contains(where: { !$0.isDurable })
+        for (content, isCommitted, isDurable, text) in samples where isDurable || shown.contains(where: { !$0.isDurable })
         {
             drawBox(
-                Story.Box(label: label, term: 2, isCommitted: isCommitted, isDurable: isDurable), at: Point(x + 10, y))
+                Story.Box(content: content, term: 2, isCommitted: isCommitted, isDurable: isDurable), at: Point(x + 10, y))
             explain(text)
         }
-        let others = [
-            "snap": "a snapshot with these keys", "joint": "a joint change of several members at once",
-            "lease": "a lease",
-            "end": "its revocation",
-        ]
         var explained: [String] = []
         for box in shown {
-            let removal = box.label.hasPrefix("-") ? "remove \(box.label.dropFirst())" : nil
-            guard let text = others[box.term == nil ? "snap" : box.label] ?? removal, !explained.contains(text)
-            else { continue }
+            guard let text = Self.legendText(for: box.content), !explained.contains(text) else { continue }
             explained.append(text)
             drawBox(box, at: Point(x + 10, y))
             explain(text)
+        }
+    }
+
+    /// Nil for the boxes that every legend explains with a sample.
+    private static func legendText(for content: Story.Content) -> String? {
+        switch content {
+        case .empty, .put: nil
+        case .leaseGrant: "a lease"
+        case .leaseRevocation: "its revocation"
+        case .removal(let member): "remove \(member)"
+        case .jointChange: "a joint change of several members at once"
+        case .snapshot: "a snapshot with these keys"
         }
     }
 }

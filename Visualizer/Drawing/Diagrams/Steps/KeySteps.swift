@@ -123,7 +123,8 @@ struct KeySteps {
     private func answer(about key: ByteSlice) -> String {
         let records = space.records(of: key).suffix(3)
         let values = records.map { $0.written.change == .put ? result($0) : "deleted" }
-        let earlier = values.dropLast().drop { $0 == "deleted" }.joined(separator: ", then ")
+        let leadingDeletions = records.prefix { $0.written.change != .put }.count
+        let earlier = values.dropLast().dropFirst(leadingDeletions).joined(separator: ", then ")
         let start = "`\(name(key))` " + (earlier.isEmpty ? "" : "was \(earlier), and ")
         let revision = records.last?.written.main ?? .zero
         if let end = endOfLease(at: revision) { return start + "was deleted when its lease \(end.verb)." }

@@ -124,7 +124,8 @@ package struct Timeline {
     // MARK: Time
 
     /// A moment as the axis shows it: `4.2 s`, or for logs `07:51:45` and, two days later, `2d07:51:45`.
-    func clock(_ time: Int64) -> String {
+    /// With `omittingZeroTenths`, `4.0 s` becomes `4 s`.
+    func clock(_ time: Int64, omittingZeroTenths: Bool = false) -> String {
         let seconds = (time - origin) / 1_000_000_000
         let padded = { (number: Int64, digits: Int) in String("\(1000 + number)".suffix(digits)) }
         if isFromLogs {
@@ -133,7 +134,9 @@ package struct Timeline {
         }
         let length = range.upperBound - range.lowerBound
         let digits = length < 500_000_000 ? 3 : length < 5_000_000_000 ? 2 : 1
-        return "\(seconds).\(padded((time - origin) / 1_000_000 % 1000, 3).prefix(digits)) s"
+        let milliseconds = (time - origin) / 1_000_000 % 1000
+        if omittingZeroTenths, digits == 1, (0..<100).contains(milliseconds) { return "\(seconds) s" }
+        return "\(seconds).\(padded(milliseconds, 3).prefix(digits)) s"
     }
 
     package static func duration(_ nanoseconds: Int64) -> String {

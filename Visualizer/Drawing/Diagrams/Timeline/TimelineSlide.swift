@@ -310,10 +310,8 @@ struct TimelineSlide {
             from: timeline.origin, spacing: spacing, finest: timeline.isFromLogs ? 1_000_000_000 : 1_000_000)
         {
             line(x: axis.x(time), from: top, to: y + 3, Palette.divider.color)
-            let clock = timeline.clock(time)
-            write(
-                clock.hasSuffix(".0 s") ? clock.dropLast(4) + " s" : clock, axis.x(time), y + size * 1.1, Palette.quiet,
-                .center)
+            let clock = timeline.clock(time, omittingZeroTenths: true)
+            write(clock, axis.x(time), y + size * 1.1, Palette.quiet, .center)
         }
         y += size * (axis.folds.isEmpty ? 2 : 3)
         let signs = [

@@ -47,7 +47,7 @@ extension Sandbox {
             let name = cluster.name(of: id)
             lines.append(Line(text: "endpoint \(command.words[0])", time: cluster.now, isAutomatic: true))
             send(report.call, to: id) { [unowned self] output in
-                let text = String(output.text.dropFirst(output.isError ? "Error: ".count : 0))
+                let text = output.failure ?? output.text
                 report.add(
                     text, isError: output.isError, from: name, after: Int64(cluster.now - lines[line].time) * 1_000_000)
                 guard report.rows.count + report.errors.count == asked.count else { return }
