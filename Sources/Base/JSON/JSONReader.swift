@@ -42,6 +42,11 @@ package struct JSONError: Error, Hashable, Sendable, CustomStringConvertible {
         self.offset = offset
     }
 
+    fileprivate static let depthLimitLocation = "exceeded max depth"
+
+    /// Whether the reader gave up because of too much nesting. The input may still be valid JSON.
+    package var isTooDeep: Bool { location == Self.depthLimitLocation }
+
     /// The message of Go's library, which does not contain the offset.
     package var reason: String {
         byte.map { "invalid character \(Self.quote($0)) \(location)" } ?? "unexpected end of JSON input"
@@ -192,7 +197,7 @@ package struct JSONReader: Sendable {
     }
 
     private mutating func begin(_ next: State, _ token: JSONToken) throws(JSONError) -> JSONToken {
-        guard open.count < depthLimit else { throw invalid("exceeded max depth") }
+        guard open.count < depthLimit else { throw invalid(JSONError.depthLimitLocation) }
         if notesExtents { extents.began(at: position) }
         open.append(bytes[position])
         position += 1

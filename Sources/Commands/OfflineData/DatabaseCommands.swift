@@ -29,7 +29,7 @@ extension Command {
             view("buckets", "Lists the buckets with their sizes") { saved, _, output in
                 try saved.writeBuckets(to: &output)
             },
-            view("keys", "Lists the entries of a bucket", taking: "<filename> [bucket]") { saved, bucket, output in
+            view("keys", "Lists the entries of a bucket", takesBucket: true) { saved, bucket, output in
                 try saved.writeEntries(of: bucket ?? "key", to: &output)
             },
             view("pages", "Shows how much of the file is in use") { saved, _, output in
@@ -41,10 +41,11 @@ extension Command {
         ])
 
     private static func view(
-        _ name: String, _ about: String, taking arguments: String = "<filename>",
+        _ name: String, _ about: String, takesBucket: Bool = false,
         _ write: @escaping @Sendable (SavedDatabase, String?, inout Printout) throws -> Void
     ) -> Command {
-        let most = arguments == "<filename>" ? 1 : 2
+        let arguments = takesBucket ? "<filename> [bucket]" : "<filename>"
+        let most = takesBucket ? 2 : 1
         return Command(
             name, taking: arguments, about, formats: [.simple], example: "etcdutl db \(name) s1.etcd",
             details: "The file can be a saved snapshot, a database, or a data directory."

@@ -4,13 +4,20 @@
 
 import Bytes
 import Disk
+import EtcdAPI
 import Files
 import Prompts
 
 /// The message for a command that has failed. Where possible, it says what the user can do.
 struct Problem: Error, CustomStringConvertible {
     let description: String
-    init(_ description: String) { self.description = description }
+    /// The error that a member replied with, if that is why the command failed.
+    let apiError: APIError?
+
+    init(_ description: String, apiError: APIError? = nil) {
+        self.description = description
+        self.apiError = apiError
+    }
 }
 
 /// Reports a mistake in a command like any other problem.

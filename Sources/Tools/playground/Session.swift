@@ -71,7 +71,8 @@ final class Session {
         }
         do throws(GRPCStatus) { return try result.get() } catch {
             let hint = error.code == .unavailable || error.code == .deadlineExceeded
-            throw Problem(error.message + (hint ? "\n`status` shows which members are running and connected." : ""))
+            let advice = hint ? "\n`status` shows which members are running and connected." : ""
+            throw Problem(error.message + advice, apiError: error.apiError)
         }
     }
 

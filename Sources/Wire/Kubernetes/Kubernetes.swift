@@ -56,7 +56,7 @@ package enum StoredValue: Sendable {
             }
             return false
         } catch let error as JSONError {
-            return error.location != "exceeded max depth"
+            return !error.isTooDeep
         } catch {
             return !(error is ObjectDecoder.Unsupported)
         }

@@ -77,7 +77,7 @@ package struct Manifest {
         var kept: [JSONValue.Member] = []
         for member in members {
             let inner = path + [member.name.clipped(to: 320)]
-            if !member.name.hasPrefix("field ") {
+            if !member.name.hasPrefix(ObjectDecoder.unknownFieldPrefix) {
                 let value = withoutNumberedFields(member.value, at: inner, noting: &leftOut)
                 kept.append(JSONValue.Member(member.name, value))
             } else if leftOut.count <= namedFieldLimit {

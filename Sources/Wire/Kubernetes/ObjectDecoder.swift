@@ -22,6 +22,9 @@ internal import Protobuf
 internal import Trace
 
 struct ObjectDecoder {
+    /// A field that isn't in the type table is named by this prefix and its number.
+    static let unknownFieldPrefix = "field "
+
     struct Corrupt: Error {}
     /// The object may be valid, but we cannot show it.
     struct Unsupported: Error {}
@@ -63,7 +66,8 @@ struct ObjectDecoder {
         for (number, occurrences) in stored.sorted(by: { $0.key < $1.key }) {
             hasGuessed = true
             let values = try occurrences.map { try guess($0, depth: depth + 1) }
-            members.append(JSONValue.Member("field \(number)", values.count == 1 ? values[0] : .array(values)))
+            let name = Self.unknownFieldPrefix + String(number)
+            members.append(JSONValue.Member(name, values.count == 1 ? values[0] : .array(values)))
         }
         return members
     }

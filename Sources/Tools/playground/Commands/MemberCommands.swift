@@ -173,7 +173,7 @@ extension Session {
         var last: Problem?
         let isDone = try wait(upTo: 10_000_000_000, every: 200_000_000) { () throws(Problem) in
             do throws(Problem) { _ = try body() } catch {
-                guard error.description.hasPrefix(rejection.rawValue) else { throw error }
+                guard error.apiError == rejection else { throw error }
                 last = error
                 return false
             }

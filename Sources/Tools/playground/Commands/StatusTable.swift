@@ -39,11 +39,17 @@ struct MemberStatus {
         return reply.isLearner ? "learner" : isLeader ? "leader" : "follower"
     }
 
-    private var health: String {
+    private enum Health: String {
+        case ok, lagging, alarm, starting, stopped
+        case noLeader = "no leader"
+        case noReply = "no reply"
+    }
+
+    private var health: Health {
         // After its start, a member serves no client until it has found a leader.
-        guard let reply else { return isConnected ? "no reply" : member.process == nil ? "stopped" : "starting" }
-        if reply.leader == .none { return "no leader" }
-        return !reply.errors.isEmpty ? "alarm" : isLagging ? "lagging" : "ok"
+        guard let reply else { return isConnected ? .noReply : member.process == nil ? .stopped : .starting }
+        if reply.leader == .none { return .noLeader }
+        return !reply.errors.isEmpty ? .alarm : isLagging ? .lagging : .ok
     }
 
     // MARK: The table
@@ -58,9 +64,9 @@ struct MemberStatus {
                 let cells = [
                     status.member.name, status.role, reply.map { "\($0.raftTerm)" } ?? "-",
                     reply == nil ? "-" : "\(status.revision)", reply.map { size($0.dbSize) } ?? "-",
-                    status.health, status.member.clientURL,
+                    status.health.rawValue, status.member.clientURL,
                 ]
-                let color = status.isLeader ? 32 : status.health == "ok" ? 0 : 31
+                let color = status.isLeader ? 32 : status.health == .ok ? 0 : 31
                 return isColored ? "\u{1B}[\(color)m\(row(cells))\u{1B}[0m" : row(cells)
             }
     }
