@@ -124,15 +124,18 @@ final class V2Connection {
         for _ in endpoints.indices {
             let (url, now) = (endpoints[0], EventLoop.preciseNow)
             guard now < deadline else { break }
+            var mayHaveBeenSent = true
             switch try fetch(call, from: url, timeout: min(limit("timeout"), deadline - now)) {
             case .reply(let status, let fields, let body):
                 if status < 500 { return .success(V2Answer(status: status, fields, body)) }
                 let problem = status == 500 || status == 503 ? "has no leader" : "returns server error [\(status)]"
                 failures.reasons.append("client: etcd member \(url) \(problem)")
                 failures.areUnreachable = false
-            case .failed(let reason): failures.reasons.append(reason)
+            case .failed(let reason, let connectFailure):
+                failures.reasons.append(reason)
+                mayHaveBeenSent = connectFailure == nil
             }
-            guard call.method == "GET" || failures.lastWasNotSent else { break }
+            guard call.method == "GET" || !mayHaveBeenSent else { break }
             endpoints.append(endpoints.removeFirst())
         }
         return .failure(failures)
@@ -157,17 +160,13 @@ final class V2Connection {
             loop.stop()
         }
         while true {
-            if case .failed(let reason)? = reply { return .failed(Self.asInGo(reason)) }
+            if case .failed(_, .system(let error)?)? = reply {
+                // Scripts look for Go's wording: "dial tcp 10.0.0.1:2379: connect: connection refused".
+                return .failed("dial tcp \(error.subject): connect: \(error.reason)", whileConnecting: .system(error))
+            }
             if let reply { return reply }
             loop.run()
         }
-    }
-
-    /// Scripts look for "dial tcp 10.0.0.1:2379: connect: connection refused".
-    private static func asInGo(_ reason: String) -> String {
-        guard reason.hasPrefix("connect ") else { return reason }
-        let text = reason.dropFirst("connect ".count).split(separator: ". ")[0]
-        return "dial tcp " + text.replacing(": ", with: ": connect: ", maxReplacements: 1)
     }
 
     private func client(for url: String) throws(V2Failure) -> HTTPClient {
@@ -190,12 +189,6 @@ final class V2Connection {
 private struct MemberFailures: Error, CustomStringConvertible {
     var reasons: [String] = []
     var areUnreachable = true
-
-    var lastWasNotSent: Bool {
-        ["dial tcp ", "getaddrinfo ", "connecting took ", "the TLS handshake took "].contains {
-            reasons.last?.hasPrefix($0) ?? true
-        }
-    }
 
     /// Like the original, it has each reason twice.
     var description: String {

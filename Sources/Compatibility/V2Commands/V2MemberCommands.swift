@@ -153,7 +153,7 @@ private func isHealthy(_ member: V2Member, _ connection: V2Connection) throws(V2
         var problem = "the response is not JSON"
         // A member without a majority takes several seconds to find that out.
         switch try connection.fetch(V2Question("GET", "/health"), from: url, timeout: 15_000_000_000) {
-        case .failed(let reason): problem = "Get \"\(url)/health\": \(reason)"
+        case .failed(let reason, _): problem = "Get \"\(url)/health\": \(reason)"
         case .reply(_, _, let body):
             guard let json = try? JSONValue(parsing: body.view) else { break }
             let isHealthy = json["health"] == .string("true") || json["health"] == .bool(true)

@@ -44,6 +44,13 @@ package protocol TransportHandler: AnyObject {
     func transportClosed(_ transport: Transport, error: String?)
 }
 
+/// Why a client could not establish its connection. In either case, it has not sent a request yet.
+package enum ConnectFailure: Sendable {
+    case system(SystemError)
+    /// Connecting and the TLS handshake took too long.
+    case timedOut
+}
+
 /// Buffers for plaintext. All connections of a loop share them, because each uses them only during a call.
 package final class TransportScratch {
     fileprivate var incoming: ByteBuffer? = ByteBuffer(capacity: 32 * 1024)
@@ -77,6 +84,7 @@ package final class Transport {
     private let isServer: Bool
     private let scratch: TransportScratch
     private var stage: Stage
+    private(set) var connectFailure: ConnectFailure?
     /// Whether a handshake step is running on another thread.
     private var isStepping = false
     /// Set by `finish`. With TLS, a close_notify message follows the remaining output.
@@ -182,6 +190,7 @@ package final class Transport {
                 case .checkingNames: "looking up the DNS names in the certificate"
                 default: "the TLS handshake"
                 }
+            if !isServer { connectFailure = .timedOut }
             reached(.handshakeTime, "\(what) took more than \(nanoseconds / 1_000_000) ms; closed")
             close()
         }
@@ -397,6 +406,7 @@ extension Transport: SocketHandler {
     package func socketClosed(_ socket: Socket, error: SystemError?) {
         if error != nil, let other = dialer?.attempt(replacing: socket) { return self.socket = other }
         dialer.take()?.stop(keeping: socket)
+        if stage == .connecting, let error { connectFailure = .system(error) }
         stage = .closed
         stopAlarm()
         let handler = self.handler

@@ -97,7 +97,7 @@ final class Pipeline {
             peer.failed(
                 address, because: "rejected a message with status \(status): \(body.lossyText.prefix { $0 != "\n" })")
             peer.lostMessages()
-        case .failed(let reason):
+        case .failed(let reason, _):
             peer.failed(address, because: reason)
             peer.lostMessages()
         }

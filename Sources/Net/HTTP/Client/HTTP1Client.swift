@@ -100,6 +100,8 @@ package final class HTTP1ClientConnection {
 
     package var peer: SocketAddress { transport.socket.peer }
 
+    var connectFailure: ConnectFailure? { transport.connectFailure }
+
     /// Sends a request. The connection may still be connecting.
     package func request(
         _ method: String, _ target: String, fields: [(String, String)] = [], body: HTTP1Body = .none,

@@ -28,7 +28,7 @@ package enum HTTPReply {
     /// A complete response.
     case reply(status: Int, fields: HeaderList, body: ByteSlice)
     /// There was no complete response. The text explains why, for the log.
-    case failed(String)
+    case failed(String, whileConnecting: ConnectFailure? = nil)
 }
 
 extension Endpoint {
@@ -209,7 +209,7 @@ package final class HTTPClient {
             // Repeat only if the connection is from the pool: then the server has probably closed it because it was
             // idle.
             if head == nil, mayRepeat, connection.hasServed, done != nil { return begin(fresh: true) }
-            finish(.failed(reason))
+            finish(.failed(reason, whileConnecting: connection.connectFailure))
         }
 
         private func finish(_ reply: HTTPReply) {

@@ -70,7 +70,7 @@ final class FirstContact {
                 guard hasOnlyFirstEntries, ignoredPeers[peer] != nil else { return }
                 ignoredPeers[peer] = false
                 // It's normal for a peer to be down. But one that has connected to us should be reachable.
-                if wasConnected, case .failed(let reason) = reply { warn(about: peer, reason) }
+                if wasConnected, case .failed(let reason, _) = reply { warn(about: peer, reason) }
                 // An etcd member that has just started can reply with an empty list.
                 guard case .reply(200, let fields, let body) = reply,
                     let cluster = RunningCluster(

@@ -31,7 +31,7 @@ private final class Reader: HTTP1ResponseHandler {
         client.fetch(method, target, body: body, timeout: timeout) { reply in
             switch reply {
             case .reply(let status, _, let body): result = (status, body, nil)
-            case .failed(let reason): result = (0, ByteSlice(), reason)
+            case .failed(let reason, _): result = (0, ByteSlice(), reason)
             }
         }
         #expect(test.loop.run { result != nil })
@@ -75,7 +75,7 @@ private final class Reader: HTTP1ResponseHandler {
         // Some requests must not be executed twice.
         second.closeAll()
         var failure = ""
-        client.fetch("GET", "/now", mayRepeat: false) { if case .failed(let reason) = $0 { failure = reason } }
+        client.fetch("GET", "/now", mayRepeat: false) { if case .failed(let reason, _) = $0 { failure = reason } }
         #expect(test.loop.run { failure.contains("closed the connection") })
         #expect(client.connectionsMade == 2)
     }

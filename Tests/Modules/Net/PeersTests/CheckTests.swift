@@ -107,7 +107,7 @@ struct Check: Sendable {
             client.fetch(words[0], words[1], fields: check.fields, body: check.body) { reply in
                 switch reply {
                 case .reply(let code, _, let body): (status, text) = (code, body.lossyText)
-                case .failed(let reason): (status, text) = (0, reason)
+                case .failed(let reason, _): (status, text) = (0, reason)
                 }
             }
             #expect(loop.run { status >= 0 })
