@@ -76,6 +76,7 @@ package final class KnownMessage: Sendable {
 
     private static let unknown = [
         "member": "a member", "peer": "another member", "sender": "a client", "port": "its port", "host": "a hostname",
+        "certificate": "a certificate",
     ]
 
     private var parts: [String] {

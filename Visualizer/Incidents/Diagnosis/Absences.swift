@@ -53,8 +53,13 @@ extension Diagnosis {
                 isProven
                     ? .stated("The kernel recorded it.")
                     : .inferred("Its connections broke or it restarted. Only the kernel log can say why."),
-                steps: ["On the machine running \(member):", "$ journalctl -k | grep -i 'out of memory'"]
-                    + [isMemory ? advice : "If it isn't running, restart it. It will recover from its WAL."]))
+                steps: [
+                    .text("On the machine running \(member):"), .command("journalctl -k | grep -i 'out of memory'"),
+                ]
+                    + [
+                        isMemory
+                            ? .text(advice) : .text("If it isn't running, restart it. It will recover from its WAL.")
+                    ]))
     }
 
     /// A member that the others still cannot reach when their logs end.
@@ -83,7 +88,7 @@ extension Diagnosis {
                 story: "\(member) has been unreachable since \(since) or earlier. Either it isn't running or "
                     + "its network is down. Until it's back, the cluster can tolerate one fewer failure.",
                 clues: [facts], .inferred("Nothing from \(member) itself says why."),
-                steps: ["On its machine:", "$ systemctl status etcd; journalctl -u etcd -n 50"]))
+                steps: [.text("On its machine:"), .command("systemctl status etcd; journalctl -u etcd -n 50")]))
     }
 
     /// Members that answer, but do not take part. One status cannot show whether that lasts.
@@ -111,7 +116,8 @@ extension Diagnosis {
                         + "blocked by a request or its disk.",
                     clues: [[status.fact]], .inferred("The two indexes are normally close."), missing: missing,
                     steps: [
-                        "Check whether its applied index is rising:", "$ etcdctl endpoint status --cluster -w table",
+                        .text("Check whether its applied index is rising:"),
+                        .command("etcdctl endpoint status --cluster -w table"),
                     ]))
         }
     }
@@ -125,7 +131,8 @@ extension Diagnosis {
                 story: "A test, the playground or the simulator disturbed the cluster on purpose.",
                 clues: facts.grouped { $0.member + $0.message }.map(\.facts), .stated("The faults were recorded."),
                 steps: [
-                    "If you have traces, the timeline shows all the effects:", "$ visualizer timeline --from TRACES",
+                    .text("If you have traces, the timeline shows all the effects:"),
+                    .command("visualizer timeline --from TRACES"),
                 ]))
     }
 }

@@ -53,8 +53,9 @@ extension Diagnosis {
                     : .stated("The logs show how long it took."),
                 steps: [
                     isCompaction
-                        ? "Leave the batch limit at its default, and compact often: --auto-compaction-retention=1h."
-                        : "Defragment only when much of the file is free, off-peak, and one member at a time."
+                        ? .text(
+                            "Leave the batch limit at its default, and compact often: --auto-compaction-retention=1h.")
+                        : .text("Defragment only when much of the file is free, off-peak, and one member at a time.")
                 ]))
     }
 
@@ -125,11 +126,12 @@ extension Diagnosis {
                 clues: [heavy, waiting, refused],
                 .inferred("This request touches many keys, and it ran while the others waited."),
                 steps: [
-                    remedy, "The `remote` field shows the client's address:",
-                    "$ grep 'request stats' \(worst.file.asShellWord)",
+                    .text(remedy), .text("The `remote` field shows the client's address:"),
+                    .command("grep 'request stats' \(worst.file.asShellWord)"),
                 ]
                     + (refused.isEmpty
-                        ? [] : ["Have the other clients limit their concurrent writes and retry with backoff."])))
+                        ? [] : [.text("Have the other clients limit their concurrent writes and retry with backoff.")]))
+        )
     }
 
     /// Only the member that the client called logs this number.

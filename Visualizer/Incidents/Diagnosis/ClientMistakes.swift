@@ -42,8 +42,10 @@ extension Diagnosis {
                 clues: (page?.cite(names[0], names[1], names[2]) ?? []) + [only(listed)],
                 .inferred("The numbers do not show which client it is."),
                 steps: [
-                    "Identify the client by the lease's keys. It should reuse one lease or revoke each one after use.",
-                    "$ etcdctl lease list | head", "$ etcdctl lease timetolive --keys LEASE",
+                    .text(
+                        "Identify the client by the lease's keys. It should reuse one lease or revoke each one after use."
+                    ),
+                    .command("etcdctl lease list | head"), .command("etcdctl lease timetolive --keys LEASE"),
                 ]))
     }
 
@@ -80,8 +82,9 @@ extension Diagnosis {
                 page == nil
                     ? .inferred("A client was still using the lease.") : .stated("The leader counted an expiry."),
                 steps: [
-                    "Find out why the client stalled. Use a TTL longer than its pauses, and make it stop working when "
-                        + "it loses the lease."
+                    .text(
+                        "Find out why the client stalled. Use a TTL longer than its pauses, and make it stop working when "
+                            + "it loses the lease.")
                 ]))
     }
 }

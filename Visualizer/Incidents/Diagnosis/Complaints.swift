@@ -159,9 +159,9 @@ extension Diagnosis {
         return isBrief ? ["log lines showing that it persists"] : []
     }
 
-    func steps(of entry: KnownMessage) -> [String] {
-        [entry.causes.count > 1 ? "Check these common causes:" : "The usual cause:"]
-            + entry.causes.map { "- " + $0 } + entry.commands.map { "$ " + $0 }
+    func steps(of entry: KnownMessage) -> [Advice] {
+        let introduction = Advice.text(entry.causes.count > 1 ? "Check these common causes:" : "The usual cause:")
+        return [introduction] + entry.causes.map(Advice.bullet) + entry.commands.map(Advice.command)
     }
 
     /// What the other lines of the member add.

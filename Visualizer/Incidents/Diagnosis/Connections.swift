@@ -12,6 +12,17 @@
 import Catalogue
 import Evidence
 
+private struct Certificate: Hashable, Comparable {
+    enum Kind: String { case client, peer, server }
+
+    let kind: Kind
+    let holder: String
+
+    static func < (left: Certificate, right: Certificate) -> Bool {
+        (left.kind.rawValue, left.holder) < (right.kind.rawValue, right.holder)
+    }
+}
+
 extension Diagnosis {
     func findBadCertificates() {
         let told = evidence[.output].saying("x509: ").filter {
@@ -19,64 +30,62 @@ extension Diagnosis {
         }
         let facts = (evidence[.rejected] + evidence[.peerFailed]).sortedByTime
             .saying("x509: ", " certificate", "does not match any of")
-        let groups = (facts + told).grouped(by: holder(ofCertificateIn:))
+        let groups = (facts + told).grouped(by: rejectedCertificate(in:))
         // A member that trusts the wrong authority rejects all others, but each of them has only this one accuser.
         let accusers = { (facts: [Fact]) in facts.filter { !$0.says(["remote error"]) }.members.count }
-        let peers = groups.filter { $0.key.hasPrefix("peer ") }
+        let peers = groups.filter { $0.key.kind == .peer }
         let most = peers.map { accusers($0.facts) }.max() ?? 0
-        for (holder, facts) in groups where facts.count > 1 {
-            let isPeer = holder.hasPrefix("peer ")
+        for (certificate, facts) in groups where facts.count > 1 {
+            if certificate.kind == .peer, accusers(facts) < most { continue }
             // A client that gives up on a member with a bad certificate is part of the same story.
-            if isPeer ? accusers(facts) < most : holder.hasPrefix("server ") && isExplained(facts[0]) { continue }
-            let words = holder.split(separator: " ", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
-            reportCertificate(words[0], of: words[1], facts)
+            if certificate.kind == .server, isExplained(facts[0]) { continue }
+            reportCertificate(certificate.kind, of: certificate.holder, facts)
         }
     }
 
-    /// The kind of the certificate that was rejected and its holder, such as `peer m1`.
-    private func holder(ofCertificateIn fact: Fact) -> String? {
+    private func rejectedCertificate(in fact: Fact) -> Certificate? {
         let isOwn = fact.says(["remote error"])
-        if fact.kind == .output { return isOwn ? nil : "server the members" }
-        if fact.kind == .peerFailed { return "peer " + (isOwn ? fact.member : peer(of: fact)) }
+        if fact.kind == .output { return isOwn ? nil : Certificate(kind: .server, holder: "the members") }
+        if fact.kind == .peerFailed { return Certificate(kind: .peer, holder: isOwn ? fact.member : peer(of: fact)) }
         let remote = evidence.name(of: (fact["remote-addr"] ?? "").host)
         // 3.4 does not say on which port it rejected the connection.
         let isPeer =
             fact.says(["on peer endpoint"]) || (!fact.says(["on client endpoint"]) && evidence.members.contains(remote))
-        if isOwn { return (isPeer ? "peer " : "server ") + fact.member }
-        return remote.isEmpty ? nil : isPeer ? "peer \(remote)" : "client \(remote)"
+        if isOwn { return Certificate(kind: isPeer ? .peer : .server, holder: fact.member) }
+        return remote.isEmpty ? nil : Certificate(kind: isPeer ? .peer : .client, holder: remote)
     }
 
-    private func reportCertificate(_ kind: String, of holder: String, _ facts: [Fact]) {
-        // The titles of these entries begin with "A certificate". The first one says the most.
+    private func reportCertificate(_ kind: Certificate.Kind, of holder: String, _ facts: [Fact]) {
+        // Of the entries that match, the first one is the most specific.
         let entries = Catalogue.ranked.filter { $0.name.hasPrefix("certificate-") }
         guard let entry = entries.first(where: { entry in facts.contains { $0.entry === entry } }),
-            let defect = entry.title().text(after: "A certificate ", until: "")
+            entry.culprit == "certificate"
         else { return }
         let (reasons, others) = (facts.filter { $0.entry === entry }, facts.filter { $0.entry !== entry })
         let checkers = facts.filter { $0.kind != .output && !$0.says(["remote error"]) }.members
-        let rejecting = !checkers.isEmpty ? checkers.listed : kind == "peer" ? "the other members" : "its clients"
+        let rejecting = !checkers.isEmpty ? checkers.listed : kind == .peer ? "the other members" : "its clients"
         let detail = reasons.lazy.compactMap { $0.error.text(after: "x509: ", until: "\")") }.first.map { ": \($0)" }
         let files = files(kind, of: holder, checkedBy: checkers.first)
         let since = evidence[.peerActive].between(facts[facts.count - 1].time, .infinity)
         report(
             Finding(
-                "The \(kind) certificate of \(holder) \(defect)", about: [holder],
+                entry.title(["certificate": "The \(kind.rawValue) certificate of \(holder)"]), about: [holder],
                 story: "Since \(facts[0].clock), it has been rejected by \(rejecting)\(detail ?? ""). \(entry.meaning)",
                 innocent: "The network.", clues: [reasons, others],
                 .stated("The failed handshakes give this reason."),
-                against: since.filter { peer(of: $0) == holder }, missing: kind == "peer" ? roster.gaps : [],
+                against: since.filter { peer(of: $0) == holder }, missing: kind == .peer ? roster.gaps : [],
                 steps: steps(of: entry).map { $0.filled { files[$0] } }, entry: entry))
     }
 
     /// The values for the placeholders of a command that checks this certificate.
-    private func files(_ kind: String, of holder: String, checkedBy checker: String?) -> [String: String] {
+    private func files(_ kind: Certificate.Kind, of holder: String, checkedBy checker: String?) -> [String: String] {
         let typed = { (flag: String) in
             self.evidence[.command].reversed().lazy.compactMap { $0.message.value(ofFlag: flag) }.first
         }
-        let owner = evidence.members.contains(holder) || kind == "peer" ? holder : evidence.members.first ?? ""
+        let owner = evidence.members.contains(holder) || kind == .peer ? holder : evidence.members.first ?? ""
         let own =
-            kind == "client" ? typed("--cert") : evidence.certificateFile("cert", of: owner, forPeers: kind == "peer")
-        let authority = checker.map { evidence.certificateFile("trusted-ca", of: $0, forPeers: kind == "peer") }
+            kind == .client ? typed("--cert") : evidence.certificateFile("cert", of: owner, forPeers: kind == .peer)
+        let authority = checker.map { evidence.certificateFile("trusted-ca", of: $0, forPeers: kind == .peer) }
         return ["FILE": own, "CERT": own, "CA": authority ?? typed("--cacert")].compactMapValues { $0 }
     }
 
@@ -101,6 +110,9 @@ extension Diagnosis {
                 clues: [facts],
                 .inferred("This explanation requires the fewest clocks to be wrong."),
                 missing: ahead.count == behind.count ? ["a third clock to break the tie"] : [],
-                steps: ["Fix time synchronization (NTP) on \(odd.listed):", "$ timedatectl; chronyc tracking"]))
+                steps: [
+                    .text("Fix time synchronization (NTP) on \(odd.listed):"),
+                    .command("timedatectl; chronyc tracking"),
+                ]))
     }
 }

@@ -46,9 +46,10 @@ extension Diagnosis {
                 .stated("The cluster was further ahead before the restore."),
                 missing: isKnown ? [] : ["the last revision before the restore"],
                 steps: [
-                    "Restart all clients that cache or watch, such as API servers and controllers. Don't repeat the "
-                        + "restore, or you'll lose everything written since. It should have been run with "
-                        + "--mark-compacted and a --bump-revision of \(isKnown ? "at least" : "about") \(gap)."
+                    .text(
+                        "Restart all clients that cache or watch, such as API servers and controllers. Don't repeat the "
+                            + "restore, or you'll lose everything written since. It should have been run with "
+                            + "--mark-compacted and a --bump-revision of \(isKnown ? "at least" : "about") \(gap).")
                 ]))
     }
 
@@ -84,7 +85,7 @@ extension Diagnosis {
     func findLostQuorum() {
         let stuck = self.stuck
         let asked = evidence[.status].filter { $0["error"] == nil }
-        let live = asked.allSatisfy { $0.says(["no leader"]) } ? asked : []
+        let live = asked.allSatisfy(\.lacksLeader) ? asked : []
         guard let since = stuck.map(\.start).max() ?? live.first?.time else { return }
         let waiting = Set(stuck.map(\.member) + live.members).sorted()
         // If other members have a leader and still write their logs, these are merely cut off.
@@ -121,8 +122,9 @@ extension Diagnosis {
                 missing: (isLost ? roster.gaps + (ends.count < left.count ? ["the end of each member's log"] : []) : [])
                     + (stuck.allSatisfy(\.hasLasted) ? [] : ["log lines showing that it persists"]),
                 steps: [
-                    "Check the other members and the network. If enough of them come back with their disks, nothing is "
-                        + "lost. Add any other surviving disk to the sources, since it may have newer data."
+                    .text(
+                        "Check the other members and the network. If enough of them come back with their disks, nothing is "
+                            + "lost. Add any other surviving disk to the sources, since it may have newer data.")
                 ], remedy: .continueAlone(newest ?? ""), entry: Catalogue["no-majority"]))
     }
 

@@ -152,7 +152,7 @@ extension Diagnosis {
                 clues: [reports] + (difference?.clues ?? []),
                 missing.isEmpty ? .stated("The copies were compared.") : .inferred("A busy member can look the same."),
                 missing: missing,
-                steps: ["$ etcdctl endpoint hashkv --cluster -w json"], remedy: .replaceDiverged(odd ?? ""),
+                steps: [.command("etcdctl endpoint hashkv --cluster -w json")], remedy: .replaceDiverged(odd ?? ""),
                 entry: Catalogue["different-data"]))
     }
 }

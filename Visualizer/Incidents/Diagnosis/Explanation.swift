@@ -15,6 +15,7 @@ package struct Explanation {
     private enum Block {
         case heading(String)
         case paragraph(String)
+        case bullet(String)
         /// A line that must not be broken, and details below it.
         case item(String, String)
     }
@@ -24,6 +25,7 @@ package struct Explanation {
 
     mutating func heading(_ text: String) { blocks.append(.heading(Lettering.printable(text))) }
     mutating func paragraph(_ text: String) { blocks.append(.paragraph(Lettering.printable(text))) }
+    mutating func bullet(_ text: String) { blocks.append(.bullet(Lettering.printable(text))) }
     mutating func item(_ line: String, _ details: String) {
         blocks.append(
             .item(
@@ -61,8 +63,8 @@ package struct Explanation {
         let lines = blocks.flatMap { block in
             switch block {
             case .heading(let text): ["", text]
-            case .paragraph(let text) where text.hasPrefix("- "):
-                indented(String(text.dropFirst(2)), by: 4).enumerated().map { $0 == 0 ? "  - " + $1.dropFirst(4) : $1 }
+            case .bullet(let text):
+                indented(text, by: 4).enumerated().map { $0 == 0 ? "  - " + $1.dropFirst(4) : $1 }
             case .paragraph(let text): indented(text, by: 2)
             case .item(let line, let details): ["  " + line] + indented(details, by: 6)
             }
@@ -79,6 +81,7 @@ package struct Explanation {
             switch block {
             case .heading(let text): "<h2>\(escaped(text))</h2>"
             case .paragraph(let text): "<p>\(escaped(text))</p>"
+            case .bullet(let text): "<p>- \(escaped(text))</p>"
             case .item(let line, let details):
                 "<p><code>\(escaped(line))</code><br><small>\(escaped(details))</small></p>"
             }
@@ -139,7 +142,11 @@ extension Diagnosis {
             if !finding.against.isEmpty { page.cite(finding.against, label: "Counterevidence: ") }
             page.heading("WHAT TO DO")
             for step in advice(for: finding) {
-                if step.hasPrefix("$ ") { page.item("  " + step, "") } else { page.paragraph(step) }
+                switch step {
+                case .text(let text): page.paragraph(text)
+                case .bullet(let text): page.bullet(text)
+                case .command(let command): page.item("  $ " + command, "")
+                }
             }
         }
         if findings.isEmpty {

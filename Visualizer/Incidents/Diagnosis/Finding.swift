@@ -14,6 +14,20 @@ import Catalogue
 import Evidence
 import GoText
 
+/// One step of what to do about a finding.
+enum Advice {
+    case text(String)
+    case bullet(String)
+    /// A shell command, without the prompt.
+    case command(String)
+
+    /// Replaces the placeholders if this step is a command.
+    func filled(with value: (String) -> String?) -> Advice {
+        guard case .command(let command) = self else { return self }
+        return .command(command.fillingPlaceholders(with: value))
+    }
+}
+
 package struct Finding {
     /// Each case has its reason.
     enum Basis {
@@ -37,8 +51,8 @@ package struct Finding {
     let against: [Fact]
     /// The sources that would confirm or refute it.
     var missing: [String]
-    /// Harmless advice: sentences, and commands that begin with `$ `.
-    let steps: [String]
+    /// Advice that is harmless to follow.
+    let steps: [Advice]
     /// What can lose data or the quorum. Gate.swift decides about it.
     let remedy: Remedy?
     /// The entry of the catalogue that describes this fault, if there is one.
@@ -48,11 +62,11 @@ package struct Finding {
 
     init(
         _ title: String, about members: [String] = [], story: String, innocent: String = "", clues: [[Fact]],
-        _ basis: Basis, against: [Fact] = [], missing: [String] = [], steps: [String] = [], remedy: Remedy? = nil,
+        _ basis: Basis, against: [Fact] = [], missing: [String] = [], steps: [Advice] = [], remedy: Remedy? = nil,
         entry: KnownMessage? = nil
     ) {
         // The member of a paste has no name.
-        self.title = title.hasPrefix("this member") ? "T" + title.dropFirst() : title
+        self.title = title.hasPrefix(Run.unnamedMember) ? title.prefix(1).uppercased() + title.dropFirst() : title
         self.members = members
         self.story = story
         self.innocent = innocent

@@ -39,28 +39,31 @@ enum Remedy {
 
 extension Diagnosis {
     /// All steps of a finding. Call it when the findings are complete.
-    func advice(for finding: Finding) -> [String] {
+    func advice(for finding: Finding) -> [Advice] {
         let harmless = finding.steps.map { $0.filled(with: Placeholders(diagnosis: self, finding: finding).value) }
         guard let remedy = finding.remedy else { return harmless }
         guard let objection = objection(to: remedy, for: finding) else { return harmless + steps(of: remedy) }
         let paths = evidence.paths.filter { $0 != "-" }.map(\.asShellWord)
         let sources = paths + (!roster.gaps.isEmpty ? ["LOGS-OF-\(paths.isEmpty ? "ALL" : "OTHER")-MEMBERS"] : [])
         return harmless + [
-            "Leave all members and data directories as they are, because \(objection). The next step depends on "
-                + "whether a healthy majority still has the data. If not, these files and your backups are the only "
-                + "copies. Run this to find out and get the next step:",
-            (["$ visualizer explain"] + sources).joined(separator: " ")
-                + " --endpoints=\(allEndpoints?.asShellWord ?? "URLS-OF-ALL-MEMBERS")",
+            .text(
+                "Leave all members and data directories as they are, because \(objection). The next step depends on "
+                    + "whether a healthy majority still has the data. If not, these files and your backups are the only "
+                    + "copies. Run this to find out and get the next step:"),
+            .command(
+                (["visualizer explain"] + sources).joined(separator: " ")
+                    + " --endpoints=\(allEndpoints?.asShellWord ?? "URLS-OF-ALL-MEMBERS")"),
         ] + lastResort(for: finding)
     }
 
     /// For damaged files, if nothing shows a healthy majority that could replace them.
-    private func lastResort(for finding: Finding) -> [String] {
+    private func lastResort(for finding: Finding) -> [Advice] {
         let corruption = ["log-missing", "log-damaged", "database-old", "database-damaged"]
         guard corruption.contains(finding.entry?.name ?? ""), roster.healthy.count < 2 else { return [] }
         return [
-            "If no healthy member is left, this read-only command shows what the files still contain:",
-            "$ etcdutl salvage DATA-DIR --dry-run".filled(with: Placeholders(diagnosis: self, finding: finding).value),
+            .text("If no healthy member is left, this read-only command shows what the files still contain:"),
+            .command("etcdutl salvage DATA-DIR --dry-run").filled(
+                with: Placeholders(diagnosis: self, finding: finding).value),
         ]
     }
 
@@ -98,42 +101,50 @@ extension Diagnosis {
         return ids.count == 1 ? ids[0] : nil
     }
 
-    private func steps(of remedy: Remedy) -> [String] {
+    private func steps(of remedy: Remedy) -> [Advice] {
         let witnesses = roster.members.filter { $0 != remedy.member }
-        let etcdctl = "$ etcdctl \(endpoint(witnesses[0]))"
-        let backup = [
-            "Cluster \(roster.cluster ?? "") has \(counted(roster.voters.count, "voter")). The sources show "
-                + "\(witnesses.listed) as healthy. Check that this is still true, then take a backup:",
-            "$ etcdctl endpoint status --cluster -w table \(endpoint(witnesses[0]))",
-            "\(etcdctl) snapshot save backup.db",
+        let etcdctl = "etcdctl \(endpoint(witnesses[0]))"
+        let backup: [Advice] = [
+            .text(
+                "Cluster \(roster.cluster ?? "") has \(counted(roster.voters.count, "voter")). The sources show "
+                    + "\(witnesses.listed) as healthy. Check that this is still true, then take a backup:"),
+            .command("etcdctl endpoint status --cluster -w table \(endpoint(witnesses[0]))"),
+            .command("\(etcdctl) snapshot save backup.db"),
         ]
         let name = remedy.member ?? ""
-        let remove = "\(etcdctl) member remove \(voter(named: name) ?? "")"
-        let add = [
-            "\(etcdctl) member add \(name.asShellWord) --peer-urls=\(evidence.peerURLs[name]?.asShellWord ?? "URL")",
-            "Start it with an empty directory, the printed --initial-cluster, and --initial-cluster-state=existing.",
+        let remove = Advice.command("\(etcdctl) member remove \(voter(named: name) ?? "")")
+        let add: [Advice] = [
+            .command(
+                "\(etcdctl) member add \(name.asShellWord) --peer-urls=\(evidence.peerURLs[name]?.asShellWord ?? "URL")"
+            ),
+            .text(
+                "Start it with an empty directory, the printed --initial-cluster, and --initial-cluster-state=existing."
+            ),
         ]
-        let aside = "Stop \(name), move its data directory aside, and keep it. Then:"
+        let aside = Advice.text("Stop \(name), move its data directory aside, and keep it. Then:")
         switch remedy {
         case .replace: return backup + [aside, remove] + add
-        case .replaceDiverged: return backup + [aside, remove] + add + ["\(etcdctl) alarm disarm"]
+        case .replaceDiverged: return backup + [aside, remove] + add + [.command("\(etcdctl) alarm disarm")]
         case .rejoin: return backup + [aside] + add
-        case .remove: return backup + ["Only if \(name) is gone for good:", remove]
+        case .remove: return backup + [.text("Only if \(name) is gone for good:"), remove]
         case .compact(let revision):
             return backup + [
-                "Compaction discards history, so watchers that have fallen behind will have to start over:",
-                "\(etcdctl) compact \(revision.map(String.init) ?? "REVISION")", "\(etcdctl) defrag --cluster",
-                "\(etcdctl) alarm disarm",
+                .text("Compaction discards history, so watchers that have fallen behind will have to start over:"),
+                .command("\(etcdctl) compact \(revision.map(String.init) ?? "REVISION")"),
+                .command("\(etcdctl) defrag --cluster"),
+                .command("\(etcdctl) alarm disarm"),
             ]
         case .continueAlone(let member):
             return [
-                "Cluster \(roster.cluster ?? "") has \(counted(roster.voters.count, "voter")). Continue only if a "
-                    + "majority of them are gone for good. Stop all members and back up every remaining data "
-                    + "directory.",
-                "$ cp -a DATA-DIR DATA-DIR.backup".filled { _ in evidence.dataDirectory(of: member) },
-                "Then start \(member) alone, using this flag only once, and add new members one at a time. Never start "
-                    + "the old ones again.",
-                "$ etcd --name \(member.asShellWord) --force-new-cluster ...",
+                .text(
+                    "Cluster \(roster.cluster ?? "") has \(counted(roster.voters.count, "voter")). Continue only if a "
+                        + "majority of them are gone for good. Stop all members and back up every remaining data "
+                        + "directory."),
+                .command("cp -a DATA-DIR DATA-DIR.backup").filled { _ in evidence.dataDirectory(of: member) },
+                .text(
+                    "Then start \(member) alone, using this flag only once, and add new members one at a time. Never start "
+                        + "the old ones again."),
+                .command("etcd --name \(member.asShellWord) --force-new-cluster ..."),
             ]
         }
     }

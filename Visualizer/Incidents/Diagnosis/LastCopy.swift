@@ -40,12 +40,14 @@ extension Diagnosis {
                 .inferred("No source shows whether this data is still wanted."),
                 missing: shown == nil ? ["evidence that the statuses are from the same cluster and time"] : [],
                 steps: [
-                    "Keep \(keeper) and its data directory, which may be the only copy. Stop the clients and all "
-                        + "members, then back it up:",
-                    "$ cp -a \(directory) \(directory).backup",
-                    "Look for the old data directories on \(others.listed), in case a volume isn't mounted. If they're "
-                        + "gone, you'll have to rebuild the cluster from \(keeper)'s data, as you would after losing "
-                        + "quorum.",
+                    .text(
+                        "Keep \(keeper) and its data directory, which may be the only copy. Stop the clients and all "
+                            + "members, then back it up:"),
+                    .command("cp -a \(directory) \(directory).backup"),
+                    .text(
+                        "Look for the old data directories on \(others.listed), in case a volume isn't mounted. If they're "
+                            + "gone, you'll have to rebuild the cluster from \(keeper)'s data, as you would after losing "
+                            + "quorum."),
                 ], entry: Catalogue["different-data"]))
     }
 

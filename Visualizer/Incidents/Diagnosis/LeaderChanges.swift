@@ -31,7 +31,7 @@ struct LeaderlessInterval {
     /// How often it has campaigned. A pre-vote and the vote after it count once.
     var rounds: Int {
         let campaigns = facts.filter { $0.kind == .campaign }
-        let preVotes = campaigns.saying("pre-candidate").count
+        let preVotes = campaigns.count(where: \.isPreVote)
         return max(preVotes, campaigns.count - preVotes)
     }
 
@@ -145,7 +145,7 @@ extension Diagnosis {
         let changes = elections.filter { $0.fact.time > start - 3 && $0.fact.time < end }
         let forced = disruptions.between(start, end).filter { peer(of: $0) == member }
         let raisesTerm =
-            facts.saying("pre-candidate").isEmpty && (!forced.isEmpty || changes.contains { $0.old != member })
+            !facts.contains(where: \.isPreVote) && (!forced.isEmpty || changes.contains { $0.old != member })
         let title =
             times.count > 1
             ? "The network link to \(member) is flapping"
@@ -173,13 +173,14 @@ extension Diagnosis {
                 clues: [resigned, facts, lost, forced, changes.map(\.fact)],
                 .inferred("It kept running, and was the only member without a leader."), missing: roster.gaps,
                 steps: networkAdvice(for: member)
-                    + (raisesTerm ? ["Start all members with --pre-vote=true, which is the default since 3.5."] : [])))
+                    + (raisesTerm
+                        ? [.text("Start all members with --pre-vote=true, which is the default since 3.5.")] : [])))
     }
 
-    func networkAdvice(for member: String) -> [String] {
+    func networkAdvice(for member: String) -> [Advice] {
         [
-            "Check the link, switch, firewall and routes for \(member). Give clients every endpoint.",
-            "$ ip -s link; mtr HOST",
+            .text("Check the link, switch, firewall and routes for \(member). Give clients every endpoint."),
+            .command("ip -s link; mtr HOST"),
         ]
     }
 
@@ -227,8 +228,8 @@ extension Diagnosis {
                 innocent: "The member that started the election.", clues: [unclear.map(\.fact), late, lost],
                 .inferred("Only missed heartbeats trigger an election."), missing: ["what \(old) was doing"],
                 steps: [
-                    "Add \(old)'s logs and metrics to the sources, and check its machine:",
-                    "$ journalctl -k; cat /proc/pressure/*",
+                    .text("Add \(old)'s logs and metrics to the sources, and check its machine:"),
+                    .command("journalctl -k; cat /proc/pressure/*"),
                 ]))
     }
 }

@@ -47,10 +47,12 @@ extension Diagnosis {
                         "Each has its own ID or leader, so their data can't be compared. Either the list mixes "
                         + "unrelated clusters, or a member was started or restored as a separate cluster.",
                     clues: liveClusters, .stated("Each endpoint reported its cluster or its leader."),
-                    steps: ["List each cluster's members separately:"]
+                    steps: [.text("List each cluster's members separately:")]
                         + evidence.statuses.filter { status in liveClusters.contains { $0[0] === status.fact } }
                         .map {
-                            "$ etcdctl --endpoints=\($0.endpoint.isEmpty ? "URL" : $0.endpoint.asShellWord) member list"
+                            .command(
+                                "etcdctl --endpoints=\($0.endpoint.isEmpty ? "URL" : $0.endpoint.asShellWord) member list"
+                            )
                         },
                     entry: Catalogue["other-cluster"]))
         }
@@ -122,7 +124,7 @@ extension Diagnosis {
                 innocent: "The refusal, which protects the quorum. Leave --strict-reconfig-check on.",
                 clues: [evidence[.addRefused], told] + down.map { failures(toReach: $0) },
                 .stated("etcd gave this reason for the refusal."),
-                missing: roster.gaps, steps: ["Bring \(name) back first, and then add the new member."],
+                missing: roster.gaps, steps: [.text("Bring \(name) back first, and then add the new member.")],
                 remedy: .remove(name)))
     }
 
@@ -153,8 +155,9 @@ extension Diagnosis {
                 refusals.isEmpty
                     ? .inferred("No source shows its index.") : .stated("The leader refused the promotion."),
                 steps: [
-                    "Make sure it's running and reachable, and promote it when its index is close to the leader's:",
-                    "$ etcdctl endpoint status --cluster -w table", "$ etcdctl member promote \(id)",
+                    .text(
+                        "Make sure it's running and reachable, and promote it when its index is close to the leader's:"),
+                    .command("etcdctl endpoint status --cluster -w table"), .command("etcdctl member promote \(id)"),
                 ]))
     }
 }

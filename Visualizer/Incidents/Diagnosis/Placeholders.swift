@@ -17,9 +17,8 @@ extension String {
         return isPlain ? self : "'" + map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
     }
 
-    /// Replaces the placeholders if this step is a command. A value never becomes a flag.
-    func filled(with value: (String) -> String?) -> String {
-        guard hasPrefix("$ ") else { return self }
+    /// Replaces the placeholders in a command. A value never becomes a flag.
+    func fillingPlaceholders(with value: (String) -> String?) -> String {
         var (done, rest) = ("", self[...])
         while let start = rest.firstIndex(where: \.isUppercase) {
             var name = rest[start...].prefix { $0.isUppercase || $0 == "-" }
@@ -27,7 +26,7 @@ extension String {
             let port = rest[name.endIndex...].prefix(5)
             if name == "HOST", [":2379", " 2379", " 2380"].contains(port) { name = rest[start..<port.endIndex] }
             done += rest[..<start]
-            let isWord = [" ", "=", "://"].contains(where: done.hasSuffix)
+            let isWord = done.isEmpty || [" ", "=", "://"].contains(where: done.hasSuffix)
             let found = isWord ? value(String(name)).flatMap { $0.isEmpty || $0.hasPrefix("-") ? nil : $0 } : nil
             let words = name.contains(" ") ? found?.split(separator: " ").map(String.init) : found.map { [$0] }
             done += words?.map(\.asShellWord).joined(separator: " ") ?? String(name)

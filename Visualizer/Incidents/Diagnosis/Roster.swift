@@ -62,7 +62,7 @@ extension Run {
     fileprivate var hasLeader: Bool {
         guard isRunning, let last = facts(of: [.leaderSeen, .leaderLost, .campaign, .status]).last
         else { return false }
-        return last.kind == .leaderSeen || (last.kind == .status && !last.says(["no leader"]))
+        return last.kind == .leaderSeen || (last.kind == .status && !last.lacksLeader)
     }
 
     /// A member that is cut off misses all others. Its report counts only if the other one has been silent since.

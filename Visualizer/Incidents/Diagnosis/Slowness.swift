@@ -38,8 +38,9 @@ extension Diagnosis {
 
     // MARK: Disks
 
-    static let diskAdvice = [
-        "Find out what else is using this disk, and give etcd a fast, dedicated one:", "$ iostat -x 1; pidstat -d 1",
+    static let diskAdvice: [Advice] = [
+        .text("Find out what else is using this disk, and give etcd a fast, dedicated one:"),
+        .command("iostat -x 1; pidstat -d 1"),
     ]
 
     func findSlowDisks() {
@@ -85,7 +86,7 @@ extension Diagnosis {
                     missing: syncs.count == 1 && !isMeasured ? ["a second slow fsync, or metrics"] : [],
                     steps: Self.diskAdvice
                         + (late.isEmpty || !clue.isEmpty
-                            ? [] : ["Until then:", "$ etcdctl \(endpoint(member)) move-leader ID"])))
+                            ? [] : [.text("Until then:"), .command("etcdctl \(endpoint(member)) move-leader ID")])))
         }
     }
 
@@ -154,9 +155,10 @@ extension Diagnosis {
                 .inferred("The member stalled repeatedly."), against: isDisk ? [] : evidence[.slowSync].of(member),
                 missing: page == nil && hogs.isEmpty ? ["metrics to tell a slow disk from a busy CPU"] : [],
                 steps: [
-                    "Find out what is competing with etcd on this machine. Stop it or lower its priority, and reserve "
-                        + "a CPU core for etcd:",
-                    "$ top -b -n 1 | head -n 15; cat /proc/pressure/cpu /proc/pressure/io",
+                    .text(
+                        "Find out what is competing with etcd on this machine. Stop it or lower its priority, and reserve "
+                            + "a CPU core for etcd:"),
+                    .command("top -b -n 1 | head -n 15; cat /proc/pressure/cpu /proc/pressure/io"),
                 ]))
     }
 
@@ -174,10 +176,10 @@ extension Diagnosis {
                 steps: pauseAdvice(at: end.time - seconds)))
     }
 
-    func pauseAdvice(at time: Double) -> [String] {
+    func pauseAdvice(at time: Double) -> [Advice] {
         [
-            "Look for a VM migration, a VM snapshot or swapping around that time:",
-            "$ journalctl -k --since @\(Int(time) - 60)",
+            .text("Look for a VM migration, a VM snapshot or swapping around that time:"),
+            .command("journalctl -k --since @\(Int(time) - 60)"),
         ]
     }
 
@@ -208,8 +210,8 @@ extension Diagnosis {
                 innocent: "The requests that took too long.", clues: links.map(\.clue) + [evidence[.slowReadIndex]],
                 .inferred("The members measure round-trip time, but an overloaded peer also responds late."),
                 steps: [
-                    "Measure the latency. If it's expected, raise --heartbeat-interval and --election-timeout.",
-                    "$ mtr \(evidence.peerURLs[worst.ends[1]]?.host.asShellWord ?? "HOST")",
+                    .text("Measure the latency. If it's expected, raise --heartbeat-interval and --election-timeout."),
+                    .command("mtr \(evidence.peerURLs[worst.ends[1]]?.host.asShellWord ?? "HOST")"),
                 ]))
     }
 }

@@ -31,25 +31,27 @@ extension Diagnosis {
         let measured = store ?? evidence.stores.last { !$0.isSnapshot && $0.databaseCorruption == nil }
         guard let usage = measured.map(usage(of:)) ?? newestMetrics.last.map(usage(on:)) else { return }
         let location = usage.prefix.map { " under \($0)" } ?? ""
-        let (title, steps): (String, [String]) =
+        let (title, steps): (String, [Advice]) =
             switch usage.largest {
             case .freePages:
                 (
                     "the database was compacted but not defragmented",
-                    ["$ etcdctl defrag --cluster", "$ etcdctl alarm disarm"]
+                    [.command("etcdctl defrag --cluster"), .command("etcdctl alarm disarm")]
                 )
             case .oldRevisions:
                 (
                     "the database is full of old revisions\(location)",
-                    ["It needs compacting now. Set --auto-compaction-retention=1h to keep this from recurring."]
+                    [.text("It needs compacting now. Set --auto-compaction-retention=1h to keep this from recurring.")]
                 )
             case .liveKeys:
                 (
                     "the database is full of live keys\(location)",
                     [
-                        "Raise --quota-backend-bytes, restart the members one at a time, and disarm the alarm. Only "
-                            + "the application that owns these keys knows whether they're needed. To count them:",
-                        "$ etcdctl get --prefix '\(usage.prefix?.filter { $0 != "'" } ?? "")' --count-only -w fields",
+                        .text(
+                            "Raise --quota-backend-bytes, restart the members one at a time, and disarm the alarm. Only "
+                                + "the application that owns these keys knows whether they're needed. To count them:"),
+                        .command(
+                            "etcdctl get --prefix '\(usage.prefix?.filter { $0 != "'" } ?? "")' --count-only -w fields"),
                     ]
                 )
             }

@@ -70,7 +70,7 @@ extension Diagnosis {
             Finding(
                 "Writes were unavailable", story: "The traces show an outage, \(context).",
                 clues: [outages, stops, evidence[.applyWait]], .symptom("An outage is a symptom."),
-                steps: ["See what the members were doing:", "$ visualizer timeline --from TRACES"]))
+                steps: [.text("See what the members were doing:"), .command("visualizer timeline --from TRACES")]))
     }
 
     /// What the timeline's headline says about outages, or nil if there were none.

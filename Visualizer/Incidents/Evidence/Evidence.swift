@@ -20,6 +20,9 @@ import Trace
 
 /// One process of one member.
 package final class Run {
+    /// What we call the member of a pasted log that doesn't name it.
+    package static let unnamedMember = "this member"
+
     package internal(set) var member = ""
     /// Empty if the process ended before it knew its ID, or if this part of the log is missing.
     package internal(set) var id = ""

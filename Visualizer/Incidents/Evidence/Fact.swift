@@ -113,6 +113,12 @@ package final class Fact {
     /// Whether this is a panic or a fatal error that etcd may have written.
     package var isCrash: Bool { context != .otherProgram && (kind == .fatal || words.view.startOfPanic != nil) }
 
+    /// Whether a status, or etcd's error in its place, shows that the member has no leader.
+    package var lacksLeader: Bool { self["has-leader"] == "false" || self["error"]?.has("no leader") == true }
+
+    /// Whether a campaign is only a pre-vote. A fact from a trace has a field for it, and etcd's log says it in words.
+    package var isPreVote: Bool { self["is-pre-vote"].map { $0 == "true" } ?? says(["pre-candidate"]) }
+
     package var message: String { words.lossyText }
     /// The error that the line reports, or its message if it has no such field.
     package var error: String { self["error"] ?? message }
@@ -207,8 +213,8 @@ extension [Fact] {
     package var delays: [Fact] { bursts(gap: 0.05).compactMap(\.longest) }
 
     /// The largest group first. Facts without a key are left out.
-    package func grouped(by key: (Fact) -> String?) -> [(key: String, facts: [Fact])] {
-        var groups: [String: [Fact]] = [:]
+    package func grouped<Key: Hashable & Comparable>(by key: (Fact) -> Key?) -> [(key: Key, facts: [Fact])] {
+        var groups: [Key: [Fact]] = [:]
         for fact in self { if let key = key(fact) { groups[key, default: []].append(fact) } }
         return groups.map { ($0, $1) }.sorted { ($1.facts.count, $0.key) < ($0.facts.count, $1.key) }
     }

@@ -67,7 +67,10 @@ extension Evidence {
         add(.identified, "member \(run.id) of cluster \(cluster)", ["cluster-id": cluster])
         add(
             .status, "\(leader), term \(status.raftTerm), index \(status.raftIndex)",
-            ["term": "\(status.raftTerm)", "index": "\(status.raftIndex)", "is-learner": "\(status.isLearner)"])
+            [
+                "term": "\(status.raftTerm)", "index": "\(status.raftIndex)", "is-learner": "\(status.isLearner)",
+                "has-leader": "\(status.leader != .none)",
+            ])
         statuses.append(MemberStatus(status, from: endpoint))
         for error in status.errors where error.has("NOSPACE", "CORRUPT") {
             add(error.has("NOSPACE") ? .noSpace : .hashDiffers, error)

@@ -209,7 +209,7 @@ struct LogReading {
         let label = speaker.split(separator: " ").first ?? file.split(separator: "/").last ?? ""
         run.member =
             last.map { $0.setting("name") ?? $0.member } ?? String(label.dropLast(label.hasSuffix(".log") ? 4 : 0))
-        if run.member == Self.paste { run.member = "this member" }
+        if run.member == Self.paste { run.member = Run.unnamedMember }
         run.member = fact["args"]?.text(after: "\"--name=", until: "\"") ?? run.member
         if last?.id.isEmpty == false, last?.setting("name") == nil { run.id = last?.id ?? "" }
         current[speaker] = run

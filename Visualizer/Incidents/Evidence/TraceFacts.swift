@@ -71,7 +71,9 @@ extension Evidence {
         case let event as MemberNamed:
             add(.memberAdded, "knows \(event.name)", ["peer": "\(event.peer)", "name": event.name])
         case let event as RoleChanged where event.role == .candidate || event.role == .preCandidate:
-            add(.campaign, "became \(event.role == .candidate ? "" : "pre-")candidate at term \(event.term)", [:])
+            let isPreVote = event.role == .preCandidate
+            let text = "became \(isPreVote ? "pre-" : "")candidate at term \(event.term)"
+            add(.campaign, text, ["is-pre-vote": "\(isPreVote)"])
         case let event as RoleChanged where event.leader != .none:
             add(
                 .leaderSeen, "leader \(event.leader) at term \(event.term)",
