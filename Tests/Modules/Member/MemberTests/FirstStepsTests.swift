@@ -187,7 +187,7 @@ struct FirstStepsTests {
             if shell.responses().first?.contains("put at") == true { accepted = max(accepted, count) }
         }
         #expect((shell.disks.entries.map(\.data.count).max() ?? 0) == 1000, "the largest entry is as large as allowed")
-        #expect(accepted < 1000)
+        #expect((940..<1000).contains(accepted))
     }
 
     @Test("a request to start a downgrade is rejected at once, unless its target is wrong already")

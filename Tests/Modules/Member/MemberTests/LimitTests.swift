@@ -188,6 +188,7 @@ struct LimitTests {
         #expect(shell.responses() == [] && shell.hasWork)
         var turns = 0
         var others = 0
+        var rangeReply: String?
         while shell.member.hasWork {
             turns += 1
             shell.put("k9999", "\(turns)")
@@ -196,11 +197,10 @@ struct LimitTests {
             shell.syncLog()
             let responses = shell.responses()
             others += responses.filter { $0.contains("[k9999=") || $0.contains("put at") }.count
-            if let reply = responses.first(where: { $0.contains("keys at") }) {
-                #expect(reply == "#1001 1000 keys at 1001", "k9999 was written after the range began")
-                break
-            }
+            rangeReply = responses.first { $0.contains("keys at") }
+            if rangeReply != nil { break }
         }
+        #expect(rangeReply == "#1001 1000 keys at 1001", "k9999 was written after the range began")
         #expect(turns >= 10, "\(turns) turns")
         #expect(others >= turns)
     }

@@ -8,6 +8,7 @@
 // Graphviz draws exactly what the DOT text contains, so this measures the diagram itself.
 
 import Diagrams
+import Testing
 
 /// What the text in a diagram covers.
 struct Crowding {
@@ -40,6 +41,7 @@ struct Crowding {
                 arrows.append((from, to))
             }
         }
+        #expect(!positions.isEmpty, "found no node in the DOT source")
     }
 
     private static func label(_ line: Substring) -> String {

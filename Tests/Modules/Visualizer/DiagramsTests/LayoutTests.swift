@@ -151,6 +151,7 @@ struct LayoutTests {
     func folds(name: String) throws {
         let lines = try Played.diagram(name, .timeline, width: 160).text.plain.split(separator: "\n")
         let folds = lines.filter { $0.contains("  ..  ") }
+        #expect(!folds.isEmpty, "found no folded events")
         #expect(lines.contains { $0.contains("(+ 1 minor event)") })
         #expect(!folds.contains { $0.contains("(1 minor event)") || $0.contains("(2 minor events)") })
         #expect(folds.count * 4 < lines.count, "\(folds.count) of \(lines.count)")

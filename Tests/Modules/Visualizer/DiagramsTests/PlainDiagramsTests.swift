@@ -146,6 +146,7 @@ struct PlainDiagramsTests {
             let numbers = line.split { !$0.isNumber && $0 != "." }.dropFirst().prefix(4).compactMap { Double($0) }
             (right, bottom) = (max(right, numbers[0] + 36 * numbers[2]), max(bottom, numbers[1] + 36 * numbers[3]))
         }
+        #expect(right > 0, "found no position in the DOT source")
         return (Int(2 * (right + 36)), Int(2 * (bottom + 36)))
     }
 

@@ -83,6 +83,7 @@ struct ShownFilm {
     /// The sentences that the diagram contradicts at the beginning or at the end of the time for which they are shown.
     var contradictions: [String] {
         let (steps, headlines) = (steps, tables["headlines", default: []])
+        if headlines.isEmpty { return ["there are no sentences to check"] }
         return headlines.indices.flatMap { number -> [String] in
             let (step, words) = (headlines[number]["from"], headlines[number].texts["words"] ?? "")
             let next = number + 1 < headlines.count ? steps[headlines[number + 1]["from"]]["time"] : Int.max
