@@ -259,10 +259,11 @@ struct DisasterDiagram {
             (.empty, false, true, "empty entry; a new leader starts with one"),
         ]
         let shown = (story.withoutRule + story.withRule).flatMap(\.cards).flatMap(\.log)
-        for (content, isCommitted, isDurable, text) in samples where isDurable || shown.contains(where: { !$0.isDurable })
-        {
+        for (content, isCommitted, isDurable, text) in samples
+        where isDurable || shown.contains(where: { !$0.isDurable }) {
             drawBox(
-                Story.Box(content: content, term: 2, isCommitted: isCommitted, isDurable: isDurable), at: Point(x + 10, y))
+                Story.Box(content: content, term: 2, isCommitted: isCommitted, isDurable: isDurable),
+                at: Point(x + 10, y))
             explain(text)
         }
         var explained: [String] = []
