@@ -155,7 +155,7 @@ struct Examiner {
         } catch { Self.say("The run cannot be drawn: \(error)") }
     }
 
-    /// Makes the replay page open at `event`. The page reads its starting position from the URL fragment (Address.js),
+    /// Makes the replay page open at `event`. The page reads its starting position from the URL fragment (URLState.js),
     /// so we append a script that sets a default fragment.
     private func open(_ replay: String, at event: Int, on disk: FileSystem) throws(DiskError) {
         var page = ByteBuffer()

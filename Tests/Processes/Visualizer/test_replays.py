@@ -9,6 +9,7 @@ import json
 import os
 import re
 import tempfile
+from pathlib import Path
 
 import pytest
 import replay_moments
@@ -404,7 +405,7 @@ def test_a_replay_opens_with_the_ring_and_its_details_show_the_same_moment(brows
 
 
 def test_the_sources_of_the_page_are_short_and_parse_no_text_as_html():
-    for name in os.listdir(folder := f"{CHECKOUT}/Visualizer/Page/ReplayPage"):
-        source = open(f"{folder}/{name}").read()
+    for file in Path(CHECKOUT, "Visualizer/Page/ReplayPage").rglob("*.*"):
+        source = file.read_text()
         code_lines = re.findall(r"(?m)^ *(?!//|/?\*)\S", source)
-        assert len(code_lines) <= 300 and "innerHTML" not in source, f"{name} is too long, or parses text as HTML"
+        assert len(code_lines) <= 300 and "innerHTML" not in source, f"{file} is too long, or parses text as HTML"

@@ -8,10 +8,10 @@
 // The cluster keeps running either way, and a command always acts on the present. Captions come from the timeline's
 // milestones, because single events go by far too quickly to read.
 
-import { Chapter } from "Chapter.js";
+import { Chapter } from "ChapterFacts.js";
 import { ClusterView } from "ClusterView.js";
 import { set } from "Elements.js";
-import { Film } from "Film.js";
+import { Film } from "ClusterAnimation.js";
 import { control, Player } from "Player.js";
 import { OverlayPrompt } from "Prompt.js";
 import { Ring, tell } from "Ring.js";

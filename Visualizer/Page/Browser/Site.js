@@ -1,29 +1,29 @@
 // Site.js: reads the address, and shows the part of the page that it names. START HERE.
 //
-//     Site.js --> Storyteller.js   plays Stories.js, or a teacher's OwnStory.js
+//     Site.js --> StoryPlayer.js   plays Stories.js, or a teacher's CustomStory.js
 //             --> Slides.js        prints them
-//             --> Sandbox.js, with Narration.js and Challenge.js. It shares ClusterView.js with the live page (Live.js)
+//             --> Sandbox.js, with CaptionPacer.js and Challenge.js. It shares ClusterView.js with the live page (Live.js)
 //                     |
 //                     v
 //                 Player.js --> Simulator.js --> the members, compiled from Swift (Embedded/Entrance.swift)
-//                           --> Film.js and Ring.js, which are those of a replay
-//                           --> DiskFilm.js and DiskView.js, which add the open disk to them
+//                           --> ClusterAnimation.js and Ring.js, which are those of a replay
+//                           --> DiskAnimation.js and DiskView.js, which add the open disk to them
 //
 // READ NEXT  Links.js
 
 import { challenges, varied } from "Challenge.js";
-import { brokenRules } from "Challenges.js";
+import { brokenRules } from "RuleChallenges.js";
 import { element, fill } from "Elements.js";
 import { currentFields, link } from "Links.js";
-import { example, ownStory } from "OwnStory.js";
+import { example, ownStory } from "CustomStory.js";
 import { control, Player } from "Player.js";
-import { RingWithPointer } from "Pointer.js";
-import { repairs } from "Repairs.js";
+import { RingWithPointer } from "Highlights.js";
+import { repairs } from "RepairChallenges.js";
 import { Sandbox } from "Sandbox.js";
 import { Simulator } from "Simulator.js";
 import { showSlides } from "Slides.js";
 import { course, stories } from "Stories.js";
-import { Storyteller } from "Storyteller.js";
+import { Storyteller } from "StoryPlayer.js";
 
 const player = new Player(new RingWithPointer(control("ring")), new Simulator(control("program").textContent));
 const [storyteller, sandbox] = [new Storyteller(player), new Sandbox(player)];

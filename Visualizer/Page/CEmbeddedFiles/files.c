@@ -16,71 +16,71 @@ static const struct { const char *name; const unsigned char *text; } files[] = {
     {"Start.js", (const unsigned char[]){
         #embed "../ReplayPage/Start.js" suffix(, 0)
     }},
-    {"Chapter.js", (const unsigned char[]){
-        #embed "../ReplayPage/Chapter.js" suffix(, 0)
+    {"ChapterFacts.js", (const unsigned char[]){
+        #embed "../ReplayPage/Model/ChapterFacts.js" suffix(, 0)
     }},
     {"Viewer.js", (const unsigned char[]){
-        #embed "../ReplayPage/Viewer.js" suffix(, 0)
+        #embed "../ReplayPage/Controls/Viewer.js" suffix(, 0)
     }},
-    {"Stage.js", (const unsigned char[]){
-        #embed "../ReplayPage/Stage.js" suffix(, 0)
+    {"HistoryPane.js", (const unsigned char[]){
+        #embed "../ReplayPage/Views/Details/HistoryPane.js" suffix(, 0)
     }},
     {"Elements.js", (const unsigned char[]){
-        #embed "../ReplayPage/Elements.js" suffix(, 0)
+        #embed "../ReplayPage/Views/Elements.js" suffix(, 0)
     }},
-    {"Axis.js", (const unsigned char[]){
-        #embed "../ReplayPage/Axis.js" suffix(, 0)
+    {"TimeAxis.js", (const unsigned char[]){
+        #embed "../ReplayPage/Views/Details/TimeAxis.js" suffix(, 0)
     }},
     {"MembersView.js", (const unsigned char[]){
-        #embed "../ReplayPage/MembersView.js" suffix(, 0)
+        #embed "../ReplayPage/Views/Details/MembersView.js" suffix(, 0)
     }},
     {"LogsView.js", (const unsigned char[]){
-        #embed "../ReplayPage/LogsView.js" suffix(, 0)
+        #embed "../ReplayPage/Views/Details/LogsView.js" suffix(, 0)
     }},
     {"KeysView.js", (const unsigned char[]){
-        #embed "../ReplayPage/KeysView.js" suffix(, 0)
+        #embed "../ReplayPage/Views/Details/KeysView.js" suffix(, 0)
     }},
     {"RequestView.js", (const unsigned char[]){
-        #embed "../ReplayPage/RequestView.js" suffix(, 0)
+        #embed "../ReplayPage/Views/Details/RequestView.js" suffix(, 0)
     }},
-    {"SentenceView.js", (const unsigned char[]){
-        #embed "../ReplayPage/SentenceView.js" suffix(, 0)
+    {"CaptionView.js", (const unsigned char[]){
+        #embed "../ReplayPage/Views/Details/CaptionView.js" suffix(, 0)
     }},
     {"Controls.js", (const unsigned char[]){
-        #embed "../ReplayPage/Controls.js" suffix(, 0)
+        #embed "../ReplayPage/Controls/Controls.js" suffix(, 0)
     }},
     {"Search.js", (const unsigned char[]){
-        #embed "../ReplayPage/Search.js" suffix(, 0)
+        #embed "../ReplayPage/Controls/Search.js" suffix(, 0)
     }},
-    {"Address.js", (const unsigned char[]){
-        #embed "../ReplayPage/Address.js" suffix(, 0)
+    {"URLState.js", (const unsigned char[]){
+        #embed "../ReplayPage/Controls/URLState.js" suffix(, 0)
     }},
     {"Timeline.js", (const unsigned char[]){
-        #embed "../ReplayPage/Timeline.js" suffix(, 0)
+        #embed "../ReplayPage/Views/Timeline.js" suffix(, 0)
     }},
     {"Timeline.css", (const unsigned char[]){
-        #embed "../ReplayPage/Timeline.css" suffix(, 0)
+        #embed "../ReplayPage/Views/Timeline.css" suffix(, 0)
     }},
     {"Overview.js", (const unsigned char[]){
-        #embed "../ReplayPage/Overview.js" suffix(, 0)
+        #embed "../ReplayPage/Views/Overview.js" suffix(, 0)
     }},
-    {"Film.js", (const unsigned char[]){
-        #embed "../ReplayPage/Film.js" suffix(, 0)
+    {"ClusterAnimation.js", (const unsigned char[]){
+        #embed "../ReplayPage/Model/ClusterAnimation.js" suffix(, 0)
     }},
-    {"Flights.js", (const unsigned char[]){
-        #embed "../ReplayPage/Flights.js" suffix(, 0)
+    {"Packets.js", (const unsigned char[]){
+        #embed "../ReplayPage/Model/Packets.js" suffix(, 0)
     }},
     {"Ring.js", (const unsigned char[]){
-        #embed "../ReplayPage/Ring.js" suffix(, 0)
+        #embed "../ReplayPage/Views/Ring/Ring.js" suffix(, 0)
     }},
     {"RingLayout.js", (const unsigned char[]){
-        #embed "../ReplayPage/RingLayout.js" suffix(, 0)
+        #embed "../ReplayPage/Views/Ring/RingLayout.js" suffix(, 0)
     }},
     {"RingMember.js", (const unsigned char[]){
-        #embed "../ReplayPage/RingMember.js" suffix(, 0)
+        #embed "../ReplayPage/Views/Ring/RingMember.js" suffix(, 0)
     }},
     {"Ring.css", (const unsigned char[]){
-        #embed "../ReplayPage/Ring.css" suffix(, 0)
+        #embed "../ReplayPage/Views/Ring/Ring.css" suffix(, 0)
     }},
     {"Cluster.html", (const unsigned char[]){
         #embed "../Browser/Cluster.html" suffix(, 0)
@@ -92,19 +92,19 @@ static const struct { const char *name; const unsigned char *text; } files[] = {
         #embed "../Browser/Live.js" suffix(, 0)
     }},
     {"ClusterView.js", (const unsigned char[]){
-        #embed "../Browser/ClusterView.js" suffix(, 0)
+        #embed "../Browser/Views/ClusterView.js" suffix(, 0)
     }},
     {"Player.js", (const unsigned char[]){
-        #embed "../Browser/Player.js" suffix(, 0)
+        #embed "../Browser/Views/Player.js" suffix(, 0)
     }},
     {"Prompt.js", (const unsigned char[]){
-        #embed "../Browser/Prompt.js" suffix(, 0)
+        #embed "../Browser/Views/Prompt.js" suffix(, 0)
     }},
     {"Menu.js", (const unsigned char[]){
-        #embed "../Browser/Menu.js" suffix(, 0)
+        #embed "../Browser/Views/Menu.js" suffix(, 0)
     }},
-    {"Inside.js", (const unsigned char[]){
-        #embed "../Browser/Inside.js" suffix(, 0)
+    {"Inspector.js", (const unsigned char[]){
+        #embed "../Browser/Views/Inspector.js" suffix(, 0)
     }},
     {"Steps.html", (const unsigned char[]){
         #embed "../../Kubernetes/KubernetesStory/Files/Steps.html" suffix(, 0)

@@ -3,17 +3,17 @@
 // The JavaScript is not translated or bundled. Each file is a module, and an import map gives the browser its text as a
 // `data:` address, so the modules import each other by their file names although there is only one file.
 //
-//     Start.js --> Viewer.js: the moment and the settings <-- Controls.js, Search.js, Address.js
+//     Start.js --> Viewer.js: the moment and the settings <-- Controls.js, Search.js, URLState.js
 //                     |
 //                     v
-//                  Stage.js: one history, read with Chapter.js
+//                  HistoryPane.js: one history, read with ChapterFacts.js
 //                     |
 //                     v
-//                  SentenceView.js, MembersView.js (with Axis.js), LogsView.js, KeysView.js, RequestView.js
+//                  CaptionView.js, MembersView.js (with TimeAxis.js), LogsView.js, KeysView.js, RequestView.js
 //
 // Those views are the DETAILS. A replay opens with a simpler one, which the cluster in a browser tab uses, too:
 //
-//     Overview.js --> Film.js (with Flights.js): the scene at any time --> Ring.js (with RingLayout.js, RingMember.js)
+//     Overview.js --> ClusterAnimation.js (with Packets.js): the scene at any time --> Ring.js (with RingLayout.js, RingMember.js)
 //
 // Timeline.js runs along the bottom of both. The playground's live page is assembled here too, from the sandbox's files.
 //
@@ -23,9 +23,9 @@ import EmbeddedFiles
 
 package enum ReplayPage {
     private static let modules = [
-        "Start.js", "Chapter.js", "Viewer.js", "Stage.js", "Elements.js", "Axis.js", "MembersView.js", "LogsView.js",
-        "KeysView.js", "RequestView.js", "SentenceView.js", "Controls.js", "Search.js", "Address.js", "Timeline.js",
-        "Overview.js", "Film.js", "Flights.js", "Ring.js", "RingLayout.js", "RingMember.js",
+        "Start.js", "ChapterFacts.js", "Viewer.js", "HistoryPane.js", "Elements.js", "TimeAxis.js", "MembersView.js", "LogsView.js",
+        "KeysView.js", "RequestView.js", "CaptionView.js", "Controls.js", "Search.js", "URLState.js", "Timeline.js",
+        "Overview.js", "ClusterAnimation.js", "Packets.js", "Ring.js", "RingLayout.js", "RingMember.js",
     ]
 
     /// For other pages with the same look.
@@ -42,7 +42,7 @@ package enum ReplayPage {
     /// The live page. Its Details button opens a replay, so it carries that page's frame along.
     package static let live =
         frame("Cluster.html", styles: ["Ring.css", "Timeline.css", "Cluster.css"])
-        + scripts(["Live.js", "ClusterView.js", "Player.js", "Prompt.js", "Menu.js", "Inside.js"] + modules)
+        + scripts(["Live.js", "ClusterView.js", "Player.js", "Prompt.js", "Menu.js", "Inspector.js"] + modules)
         + "<script type=\"text/plain\" id=\"replay-page\">\(escaped(frame))</script>\n"
 
     private static func frame(_ file: String, styles: [String]) -> String {

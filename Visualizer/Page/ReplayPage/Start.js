@@ -2,9 +2,9 @@
 //
 // The first element of the data is the table of contents, and the others are chapters (Replay.swift).
 //
-// READ NEXT  Chapter.js
+// READ NEXT  ChapterFacts.js
 
-import { connectAddress } from "Address.js";
+import { connectAddress } from "URLState.js";
 import { connectControls } from "Controls.js";
 import { connectOverview } from "Overview.js";
 import { connectSearch } from "Search.js";

@@ -1,4 +1,4 @@
-// ShownFilm.swift: a film of the sandbox, read as the page reads it (Chapter.js, Film.js).
+// ShownFilm.swift: a film of the sandbox, read as the page reads it (ChapterFacts.js, ClusterAnimation.js).
 
 import Foundation
 import Sandbox

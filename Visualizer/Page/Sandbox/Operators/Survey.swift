@@ -2,8 +2,8 @@
 //
 // No trace has these. A member that has not started records nothing, and no event says which keys a restored database
 // contains. The sandbox therefore looks at the members themselves, and keeps a survey whenever it differs from the
-// last one. That begins with the first command of an operator. Machines.js lays the surveys over the film, and
-// Judge.js reads from them what clients could see.
+// last one. That begins with the first command of an operator. MachineAnimation.js lays the surveys over the film, and
+// RepairGrader.js reads from them what clients could see.
 //
 // READ NEXT  SHA1.swift
 

@@ -1,0 +1,342 @@
+// OperationsStories.js: the stories about running a cluster.
+//
+// READ NEXT  CustomStory.js
+
+import { both, count, is, not, printed, quiet, revision, stores, waits } from "Claims.js";
+import {
+  clusters,
+  hangs,
+  operated,
+  operatorsLook as look,
+  saved,
+  seated,
+  settled,
+  stands,
+  votes,
+} from "OperationsClaims.js";
+
+const noAnswer = printed("deadline exceeded");
+const done = (words) => both(printed(words), quiet);
+
+const members = [
+  {
+    setup: operated("put x 1", settled),
+    look,
+    claim: both(votes(3, 3), stores("all", "x=1")),
+    say: "Sooner or later, hardware fails and you have to replace a member. Keep an eye on [the tally|count]: there " +
+      "are three *voters*, and a write needs two.",
+  },
+  {
+    enter: ["hang-disk n3", "put x 2"],
+    until: done("OK"),
+    claim: both(printed("OK"), hangs("n3"), votes(2, 3)),
+    say: "[n3's disk hangs|n3 role]. n3 still responds, but it can't persist new writes, so it doesn't count. The " +
+      "cluster is degraded: it works, but has [no member to spare|count].",
+  },
+  {
+    enter: ["member add n4"],
+    until: done("added"),
+    claim: both(stands("n4", "not started"), votes(2, 4)),
+    say: "The operator adds a fourth member. It isn't running yet, but it counts right away, " +
+      "[raising the quorum to *three*|count].",
+  },
+  {
+    ask: {
+      say: "n1 and n2 are as healthy as ever. Will the next write succeed?",
+      choices: { Yes: printed("OK"), No: noAnswer },
+    },
+    enter: ["put x 3"],
+    until: noAnswer,
+    claim: both(noAnswer, votes(2, 4), not(stores("any", "x=3"))),
+    say: "Two members are working, but [we need three|count]. The command that was supposed to help has " +
+      "[taken the cluster down|reply].",
+  },
+  {
+    enter: ["member remove n4"],
+    until: noAnswer,
+    claim: both(noAnswer, votes(2, 4)),
+    say: "We [can't even undo it|reply], because a membership change is also a write and needs the same quorum. " +
+      "Writes are blocked until n4 starts.",
+  },
+  {
+    setup: operated("put x 1", settled, "hang-disk n3"),
+    look,
+    enter: ["member add n4 --learner"],
+    until: done("added"),
+    claim: both(seated("n1 n2 n3 (n4)"), votes(2, 3), hangs("n3")),
+    say: "Let's start over, this time with `--learner`. [A *learner*|n4] receives the data but doesn't vote, so the " +
+      "quorum is [still two|count].",
+  },
+  {
+    enter: ["put x 2"],
+    until: done("OK"),
+    claim: both(printed("OK"), stands("n4", "not started"), votes(2, 3)),
+    say: "[Writes keep working|reply], no matter how long the new machine takes to set up.",
+  },
+  {
+    enter: ["start n4"],
+    until: both(stores("n4", "x=2"), quiet),
+    claim: both(stores("n4", "x=2"), is("n4", "learner"), votes(2, 3)),
+    say: "n4 starts with an empty disk, and the leader [brings it up to date|n4 keys].",
+  },
+  {
+    enter: ["member promote n4"],
+    until: done("promoted"),
+    claim: votes(3, 4),
+    say: "Only then do we *promote* it to a voter. The quorum rises to three, and we have " +
+      "[three working members|count].",
+  },
+  {
+    enter: ["member remove n3"],
+    until: done("removed"),
+    claim: both(seated("n1 n2 n4"), votes(3, 3)),
+    say: "Finally, we remove the faulty member. The cluster [is healthy again|count], and it never lost quorum.",
+  },
+  {
+    setup: operated("put x 1", settled, "wipe n3"),
+    look,
+    enter: ["member add n4 --learner"],
+    until: printed("unhealthy cluster"),
+    claim: both(printed("unhealthy cluster"), stands("n3", "disk lost"), votes(2, 3)),
+    say: "What if n3 is completely dead? The leader can detect that kind of failure, and [it refuses|reply] " +
+      "to add a member.",
+  },
+  {
+    enter: ["member remove n3"],
+    until: done("removed"),
+    claim: votes(2, 2),
+    say: "In that case, remove the dead member first. It costs you nothing: the quorum was two before, and " +
+      "[it's still two|count].",
+  },
+  {
+    enter: ["member add n4 --learner", 700, "start n4", 2000, "member promote n4"],
+    until: done("promoted"),
+    claim: both(votes(3, 3), stores("n4", "x=1")),
+    say: "Then follow the same steps: add a learner, start it and promote it. We're [back to three voters|count].",
+  },
+];
+
+const restore = (flags, ...names) =>
+  names.map((name) => `etcdutl snapshot restore backup.db --name=${name} --initial-cluster=$CLUSTER${flags}`);
+const all = ["n1", "n2", "n3"];
+const newToken = " --initial-cluster-token=second";
+const past = ["put x 1", "snapshot save backup.db", 1000, "put x 2", "put x 3"];
+/** n3 is switched off while the other two are restored. */
+const withoutN3 = (flags) =>
+  operated(
+    ...past,
+    "stop n3",
+    ["wipe n1", "wipe n2", ...restore(flags, "n1", "n2"), "start n1", "start n2"],
+    -400,
+    "timeout n1",
+    1000,
+  );
+const [withRevisions, withClusters] = [true, false].map((showsRevisions) => ({
+  ...look,
+  showsRevisions,
+  showsClusters: !showsRevisions,
+}));
+
+const backup = [
+  {
+    setup: operated("put x 1"),
+    look: withRevisions,
+    enter: ["snapshot save backup.db"],
+    until: printed("Snapshot saved"),
+    claim: both(saved(2), revision("all", 2)),
+    say: "Replication won't help if you lose all three copies. [A *backup*|backup] is a snapshot of one member's " +
+      "database, stored elsewhere. This one is at revision 2.",
+  },
+  {
+    enter: ["watch x --endpoints=n2", "put x 2", "put x 3"],
+    until: both(printed("x\n3", "watch"), revision("all", 4), quiet),
+    claim: both(printed("OK", "put x 2"), printed("OK", "put x 3"), revision("all", 4)),
+    say: "Two more writes are acknowledged. An application is watching `x` and has seen everything up to " +
+      "[revision 4|note].",
+  },
+  {
+    enter: all.map((name) => `wipe ${name}`),
+    after: 300,
+    claim: both(saved(2), ...all.map((name) => stands(name, "disk lost"))),
+    say: "Then we lose all three disks, leaving only [the backup|backup].",
+  },
+  {
+    enter: restore(newToken, ...all),
+    look: withClusters,
+    after: 100,
+    claim: both(...all.map((name) => both(stands(name, "restored"), stores(name, "x=1")))),
+    say: "We use `etcdutl` to *restore* each member from that file. They form a new cluster, [whose ID|note] is " +
+      "derived from their peer URLs and [a *token*|flags] that you choose.",
+  },
+  {
+    enter: ["start", 100, "timeout n1", 1500, "get x"],
+    look: withRevisions,
+    until: done("x\n1"),
+    claim: both(votes(3, 3), stores("all", "x=1"), revision("all", 2)),
+    say: "The members start, and clients are back in the past: [`x` is 1|reply, keys]. Every write since the backup " +
+      "is gone, even though it was acknowledged.",
+  },
+  {
+    enter: ["watch x --rev=5 --endpoints=n2", "put x 9"],
+    until: both(printed("OK"), quiet),
+    linger: 400,
+    claim: both(revision("all", 3), waits("watch")),
+    say: "The watcher resumes from revision 5. But the revision has gone backward, so `x=9` gets [revision 3|note] " +
+      "and the watcher silently misses it.",
+  },
+  {
+    setup: operated(
+      ...past,
+      ["stop", ...restore(`${newToken} --bump-revision=1000 --mark-compacted`, ...all), "start"],
+      -400,
+      "timeout n1",
+      1000,
+    ),
+    look: withRevisions,
+    after: 100,
+    claim: both(revision("all", 1002), stores("all", "x=1")),
+    say: "A safer restore [bumps the revision|note] past anything a client has seen, and marks all earlier " +
+      "revisions as compacted.",
+  },
+  {
+    enter: ["watch x --rev=5 --endpoints=n2"],
+    until: printed("has been compacted"),
+    say: "Now the watcher gets [an error|reply], which tells it to reload everything. Without that, Kubernetes would " +
+      "keep stale data in its caches.",
+  },
+  {
+    setup: withoutN3(""),
+    look: withClusters,
+    claim: both(clusters(1), is("n3", "down"), stores("n3", "x=3"), stores("all", "x=1")),
+    say: "Why use a new token? Here we left it out, so the restored cluster has [the old ID|note]. We only restored " +
+      "n1 and n2, because n3 was powered off.",
+  },
+  {
+    enter: ["start n3"],
+    after: 2000,
+    until: quiet,
+    claim: both(votes(3, 3), is("n3", "follower"), stores("n3", "x=3"), stores("leader", "x=1")),
+    say: "n3 comes back with its old disk. [The IDs match|note], so the new cluster accepts it. Everything looks " +
+      "healthy, but n3 has different data.",
+  },
+  {
+    ask: {
+      say: "The client sends n3 a normal, linearizable read. What does it get?",
+      choices: { "x=1": printed("x\n1"), "x=3": printed("x\n3"), "An error": printed("Error") },
+    },
+    enter: ["get x --endpoints=n1", "get x --endpoints=n3"],
+    until: both(printed("x\n1", "get x --endpoints=n1"), printed("x\n3", "get x --endpoints=n3")),
+    say: "The same read now returns [two different values|reply, n1 n3 keys] from one cluster, with no error. Raft " +
+      "only compares terms and indexes, never the data itself.",
+  },
+  {
+    setup: withoutN3(newToken),
+    look: withClusters,
+    enter: ["start n3", 2000, "get x --endpoints=n3", "get x --endpoints=n1"],
+    until: printed("deadline exceeded", "get x --endpoints=n3"),
+    claim: both(clusters(2), printed("x\n1", "get x --endpoints=n1"), is("n1", "leader")),
+    say: "With a new token, n1 and n2 get [a new cluster ID|n1 n2 note]. n3 still has [the old one|n3 note], so they " +
+      "ignore it. Without a quorum, n3 times out instead of returning the wrong value.",
+  },
+];
+
+const forced = [
+  {
+    setup: operated("put a 1", "isolate n3"),
+    look,
+    enter: ["put b 2"],
+    until: done("OK"),
+    claim: both(printed("OK"), stores("n2", "a=1 b=2"), stores("n3", "a=1")),
+    say: "n3 is briefly isolated and [misses `b=2`|n3 keys]. That's fine: the write is on two disks, so " +
+      "it's acknowledged.",
+  },
+  {
+    enter: ["wipe n1", "wipe n2", "heal", "put c 3"],
+    until: noAnswer,
+    claim: both(noAnswer, votes(1, 3)),
+    say: "But then we lose both of those disks. [One out of three|count] isn't a quorum, so n3 can't acknowledge " +
+      "writes, and waiting won't help.",
+  },
+  {
+    enter: ["member remove n1"],
+    until: printed("Error"),
+    claim: both(printed("Error"), votes(1, 3)),
+    say: "Can we remove the dead members? [No.|reply] That's also a write, so it needs the quorum we just lost.",
+  },
+  {
+    enter: ["stop n3", "start n3 --force-new-cluster"],
+    until: is("n3", "leader"),
+    linger: 300,
+    claim: both(is("n3", "leader"), seated("n3")),
+    say: "The way out is to break Raft's rules. When we restart n3 with [`--force-new-cluster`|flags], it removes " +
+      "the others without a vote. [One out of one|count] is a quorum.",
+  },
+  {
+    enter: ["put c 3"],
+    until: printed("OK"),
+    claim: stores("n3", "a=1 c=3"),
+    say: "Writes [work again|reply], though they're only stored on one disk.",
+  },
+  {
+    ask: {
+      say: "`b=2` was acknowledged before we lost the disks. What does `get b` return now?",
+      choices: { "b=2": printed("b\n2"), "No such key": printed("") },
+    },
+    enter: ["get b"],
+    until: printed(""),
+    say: "The first risk is data loss: `b=2` was acknowledged, but [it's gone|reply, n3 keys]. You only keep what " +
+      "the survivor had, so if there are several, pick the one with the most up-to-date log.",
+  },
+  {
+    enter: ["member add n1 --learner", 500, "start n1", 2000, "member promote n1"],
+    until: done("promoted"),
+    claim: both(votes(2, 2), stores("n1", "a=1 c=3")),
+    say: "We [rebuild the cluster|count] one member at a time: add a learner, start it and promote it. n2 " +
+      "would be next.",
+  },
+  {
+    setup: operated("put x 1"),
+    look,
+    enter: ["isolate n3", "put x 2 --endpoints=n3"],
+    until: noAnswer,
+    claim: both(noAnswer, votes(2, 3), is("n1", "leader")),
+    say: "Let's start over. This time the other two are still running [behind a partition|cut]. From n3's side, it " +
+      "looks exactly the same.",
+  },
+  {
+    enter: ["stop n3", "start n3 --force-new-cluster"],
+    until: is("n3", "leader"),
+    linger: 300,
+    claim: both(count("leader", 2), seated("n1 n2 n3 | n3")),
+    say: "The operator forces a new cluster on n3. Now there are [two clusters|count] with the same ID, each with " +
+      "its own leader and quorum.",
+  },
+  {
+    enter: ["put x A --endpoints=n1", "put x B --endpoints=n3"],
+    until: both(printed("OK", "put x A"), printed("OK", "put x B"), stores("n2", "x=A"), quiet),
+    claim: both(stores("n1", "x=A"), stores("n3", "x=B")),
+    say: "The second risk is *split brain*: [both sides accept writes|reply, n1 n3 keys], and you can't merge them. " +
+      "Only force a new cluster if the others can never come back.",
+  },
+];
+
+export const operatingStories = [
+  {
+    name: "members",
+    title: "Replacing a member",
+    about: "How a fourth member can cause an outage, and what learners are for.",
+    steps: members,
+  },
+  {
+    name: "backup",
+    title: "Backup and restore",
+    about: "What clients and watchers see, and why you need a new token.",
+    steps: backup,
+  },
+  {
+    name: "lost-majority",
+    title: "Losing quorum",
+    about: "Forcing a new cluster, and the risks.",
+    steps: forced,
+  },
+];

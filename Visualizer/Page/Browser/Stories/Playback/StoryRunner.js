@@ -1,0 +1,113 @@
+// StoryRunner.js: lets the members execute the steps of a story.
+//
+// A step has no fixed length. It enters its commands, and lasts until its claim is true of the real members. If that
+// never happens, the page says so instead of showing a caption that is false. The result is a TAKE: a film, the part of
+// it to show, and its last scene.
+//
+// READ NEXT  Highlights.js
+
+import { insideLeader, insideMessage } from "Inspector.js";
+import { changesBetween, selectorOf, targetsOf } from "Highlights.js";
+import { rightAnswers } from "Question.js";
+
+/** How many milliseconds a step may need. The first length is enough for most, and cheaper. */
+const horizons = [3000, 9000];
+
+export class Takes {
+  known = [];
+
+  constructor(story, simulator) {
+    this.story = story;
+    this.simulator = simulator;
+  }
+
+  of(number) {
+    return (this.known[number] ??= this.shoot(number, this.story.steps[number].ask?.usual));
+  }
+
+  /** The reader has done the deed of a step, which changes all later ones. */
+  redo(number, moment) {
+    this.known.length = number;
+    this.known[number] = this.shoot(number, moment);
+  }
+
+  /** A step without its deed, for choosing the moment. */
+  async rehearse(number) {
+    const { run, start, look } = await this.prepare(number, []);
+    return { start, look, film: await this.simulator.film(run, start, horizons[0]) };
+  }
+
+  async prepare(number, deed) {
+    const step = this.story.steps[number];
+    const before = step.setup ? null : await this.of(number - (step.back ?? 1));
+    const { actions: opening = [], start: begin = 0, ...setup } = step.setup ?? {};
+    const start = before?.end ?? begin;
+    const actions = [...(before?.run.actions ?? opening)];
+    let entered = start;
+    for (const line of [...step.enter ?? [], ...deed]) {
+      if (typeof line === "number") entered += line;
+      else actions.push([entered, line]);
+    }
+    const look = { hides: [], showsRevisions: false, ...before?.look, ...step.look };
+    return { before, start, entered, look, run: { setup: before?.run.setup ?? setup, actions } };
+  }
+
+  async shoot(number, moment) {
+    const step = this.story.steps[number];
+    const { before, start, entered, look, run } = await this.prepare(
+      number,
+      step.ask?.deed ? [moment, ...step.ask.enter] : [],
+    );
+    const failure = (why) => new Error(`step ${number + 1} of this story doesn't match its caption: ${why}`);
+    let film, end;
+    for (const horizon of horizons) {
+      const isKnown = before && !step.enter && before.film.end >= start + horizon - 1000;
+      film = isKnown ? before.film : await this.simulator.film(run, start, entered - start + horizon);
+      const wrong = film.sandbox.lines.find(isMistake);
+      if (wrong) throw failure(`the prompt answers “${wrong.text}” with “${wrong.outputs[0].text}”`);
+      end = firstMoment(film, entered + (step.after ?? 0), step);
+      if (end !== null) break;
+    }
+    const scene = film.scene(end ?? film.end);
+    if (end === null || !(step.claim ?? step.until)(scene)) {
+      throw failure(step.explain?.(scene, end === null) ?? "this is a bug");
+    }
+    const inside = insideOf(step, scene);
+    if (step.inside !== undefined && !inside) throw failure(`no leader and no message is called “${step.inside}”`);
+    const right = step.ask && !step.ask.deed ? rightAnswers(step.ask, scene) : null;
+    if (right?.length === 0) throw failure("its question has no correct answer");
+    const caption = captionOf(step, scene);
+    scene.targets = targetsOf(caption);
+    // This throws if a teacher has misspelled a target.
+    scene.targets.forEach(selectorOf);
+    scene.changes = before ? changesBetween(before.scene, scene) : [];
+    const shownLook = inside ? { ...look, hides: [...look.hides, "client"] } : look;
+    return { run, film, start, end, scene, look, shownLook, inside, caption, right };
+  }
+}
+
+/** The prompt has rejected the line. A member that refuses to start can be the point of a story. */
+function isMistake({ time, outputs: [first] }) {
+  return first?.isError && first.time === time &&
+    !/^(Error: etcdserver|n\d cannot start|n\d has stopped):/.test(first.text);
+}
+
+/** The end of a step: `linger` milliseconds after `until` has become true. */
+function firstMoment(film, start, { until = () => true, linger = 0 }) {
+  for (let time = start; time + linger + 2 * film.latency <= film.end; time += 5) {
+    if (until(film.scene(time))) return time + linger;
+  }
+  return null;
+}
+
+function insideOf({ inside, say }, scene) {
+  const flight = scene.flights.findLast(({ word, message, isRoutine }) => message && !isRoutine && word === inside);
+  return flight ? insideMessage(flight, say) : inside && insideLeader(scene, inside, say);
+}
+
+function captionOf({ say, outcomes = [] }, scene) {
+  const newestFirst = scene.members.toSorted((one, other) => other.term - one.term);
+  const outcome = outcomes.find(({ claim }) => claim(scene));
+  return (outcome ? `${outcome.say} ${say}` : say)
+    .replace(/\{(\w+)\}/g, (word, role) => newestFirst.find((member) => member.role === role)?.name ?? word);
+}
