@@ -629,9 +629,9 @@ def test_a_delayed_write_is_not_answered_on_the_stage_before_it_commits(slow_mot
     browser.begin(slow_motion.url)
     browser.expect("#told", "put slow 1: revision")
     assert (
-        browser.evaluate("""live.filmAt(live.episode.start).then((film) => {
-        const reply = film.flights.find(({ to }) => to === "");
-        return film.scene(reply.start + 0.001).members.find(({ role }) => role === "leader").entries.at(-1).state;
+        browser.evaluate("""live.animationAt(live.episode.start).then((animation) => {
+        const reply = animation.packets.find(({ to }) => to === "");
+        return animation.scene(reply.start + 0.001).members.find(({ role }) => role === "leader").entries.at(-1).state;
     })""")
         == "committed"
     )

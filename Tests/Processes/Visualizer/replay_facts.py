@@ -21,7 +21,7 @@ class Facts:
     def __init__(self, text):
         parts = json.loads(text) if text.startswith("[") else map(json.loads, DATA.findall(text))
         contents, self.chapter, *_ = parts
-        self.members = contents["futures"][0]["members"]
+        self.members = contents["recordings"][0]["members"]
 
     def __getitem__(self, name):
         table, texts = self.chapter["tables"][name], self.chapter["texts"]

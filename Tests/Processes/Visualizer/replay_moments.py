@@ -81,8 +81,8 @@ class Trace:
 
     def compare(self, browser, step):
         """Compares the members, the logs and the keys at a step of the first chapter. Returns how many entries both forms show."""
-        events = browser.evaluate(f"""viewer.go({step}), viewer.stage.chapter.steps.slice(0, {step + 1})
-            .map((step) => [viewer.stage.future.members[step.member], step.epoch, step.sequence])""")
+        events = browser.evaluate(f"""viewer.go({step}), viewer.pane.chapter.steps.slice(0, {step + 1})
+            .map((step) => [viewer.pane.recording.members[step.member], step.epoch, step.sequence])""")
         with open(self.path, "w") as file:
             file.writelines(self.lines[tuple(event)] + "\n" for event in events)
         # With a window, the picture shows the newest entries, and not the last repair.

@@ -44,8 +44,8 @@ def browser(page, chromium):
     return chromium.begin(page)
 
 
-def outputs(film):
-    return ["\n".join(output["text"] for output in line["outputs"]) for line in film["lines"][1:]]
+def outputs(animation):
+    return ["\n".join(output["text"] for output in line["outputs"]) for line in animation["lines"][1:]]
 
 
 def steps_of(browser, story):
@@ -278,7 +278,7 @@ def test_a_story_moves_goes_back_shows_details_and_can_be_taken_over(browser):
     browser.motion("no-preference")
     browser.visit("story=write&step=2")
     browser.evaluate("""window.places = new Set();
-        new MutationObserver(() => places.add(document.querySelector(".flight.is-entry")?.getAttribute("transform")))
+        new MutationObserver(() => places.add(document.querySelector(".packet.is-entry")?.getAttribute("transform")))
             .observe(document.querySelector(".ring-flights"), { subtree: true, attributes: true })""")
     browser.press("ArrowRight")
     browser.wait_for("document.body.dataset.step === '3' && document.body.dataset.state === 'ready'")
@@ -349,7 +349,7 @@ def test_each_control_of_the_sandbox_works_and_the_address_repeats_the_run(brows
 
 def test_a_click_shows_and_drops_a_message_and_the_prompt_speed_and_theme_work(browser):
     browser.visit("sandbox&do=0:timeout+n1&do=1000:put+x+1&at=1120")
-    browser.click(".flight.is-entry rect")
+    browser.click(".packet.is-entry rect")
     assert browser.text("#menu h3") == "AppendEntries n1 → n2" and dict(
         zip(browser.texts("#menu dt"), browser.texts("#menu dt + dd"))
     ) == {
@@ -441,9 +441,9 @@ def test_the_prompt_prints_what_etcdctl_prints(browser):
         "get a --rev=4294967299",
         "put f 1 --lease=7fffffffffff",
     ]
-    film = browser.run([line.format("last") for line in lines])
+    animation = browser.run([line.format("last") for line in lines])
     server, lease = Server("real").start(), ""
-    for line, ours in zip(lines, outputs(film)):
+    for line, ours in zip(lines, outputs(animation)):
         words, script = shlex.split(line.format(lease)), ""
         if words[0] == "txn":
             words, script = (
@@ -468,13 +468,13 @@ def test_the_prompt_prints_what_etcdctl_prints(browser):
 @pytest.mark.prerelease
 def test_the_prompt_draws_pictures_and_a_load_notices_a_lost_write(browser):
     pictures = [f"draw {kind}" for kind in ("election", "replication", "write", "read", "mvcc", "timeline", "key x")]
-    film = browser.run(
+    animation = browser.run(
         ["put x 1", "kill leader", "timeout n2", "put x 2", "get x", "start", *pictures, "logs n2"], style="manual"
     )
-    assert film["isPrinted"] and all(text.count("\n") > 5 for text in outputs(film)[6:]), (
-        f"the pictures are {outputs(film)[6:]}"
+    assert animation["isPrinted"] and all(text.count("\n") > 5 for text in outputs(animation)[6:]), (
+        f"the pictures are {outputs(animation)[6:]}"
     )
-    assert "n2 was elected" in outputs(film)[6], outputs(film)[6]
+    assert "n2 was elected" in outputs(animation)[6], outputs(animation)[6]
     assert "too old" in outputs(browser.run(["status", "draw election"], gap=20_000))[1], (
         "an election is drawn without its messages"
     )
@@ -542,12 +542,12 @@ def test_wrong_addresses_commands_and_traps_get_a_message(browser):
     for line in browser.run(lines, gap=10)["lines"][1:]:
         assert line["outputs"] and line["outputs"][0]["isError"], f"`{line['text']}` prints {line['outputs']}"
     browser.visit("sandbox&do=0:timeout+n1&at=1000")
-    browser.evaluate("site.player.simulator.film = () => site.player.simulator.ask('trace no-such-demo 1')")
+    browser.evaluate("site.player.simulator.animation = () => site.player.simulator.ask('trace no-such-demo 1')")
     browser.click("#write")
     browser.wait_for("document.body.dataset.state === 'failed'")
     assert "WebAssembly module crashed" in browser.text("#problem"), browser.text("#problem")
     assert "do=1000:put+x+1" in browser.evaluate("document.getElementById('repeat').hash"), "the link lacks the action"
-    browser.evaluate("delete site.player.simulator.film")
+    browser.evaluate("delete site.player.simulator.animation")
     browser.click("#again")
     browser.settle()
 
@@ -580,7 +580,7 @@ def test_the_sandbox_does_not_overwrite_an_address_that_the_reader_has_just_chos
     # A click changes the address at once, but its event comes later. Here it never comes.
     assert (
         browser.evaluate("""new Promise((done) => {
-        site.sandbox.remember();
+        site.sandbox.updateURL();
         history.replaceState(null, "", "#challenges");
         setTimeout(() => done(location.hash), 300); })""")
         == "#challenges"
@@ -635,9 +635,11 @@ def test_random_commands_lose_a_write_only_without_a_rule(browser):
     for number in range(12 if IS_LONG else 6):
         style = ["manual", "paper", "etcd"][number % 3]
         script = lines(commands + (others if style == "etcd" else [])) + ["heal", "start", "timeout n2"]
-        film = browser.run(script, gap=generator.choice([70, 250, 600]), style=style, seed=generator.getrandbits(53))
-        assert film["isPrinted"] and not film["losses"], f"{script}: {film['losses']}"
-        confirmed += outputs(film).count("OK")
+        animation = browser.run(
+            script, gap=generator.choice([70, 250, 600]), style=style, seed=generator.getrandbits(53)
+        )
+        assert animation["isPrinted"] and not animation["losses"], f"{script}: {animation['losses']}"
+        confirmed += outputs(animation).count("OK")
     assert confirmed > 5, f"only {confirmed} writes were confirmed"
     assert any(
         browser.run(lines(commands), gap=250, style="manual", without="majority")["losses"] for _ in range(20)
@@ -649,8 +651,8 @@ def test_a_timer_of_the_ring_runs_out_when_that_of_the_member_does(browser):
     actions = [[4000, "kill leader"], [7000, "start"], [8000, "isolate leader"]]
     for style in ("etcd", "paper"):
         wanted = json.dumps({"setup": {"members": 5, "seed": 3, "style": style}, "actions": actions})
-        errors = browser.evaluate(f"""site.player.simulator.film({wanted}, 0, 12000).then((film) => film.chapter.tables.timers
-            .filter((timer) => film.runsOut(timer)).map((timer) => 100 * timer.ticks - film.timeOf(timer.until) + film.timeOf(timer.from)))""")
+        errors = browser.evaluate(f"""site.player.simulator.animation({wanted}, 0, 12000).then((animation) => animation.chapter.tables.timers
+            .filter((timer) => animation.runsOut(timer)).map((timer) => 100 * timer.ticks - animation.timeOf(timer.until) + animation.timeOf(timer.from)))""")
         assert len(errors) >= 3 and all(0 <= error <= 100 for error in errors), (
             f"{style}: the timers are wrong by {errors} ms"
         )
@@ -658,7 +660,7 @@ def test_a_timer_of_the_ring_runs_out_when_that_of_the_member_does(browser):
 
 @pytest.mark.benchmark
 @pytest.mark.prerelease
-def test_neither_memory_nor_film_grows_while_a_member_campaigns_forever(browser):
+def test_neither_memory_nor_animation_grows_while_a_member_campaigns_forever(browser):
     wanted = json.dumps(
         {
             "setup": {"members": 3, "seed": 1, "style": "paper"},
@@ -667,8 +669,8 @@ def test_neither_memory_nor_film_grows_while_a_member_campaigns_forever(browser)
     )
     # An hour of watching is 800 simulated seconds at the normal speed, and 4,000 at the highest.
     early, late = (
-        browser.evaluate(f"""site.player.simulator.film({wanted}, {time}).then((film) =>
-        [site.player.simulator.bytes, film.chapter.steps.length, film.scene({time}).members.map(({{ keys }}) => keys.length)])""")
+        browser.evaluate(f"""site.player.simulator.animation({wanted}, {time}).then((animation) =>
+        [site.player.simulator.bytes, animation.chapter.steps.length, animation.scene({time}).members.map(({{ keys }}) => keys.length)])""")
         for time in (40_000, 4_000_000 if JUDGES_TIMES else 160_000)
     )
     assert late[0] <= early[0] + (1 << 20) and late[1] < 1.2 * early[1] and late[2] == [4, 4, 4], (
@@ -768,7 +770,7 @@ for (const { name, steps } of site.stories) {
   for (let step = 1; step <= steps.length; step++, count++) {
     await until(() => dataset.story === name && dataset.step === `${step}` && dataset.state === "ready" && document.querySelector(".member"));
     document.getElementById("next").click();
-    if (site.storyteller.isAsking) document.getElementById("next").click();
+    if (site.storyPlayer.isAsking) document.getElementById("next").click();
   }
 }
 fetch("/", { method: "POST", body: document.getElementById("problem").textContent || `${count} steps` });

@@ -177,13 +177,13 @@ def test_a_diagram_has_each_step_of_its_story(rule):
 def test_a_replay_has_both_futures_and_the_trace_confirms_the_story():
     text = visualizer(*command("compare-logs"), "--format", "html").stdout
     contents = json.JSONDecoder().raw_decode(text[text.index('{"title":') :])[0]
-    titles = [future["title"] for future in contents["futures"]]
+    titles = [future["title"] for future in contents["recordings"]]
     assert ["without" in title.lower() for title in titles if "compare-logs" in title] == [True, False], (
         f"the futures are {titles}"
     )
-    assert contents["difference"] > 0 and not any(future["remarks"] for future in contents["futures"]), f"{contents}"[
-        :600
-    ]
+    assert contents["difference"] > 0 and not any(future["remarks"] for future in contents["recordings"]), (
+        f"{contents}"[:600]
+    )
     trace = visualizer(*command("compare-logs"), "--format", "ndjson")
     events = [json.loads(line) for line in trace.stdout.splitlines()]
     losers = [f"n{event['member']}" for event in events if event["event"] == "entries-truncated"]

@@ -32,9 +32,11 @@ def browser():
 
 def printed(browser, lines):
     """The output of each line, after the cluster has run for five seconds."""
-    film = browser.run(["status"] * 7 + lines, style="operated")
-    assert film["isPrinted"]
-    return ["\n".join(output["text"] for output in line["outputs"]) for line in film["lines"][8:]], film["surveys"]
+    animation = browser.run(["status"] * 7 + lines, style="operated")
+    assert animation["isPrinted"]
+    return ["\n".join(output["text"] for output in line["outputs"]) for line in animation["lines"][8:]], animation[
+        "inventories"
+    ]
 
 
 @pytest.mark.etcd
@@ -54,9 +56,9 @@ def test_the_commands_for_members_print_what_etcdctl_prints(browser):
         "member remove abc",
         "-w table member list",
     ]
-    film = browser.run([line.format("n2") for line in lines], members=1, style="operated")
+    animation = browser.run([line.format("n2") for line in lines], members=1, style="operated")
     server, added = Server("real").start(), ""
-    for line, ours in zip(lines, film["lines"][1:]):
+    for line, ours in zip(lines, animation["lines"][1:]):
         done = subprocess.run(
             [ETCDCTL, f"--endpoints=127.0.0.1:{server.port}", "--command-timeout=60s", *line.format(added).split()],
             capture_output=True,
@@ -77,7 +79,7 @@ def test_a_restore_gives_the_ids_that_etcd_gives(browser):
         *restores(""),
         *restores(),
     ]
-    outputs, surveys = printed(browser, lines)
+    outputs, inventories = printed(browser, lines)
     assert re.fullmatch(r"[0-9a-f]+, 2, \d+, \d+ kB", outputs[3]), outputs[3]
     assert ["same ID" in output for output in outputs[4:]] == [True] * 3 + [False] * 3, outputs
     folder, server = work_directory(), Server("real").start()
@@ -86,7 +88,7 @@ def test_a_restore_gives_the_ids_that_etcd_gives(browser):
         check=True,
         capture_output=True,
     )
-    for token, survey in [("etcd-cluster", surveys[0]), ("second", surveys[-1])]:
+    for token, inventory in [("etcd-cluster", inventories[0]), ("second", inventories[-1])]:
         log = subprocess.run(
             [
                 ETCDCTL,
@@ -103,8 +105,8 @@ def test_a_restore_gives_the_ids_that_etcd_gives(browser):
             capture_output=True,
             text=True,
         ).stderr
-        assert all(machine["id"] in log and machine["cluster"] in log for machine in survey["machines"]), (
-            f"{survey}: {log}"
+        assert all(machine["id"] in log and machine["cluster"] in log for machine in inventory["machines"]), (
+            f"{inventory}: {log}"
         )
 
 
@@ -176,9 +178,9 @@ def test_members_that_are_all_wiped_found_an_empty_cluster_also_if_one_starts_la
         "put y 2",
         "get x z --endpoints=n3",
     ]
-    film = browser.run(lines)
-    assert [output["text"] for output in film["lines"][-1]["outputs"]] == ["y\n2"], film["lines"]
-    assert film["reusesIndexes"], "the entries of the new log would get the labels of the old one"
+    animation = browser.run(lines)
+    assert [output["text"] for output in animation["lines"][-1]["outputs"]] == ["y\n2"], animation["lines"]
+    assert animation["reusesIndexes"], "the entries of the new log would get the labels of the old one"
 
 
 def state(browser):
@@ -192,12 +194,12 @@ def test_a_reader_fails_tries_again_and_follows_the_hints(browser):
         browser.wait(wait)
 
     browser.visit("challenge=replace")
-    assert not re.search("hang|leader|work", browser.text("#ring, #ledger")), "the picture gives the fault away"
+    assert not re.search("hang|leader|work", browser.text("#ring, #quorum-bar")), "the picture gives the fault away"
     browser.click("#commands :nth-child(4)")
     browser.type("n4")
     browser.press("Enter")
     enter("#play", 1600)
-    assert state(browser) == "failed" and "2 of 4 work, 3 needed" in browser.text("#ledger"), browser.text("#goal")
+    assert state(browser) == "failed" and "2 of 4 work, 3 needed" in browser.text("#quorum-bar"), browser.text("#goal")
     browser.click("#with-rule")
     browser.settle()
     enter("#hint", 600)

@@ -48,7 +48,7 @@ def test_each_view_agrees_with_the_text_picture_of_its_moment(browser):
             )
         trace = Trace(printed("demo", name, "--format", "ndjson"), os.path.join(pictures_folder(), "moment.ndjson"))
         for step in steps:
-            assert trace.compare(browser, min(step, browser.evaluate("viewer.stage.last"))) > 0, (
+            assert trace.compare(browser, min(step, browser.evaluate("viewer.pane.last"))) > 0, (
                 f"{name}: no entry was compared"
             )
         replay_moments.request(browser, "demo", name, "--diagram")
@@ -85,7 +85,7 @@ def test_mouse_and_keyboard_move_through_the_events(browser):
         assert "error" in browser.text("#notice"), "the notice"
         use("last")
         use("back", shift=True)
-        assert browser.evaluate("viewer.stage.last - viewer.step") == 1, "the distance from the end"
+        assert browser.evaluate("viewer.pane.last - viewer.step") == 1, "the distance from the end"
         use("first")
         browser.says("n1 starts (3.5.33)")
     browser.click('[data-episode="3"]')
@@ -129,10 +129,10 @@ def test_playing_moves_the_messages_at_the_chosen_speed(browser):
     browser.press("[")
     # Collects where the first message in flight is in each frame, until the moment has passed its arrival.
     browser.evaluate("""void (window.watching = new Promise((done) => {
-        const places = new Set(), end = viewer.stage.now.time + 3000;
+        const places = new Set(), end = viewer.pane.now.time + 3000;
         const look = () => {
             places.add(document.querySelector(".flying.vote circle")?.getAttribute("cx"));
-            viewer.stage.now.time >= end ? done(places.size) : requestAnimationFrame(look);
+            viewer.pane.now.time >= end ? done(places.size) : requestAnimationFrame(look);
         };
         look();
     }))""")
@@ -143,10 +143,10 @@ def test_playing_moves_the_messages_at_the_chosen_speed(browser):
     browser.evaluate("viewer.play(true), viewer.speed = 0")
     browser.click("#play")
     assert [browser.text("#play"), browser.evaluate("viewer.isPlaying")] == ["Play", False], "the state after a pause"
-    browser.evaluate("viewer.go(viewer.stage.last - 60)")
+    browser.evaluate("viewer.go(viewer.pane.last - 60)")
     browser.choose("#speed", "16")
     browser.click("#play")
-    browser.wait_for("viewer.speed === 16 && !viewer.isPlaying && !viewer.stage.nextStop(viewer.step, 1)")
+    browser.wait_for("viewer.speed === 16 && !viewer.isPlaying && !viewer.pane.nextStop(viewer.step, 1)")
 
 
 def test_filters_hide_members_and_kinds_and_searches_find_events(browser):
@@ -285,7 +285,7 @@ def test_predictions_are_asked_before_their_answers_and_judged(browser):
     browser.press("End")
     browser.click(".question button:last-child")
     browser.press("End")
-    assert browser.evaluate("viewer.stage.last - viewer.step") == 0, "the distance from the end"
+    assert browser.evaluate("viewer.pane.last - viewer.step") == 0, "the distance from the end"
 
 
 def test_two_futures_are_shown_side_by_side_from_their_first_difference(browser):
@@ -344,7 +344,7 @@ def test_no_step_shows_an_old_value_as_current_after_restarts(browser):
         run(*flags)
         server.stop()
     browser.show("restarts", "replay", "--from", traces)
-    views = browser.evaluate("""Array.from({ length: viewer.stage.last + 1 }, (_, step) => (viewer.go(step),
+    views = browser.evaluate("""Array.from({ length: viewer.pane.last + 1 }, (_, step) => (viewer.go(step),
         [".keys", ".keys .key td:nth-child(2)"].map((part) => document.querySelector(part)?.innerText)))""")
     seen = set()
     for step, (text, shown) in enumerate(views):
@@ -393,7 +393,7 @@ def test_a_replay_opens_with_the_ring_and_its_details_show_the_same_moment(brows
     browser.load(f"file://{path}", "Boolean(window.viewer)")
     assert browser.texts(".called") == ["n1", "n2", "n3"], "the members"
     browser.click("#ring-play")
-    browser.wait_for("Boolean(document.querySelector('.flight'))")
+    browser.wait_for("Boolean(document.querySelector('.packet'))")
     browser.click("#ring-play")
     part = '.member[data-name="n1"] .part'
     for _ in range(40):

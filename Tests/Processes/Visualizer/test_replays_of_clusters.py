@@ -49,13 +49,13 @@ def test_a_replay_of_three_members_shows_requests_watchers_and_hostile_keys(brow
         browser.press("Home")
         browser.search("text", words)
         replay_moments.request(browser, "--from", folder, "--color", "never")
-    major = browser.evaluate("viewer.stage.chapter.steps.filter((step) => step.isMajor).map((step) => step.words)")
+    major = browser.evaluate("viewer.pane.chapter.steps.filter((step) => step.isMajor).map((step) => step.words)")
     events = printed("timeline", "--details", "--from", folder, "--width", 500)
     assert [plain(words) for words in major] == replay_moments.timeline(events), "the sentences"
     browser.press("Home")
     browser.search("text", "sends watcher")
     browser.search("text", "sends watcher")
-    browser.click(f'.keys [data-name="store {browser.evaluate("viewer.stage.now.member")}"]')
+    browser.click(f'.keys [data-name="store {browser.evaluate("viewer.pane.now.member")}"]')
     assert browser.texts(".keys .key td")[1:4:2] + browser.texts(".keys .lease") == [
         "green",
         "abc",

@@ -57,7 +57,7 @@ def assert_printed(steps, outputs):
 
 
 def simulate(sandbox, commands, **timing):
-    """Returns the film's line for each command."""
+    """Returns the animation's line for each command."""
     return [line for line in sandbox.run(commands, **timing)["lines"] if not line["isAutomatic"]][1:]
 
 

@@ -108,5 +108,5 @@ def test_a_skipped_event_changes_nothing_but_its_consequences():
 def test_the_replay_contains_both_futures():
     text = visualizer("demo", "leader-dies", "--skip-event", "n1-crash-1", "--format", "html").stdout
     contents = json.JSONDecoder().raw_decode(text[text.index('{"title":') :])[0]
-    assert len(contents["futures"]) == 2 and contents["difference"] > 0, f"the page has {str(contents)[:300]}"
-    assert "without n1-crash-1" in json.dumps(contents["futures"][1]), "the second future should be the changed one"
+    assert len(contents["recordings"]) == 2 and contents["difference"] > 0, f"the page has {str(contents)[:300]}"
+    assert "without n1-crash-1" in json.dumps(contents["recordings"][1]), "the second future should be the changed one"

@@ -8,17 +8,17 @@
 // The cluster keeps running either way, and a command always acts on the present. Captions come from the timeline's
 // milestones, because single events go by far too quickly to read.
 
-import { Chapter } from "ChapterFacts.js";
+import { ChapterFacts } from "ChapterFacts.js";
 import { ClusterView } from "ClusterView.js";
 import { set } from "Elements.js";
-import { Film } from "ClusterAnimation.js";
-import { control, Player } from "Player.js";
+import { ClusterAnimation } from "ClusterAnimation.js";
+import { byID, Player } from "Player.js";
 import { OverlayPrompt } from "Prompt.js";
-import { Ring, tell } from "Ring.js";
-import { clock, intervalsOf } from "Timeline.js";
+import { Ring, showCaption } from "Ring.js";
+import { formatSeconds, intervalsOf } from "Timeline.js";
 
 /** In milliseconds: how often we poll, how far behind we play, and how long the fastest message stays on screen. */
-const [interval, lag, shortestFlight] = [400, 700, 350];
+const [interval, lag, minTransitTime] = [400, 700, 350];
 const token = encodeURIComponent(new URLSearchParams(location.search).get("token") ?? "");
 const sleep = (time) => new Promise((done) => setTimeout(done, time));
 
@@ -29,11 +29,11 @@ async function request(path, { body, query = "" } = {}) {
   return response;
 }
 
-class LiveFilm extends Film {
+class LiveAnimation extends ClusterAnimation {
   constructor(data) {
-    const [{ futures: [future] }, chapter] = data.replay;
+    const [{ recordings: [recording] }, chapter] = data.replay;
     // We can fetch the messages of any moment, unless their files have been deleted.
-    const intervals = intervalsOf(future).filter(({ kind }) => kind !== "omitted");
+    const intervals = intervalsOf(recording).filter(({ kind }) => kind !== "omitted");
     if (data.deletedUntil > 0) intervals.push({ kind: "omitted", start: 0, end: data.deletedUntil });
     // A trace has the times at the member, so the request leaves the client earlier and the reply arrives later.
     const calls = ({ latency }) =>
@@ -45,10 +45,12 @@ class LiveFilm extends Film {
           ? []
           : [{ time: end + latency, text: texts[1].replace(/^failed \((.*)\)$/, "$1"), isError: style === "failed" }],
       }));
-    super(new Chapter(chapter), future.members, null, calls);
+    super(new ChapterFacts(chapter), recording.members, null, calls);
     Object.assign(this, data, { intervals, arrived: performance.now() });
     // Slow motion would never get through a load if it stopped for every append.
-    this.busy = this.busy.filter(({ start, type }) => /vote/i.test(type) || !this.during("load", start));
+    this.notablePackets = this.notablePackets.filter(({ start, type }) =>
+      /vote/i.test(type) || !this.during("load", start)
+    );
   }
 
   /** The interval of a kind that contains a time. A load's samples can end a moment before the load does. */
@@ -65,15 +67,15 @@ class LiveFilm extends Film {
    */
   atRealSpeed() {
     const seen = new Set();
-    this.flights = this.flights.flatMap((flight) => {
-      const { from, to, start, end, message, isRoutine } = flight;
-      const ready = from === "" ? start - shortestFlight : start;
-      if (!message) return { ...flight, ready, start: ready, end: ready + shortestFlight };
-      if (end - start > 100 && !isRoutine && !this.during("load", start)) return flight;
-      const slot = `${from} ${to} ${Math.floor(start / shortestFlight)}`;
+    this.packets = this.packets.flatMap((packet) => {
+      const { from, to, start, end, message, isRoutine } = packet;
+      const ready = from === "" ? start - minTransitTime : start;
+      if (!message) return { ...packet, ready, start: ready, end: ready + minTransitTime };
+      if (end - start > 100 && !isRoutine && !this.during("load", start)) return packet;
+      const slot = `${from} ${to} ${Math.floor(start / minTransitTime)}`;
       return seen.has(slot) || !seen.add(slot)
         ? []
-        : { ...flight, kind: "dot", end: Math.max(end, start + shortestFlight) };
+        : { ...packet, kind: "dot", end: Math.max(end, start + minTransitTime) };
     }).sort((one, other) => one.ready - other.ready);
     return this;
   }
@@ -94,7 +96,7 @@ class LiveFilm extends Film {
     return {
       ...scene,
       members,
-      flights: scene.flights.map((flight) => (isBlocked(flight) ? { ...flight, isLost: true } : flight)),
+      packets: scene.packets.map((packet) => (isBlocked(packet) ? { ...packet, isLost: true } : packet)),
     };
   }
 
@@ -119,7 +121,7 @@ class LiveFilm extends Film {
       call?.style === "ok" && call.member && !note.texts[0].endsWith(call.texts[2]) &&
       `${call.member} replied in ${call.texts[2]}`,
       !call && before && before !== note && note.start - before.start < 15_000 &&
-      `Earlier, at ${clock(before.start)}: ${before.texts[0]}`,
+      `Earlier, at ${formatSeconds(before.start)}: ${before.texts[0]}`,
       leader && !isObvious && `${leader.member} is the leader in term ${leader.number}`,
       this.during("outage", time) ? "Writes are unavailable" : this.during("load", time) && "The cluster is under load",
     ];
@@ -137,9 +139,9 @@ class Live extends ClusterView {
     super(player, 500, OverlayPrompt);
     player.ring.choose = (what, node) => this.choose(what, node);
     player.onFrame = (seconds) => this.frame(seconds);
-    control("now").addEventListener("click", () => this.follow());
-    control("open-diagram").addEventListener("click", () => this.showDiagram(`draw ${this.episode.number}`));
-    for (const button of control("diagram").querySelectorAll("[data-level]")) {
+    byID("now").addEventListener("click", () => this.follow());
+    byID("open-diagram").addEventListener("click", () => this.showDiagram(`draw ${this.episode.number}`));
+    for (const button of byID("diagram").querySelectorAll("[data-level]")) {
       button.addEventListener("click", () => this.showDiagram(`${this.drawn} ${button.dataset.level}`.trim()));
     }
     this.follow();
@@ -149,14 +151,14 @@ class Live extends ClusterView {
   async poll() {
     const start = performance.now();
     try {
-      this.present = new LiveFilm(await (await request("data")).json()).atRealSpeed();
+      this.present = new LiveAnimation(await (await request("data")).json()).atRealSpeed();
       this.present.asked = start;
       await this.readOutput();
-      [this.player.state, control("problem").hidden] = ["ready", true];
+      [this.player.state, byID("problem").hidden] = ["ready", true];
     } catch (error) {
-      control("problem").textContent =
+      byID("problem").textContent =
         `The playground isn't responding, so this is its last known state. ${error.message}`;
-      [this.player.state, control("problem").hidden] = ["failed", false];
+      [this.player.state, byID("problem").hidden] = ["failed", false];
     }
     // On a busy machine, we leave at least half of the time to the members.
     const took = performance.now() - start;
@@ -168,15 +170,15 @@ class Live extends ClusterView {
   }
 
   /** The events around a moment. A message that is still in flight was sent earlier, but a load leaves no room for it. */
-  async filmAt(time, query = "") {
+  async animationAt(time, query = "") {
     const first = Math.max(0, Math.floor(time - (this.present.during("load", time) ? 10 : 500)));
-    return new LiveFilm(await (await request("data", { query: `&at=${first}${query}` })).json());
+    return new LiveAnimation(await (await request("data", { query: `&at=${first}${query}` })).json());
   }
 
   showDetails() {
     const time = this.isFollowing ? this.episode?.start ?? this.time : this.time;
-    this.filmAt(time, "&details=1").then(
-      (film) => this.player.showDetails(film, time),
+    this.animationAt(time, "&details=1").then(
+      (animation) => this.player.showDetails(animation, time),
       ({ message }) => this.prompt.warn(message),
     );
   }
@@ -202,7 +204,7 @@ class Live extends ClusterView {
     this.isRewinding = true;
     const time = this.time;
     try {
-      this.past = await this.filmAt(time);
+      this.past = await this.animationAt(time);
       this.past.last = Math.max(this.past.last, time + 20);
     } catch {
       await sleep(interval);
@@ -216,19 +218,19 @@ class Live extends ClusterView {
     if (this.isFollowing) {
       // Under load, a response covers less time than the lag.
       const wanted = Math.max(present.now - lag, present.first) + performance.now() - present.arrived;
-      [this.film, this.time] = [present, Math.max(this.time, Math.min(wanted, present.now + shortestFlight))];
+      [this.animation, this.time] = [present, Math.max(this.time, Math.min(wanted, present.now + minTransitTime))];
     } else if (past?.first <= this.time && this.time <= past.last) {
-      this.film = past;
-      if (this.isPlaying) this.time = past.advance(this.time, seconds * control("speed").value, 2);
+      this.animation = past;
+      if (this.isPlaying) this.time = past.advance(this.time, seconds * byID("speed").value, 2);
     } else {
       // Until those events arrive, only the cursor moves.
       this.rewind();
       return this.scene && this.draw(this.scene, present.intervals, 0, present.now);
     }
     if (this.isPlaying && this.time > present.now) this.follow();
-    this.scene = this.film.scene(this.time);
+    this.scene = this.animation.scene(this.time);
     this.draw(this.scene, present.intervals, 0, this.isFollowing ? this.time : present.now);
-    tell(control("told"), present.captionAt(this.time), "The members are starting.");
+    showCaption(byID("told"), present.captionAt(this.time), "The members are starting.");
     this.drawButtons();
   }
 
@@ -237,14 +239,14 @@ class Live extends ClusterView {
     this.episode = chosen?.start === time
       ? chosen
       : present.intervals.findLast(({ kind, start }) => kind === "episode" && start <= time);
-    control("open-diagram").disabled = !this.episode;
-    set(control("open-diagram"), {}, `Diagram ${this.episode?.number ?? ""}`);
+    byID("open-diagram").disabled = !this.episode;
+    set(byID("open-diagram"), {}, `Diagram ${this.episode?.number ?? ""}`);
     // An overloaded machine can't keep up, and the page must not pass off an old state as the present.
     const behind = Math.round((performance.now() - present.asked + present.now - time) / 1000);
     const state = behind < 4 ? "Live" : `${behind} s behind`;
-    set(control("now"), { "aria-pressed": this.isFollowing }, this.isFollowing ? state : "Go live");
-    control("now").classList.toggle("is-current", this.isFollowing && state === "Live");
-    control("speed").disabled = this.isFollowing;
+    set(byID("now"), { "aria-pressed": this.isFollowing }, this.isFollowing ? state : "Go live");
+    byID("now").classList.toggle("is-current", this.isFollowing && state === "Live");
+    byID("speed").disabled = this.isFollowing;
     document.body.classList.toggle("is-loaded", Boolean(present.during("load", time)));
   }
 
@@ -285,7 +287,7 @@ class Live extends ClusterView {
 
   /** An SVG in an `img` can't run scripts, whatever keys and values it shows. */
   async showDiagram(line) {
-    const [dialog, level] = [control("diagram"), /--lecture|--details/.exec(line)?.[0] ?? ""];
+    const [dialog, level] = [byID("diagram"), /--lecture|--details/.exec(line)?.[0] ?? ""];
     [this.drawn, dialog.ariaBusy] = [line.replace(level, "").trim(), true];
     this.prompt.collapse();
     dialog.showModal();
@@ -297,7 +299,7 @@ class Live extends ClusterView {
     const name = line.replace(/^draw *(?=\d+( |$))/, "episode ").replace(/^draw */, "").replace(/\W+/g, "-") ||
       "timeline";
     set(dialog.querySelector("img"), { src: url, alt: `The diagram for “${line}”`, "data-shown": level });
-    set(control("download"), { href: url, download: `${name}.svg` });
+    set(byID("download"), { href: url, download: `${name}.svg` });
     for (const button of dialog.querySelectorAll("[data-level]")) button.ariaPressed = button.dataset.level === level;
     dialog.ariaBusy = false;
   }
@@ -305,11 +307,11 @@ class Live extends ClusterView {
 
 document.body.classList.add("is-real");
 document.title = "Playground: a real etcd cluster";
-[control("kicker").textContent, control("title").textContent] = [
+[byID("kicker").textContent, byID("title").textContent] = [
   "Real cluster",
   "Click a member, a link or an episode",
 ];
-control("sandbox").hidden = false;
+byID("sandbox").hidden = false;
 
 // For the browser's console, and for tests.
-window.live = new Live(new Player(new Ring(control("ring"))));
+window.live = new Live(new Player(new Ring(byID("ring"))));

@@ -11,22 +11,22 @@
 //
 // READ NEXT  Links.js
 
-import { challenges, varied } from "Challenge.js";
-import { brokenRules } from "RuleChallenges.js";
+import { challenges, withSeed } from "Challenge.js";
+import { ruleChallenges } from "RuleChallenges.js";
 import { element, fill } from "Elements.js";
 import { currentFields, link } from "Links.js";
-import { example, ownStory } from "CustomStory.js";
-import { control, Player } from "Player.js";
-import { RingWithPointer } from "Highlights.js";
-import { repairs } from "RepairChallenges.js";
+import { example, parseCustomStory } from "CustomStory.js";
+import { byID, Player } from "Player.js";
+import { RingWithHighlights } from "Highlights.js";
+import { repairChallenges } from "RepairChallenges.js";
 import { Sandbox } from "Sandbox.js";
 import { Simulator } from "Simulator.js";
 import { showSlides } from "Slides.js";
 import { course, stories } from "Stories.js";
-import { Storyteller } from "StoryPlayer.js";
+import { StoryPlayer } from "StoryPlayer.js";
 
-const player = new Player(new RingWithPointer(control("ring")), new Simulator(control("program").textContent));
-const [storyteller, sandbox] = [new Storyteller(player), new Sandbox(player)];
+const player = new Player(new RingWithHighlights(byID("ring")), new Simulator(byID("program").textContent));
+const [storyPlayer, sandbox] = [new StoryPlayer(player), new Sandbox(player)];
 const root = document.documentElement;
 
 /** The cards of a list, in groups. The last card leads on. */
@@ -48,10 +48,10 @@ const lists = {
     field: "challenge",
     about: "First, with one Raft rule off, crash members and cut links until you lose an acknowledged write. " +
       "Then, with every rule back on, you're the operator.",
-    groups: [{ title: "Break", about: "Lose an acknowledged write.", items: brokenRules }, {
+    groups: [{ title: "Break", about: "Lose an acknowledged write.", items: ruleChallenges }, {
       title: "Repair",
       about: "With etcdctl and etcdutl.",
-      items: repairs,
+      items: repairChallenges,
     }],
     last: { title: "The sandbox", about: "Your own cluster to break and repair.", part: "sandbox" },
   },
@@ -80,7 +80,7 @@ function showList(name) {
       element("ol", {}, cards),
     );
   fill(
-    control("contents"),
+    byID("contents"),
     element("h2", {}, title),
     element("p", {}, about),
     groups.map((group, number) =>
@@ -122,19 +122,19 @@ function open(part, fields) {
     return ["", "Licenses"];
   }
   if (part === "editor") {
-    [control("script").value, player.state] = [fields.get("text") ?? example, "ready"];
+    [byID("script").value, player.state] = [fields.get("text") ?? example, "ready"];
     return ["For teachers", "Write your own story"];
   }
   if (part === "story" || part === "slides") {
     const story = fields.has("text")
-      ? ownStory(fields.get("text"))
+      ? parseCustomStory(fields.get("text"))
       : find(stories, fields.get(part) ?? stories[0].name, "story");
     if (part === "slides") showSlides(story, player);
-    else storyteller.open(story, fields.get("step") ?? "1");
+    else storyPlayer.open(story, fields.get("step") ?? "1");
     return [stories.includes(story) ? `Story ${stories.indexOf(story) + 1} of ${stories.length}` : "", story.title];
   }
   const challenge = part === "challenge" && find(challenges, fields.get("challenge"), "challenge");
-  sandbox.open(fields, challenge && varied(challenge, fields));
+  sandbox.open(fields, challenge && withSeed(challenge, fields));
   return challenge
     ? [`Challenge ${challenges.indexOf(challenge) + 1}`, challenge.title]
     : ["Sandbox", "Click a member, a link or a message"];
@@ -156,22 +156,22 @@ function route() {
   const fields = currentFields();
   const names = [...fields.keys()].filter((name) => name !== "embed" && name !== "theme");
   const part = names.length === 0 ? "story" : Object.keys(sections).find((name) => fields.has(name));
-  storyteller.close();
+  storyPlayer.close();
   sandbox.close();
-  fill(control("slides"));
+  fill(byID("slides"));
   [player.onFrame, player.state] = [null, "loading"];
   if (["light", "dark"].includes(fields.get("theme"))) root.dataset.theme = fields.get("theme");
   document.body.classList.toggle("is-embedded", fields.has("embed"));
   const show = (...ids) =>
     ["problem", "contents", "ring", "story", "sandbox", "task", "editor", "slides", "licenses"].forEach((id) => {
-      control(id).hidden = !ids.includes(id);
+      byID(id).hidden = !ids.includes(id);
     });
   show(...(sections[part] ?? []));
   for (const item of document.querySelectorAll("nav a")) item.ariaCurrent = item.hash.slice(1, 5) === part?.slice(0, 4);
   try {
     if (!part) throw new Error(`this page has no part “${names[0].slice(0, 40)}”`);
     const [kicker, title] = open(part, fields);
-    [control("kicker").textContent, control("title").textContent] = [kicker, title];
+    [byID("kicker").textContent, byID("title").textContent] = [kicker, title];
     document.title = part === "sandbox" ? "Sandbox: a cluster in a tab" : title;
   } catch (error) {
     show();
@@ -183,8 +183,8 @@ function route() {
   }
 }
 
-control("play-own").addEventListener("click", () => {
-  const text = ["text", control("script").value.toWellFormed()];
+byID("play-own").addEventListener("click", () => {
+  const text = ["text", byID("script").value.toWellFormed()];
   // The browser's Back button then returns to this text.
   history.replaceState(null, "", link(["editor", ""], text));
   location.hash = link(["story", "own"], text);
@@ -193,4 +193,4 @@ addEventListener("hashchange", route);
 route();
 
 // For the browser's console, and for tests.
-window.site = { player, storyteller, sandbox, stories, challenges };
+window.site = { player, storyPlayer, sandbox, stories, challenges };

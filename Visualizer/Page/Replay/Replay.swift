@@ -73,7 +73,7 @@ package struct Replay: Sendable {
         json.field("predicts", Cell(predicts))
         json.field("chapterLength", Cell(Self.chapterLength))
         if futures.count == 2 { json.field("difference", Cell(futures[0].firstDifference(from: futures[1]))) }
-        json.key("futures")
+        json.key("recordings")
         json.beginArray()
         for future in futures {
             json.beginObject()

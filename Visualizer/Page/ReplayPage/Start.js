@@ -4,7 +4,7 @@
 //
 // READ NEXT  ChapterFacts.js
 
-import { connectAddress } from "URLState.js";
+import { connectURLState } from "URLState.js";
 import { connectControls } from "Controls.js";
 import { connectOverview } from "Overview.js";
 import { connectSearch } from "Search.js";
@@ -16,7 +16,7 @@ viewer.load((number) => JSON.parse(data[number].textContent));
 
 connectControls(viewer);
 connectSearch(viewer);
-connectAddress(viewer);
+connectURLState(viewer);
 connectOverview(viewer);
 new ResizeObserver(() => viewer.draw()).observe(document.getElementById("stages"));
 

@@ -79,7 +79,7 @@ struct DiskFilm {
     func write(to json: inout JSONWriter) {
         var all: [Int: Piece] = [:]
         for still in stills { for piece in still.pieces { all[piece.id] = piece } }
-        json.list("stills", stills) { json, still in
+        json.list("frames", stills) { json, still in
             json.field("time", still.time)
             json.key("disk")
             json.raw(json: still.json)

@@ -39,7 +39,7 @@ struct ShownFilm {
         outputs = printed.map { $0.compactMap { $0["text"] as? String }.joined(separator: "\n") }
         failures = printed.map { $0.contains { $0["isError"] as? Int == 1 } }
         let replay = try #require(film["replay"] as? [[String: Any]])
-        names = try #require((replay[0]["futures"] as? [[String: Any]])?.first?["members"] as? [String])
+        names = try #require((replay[0]["recordings"] as? [[String: Any]])?.first?["members"] as? [String])
         let texts = try #require(replay[1]["texts"] as? [String])
         let all = try #require(replay[1]["tables"] as? [String: [String: Any]])
         for name in ["steps", "roles", "cuts", "entries", "headlines"] {

@@ -73,9 +73,10 @@ class ClusterPage(Browser):
         """
         actions = [[0, "timeout n1"]] + [[700 + gap * number, line] for number, line in enumerate(lines)]
         wanted = {"setup": {"members": 3, "seed": 1, "style": "etcd", **setup}, "actions": actions}
-        return self.evaluate(f"""site.player.simulator.film({json.dumps(wanted)}, {actions[-1][0]}, {rest})
-            .then((film) => ({{
-            ...film.sandbox, replay: null, isPrinted: !JSON.stringify(film.sandbox).includes("cannot print") }}))""")
+        return self.evaluate(f"""site.player.simulator.animation({json.dumps(wanted)}, {actions[-1][0]}, {rest})
+            .then((animation) => ({{
+            ...animation.sandbox, replay: null,
+            isPrinted: !JSON.stringify(animation.sandbox).includes("cannot print") }}))""")
 
     def tell(self, name, count):
         self.visit(f"story={name}")
@@ -86,7 +87,7 @@ class ClusterPage(Browser):
                 f"{name} {step}: {self.text('#caption')}"
             )
             missed = self.evaluate(
-                "site.storyteller.take.scene.targets.filter((target) => site.player.ring.find(target).length === 0)"
+                "site.player.ring.scene.targets.filter((target) => site.player.ring.find(target).length === 0)"
             )
             assert not missed, f"{name} {step} points at nothing"
             for size in SIZES if os.environ.get("ETCD_PICTURES") else []:
@@ -94,7 +95,7 @@ class ClusterPage(Browser):
                 self.keep_picture(f"{size}-{name}-{step:02}")
             if step < count:
                 self.click("#next")
-                if self.evaluate("site.storyteller.isAsking"):
+                if self.evaluate("document.body.matches('.is-asking')"):
                     self.settle()
                     self.click("#next")
 

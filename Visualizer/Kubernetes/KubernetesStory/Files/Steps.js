@@ -94,12 +94,12 @@ function showLanes() {
 /** Cuts the picture below the names of the lanes. The upper part stays in place while the lower one scrolls. */
 function keepHeadsVisible(picture) {
   const { width, height } = picture.viewBox.baseVal, graph = picture.querySelector("g.graph"), cut = 108;
-  const heads = shape(
+  const heads = svgElement(
     "g",
     { transform: graph.getAttribute("transform") },
     [...graph.querySelectorAll(".lane, .title, .subtitle")].map((node) => node.cloneNode(true)),
   );
-  picture.before(shape("svg", { id: "heads", viewBox: `0 0 ${width} ${cut}`, "aria-hidden": true }, heads));
+  picture.before(svgElement("svg", { id: "heads", viewBox: `0 0 ${width} ${cut}`, "aria-hidden": true }, heads));
   picture.setAttribute("viewBox", `0 ${cut} ${width} ${height - cut}`);
   picture.removeAttribute("height");
 }

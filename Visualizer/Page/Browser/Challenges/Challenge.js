@@ -3,21 +3,21 @@
 //
 // READ NEXT  RuleChallenges.js
 
-import { brokenRules } from "RuleChallenges.js";
+import { ruleChallenges } from "RuleChallenges.js";
 import { element, fill, set } from "Elements.js";
-import { verdictOf } from "RepairGrader.js";
-import { veiled } from "MachineAnimation.js";
-import { control } from "Player.js";
-import { marked } from "Highlights.js";
-import { repairs } from "RepairChallenges.js";
+import { gradeRepair } from "RepairGrader.js";
+import { concealMembers } from "MachineAnimation.js";
+import { byID } from "Player.js";
+import { renderCaption } from "Highlights.js";
+import { repairChallenges } from "RepairChallenges.js";
 
-export const challenges = [...brokenRules, ...repairs];
+export const challenges = [...ruleChallenges, ...repairChallenges];
 
 /** Commands that change nothing, and therefore do not lead away from the hints. */
 const looking = /\b(help|status|health|list|get|watch)\b/;
 
 /** A challenge with the fault that the address chooses. */
-export function varied(challenge, fields) {
+export function withSeed(challenge, fields) {
   const seed = fields.get("seed") ?? "1";
   if (!/^\d{1,9}$/.test(seed)) throw new Error("a challenge's seed must be a number with at most nine digits");
   return { ...challenge, seed: Number(seed), ...challenge.vary?.(Number(seed)) };
@@ -29,12 +29,12 @@ export class Challenge {
     const actions = {
       hint: () => this.showHint(),
       "follow-hint": () => this.followHint(),
-      "with-rule": () => (this.isRepair ? sandbox.again() : sandbox.switchRule()),
+      "with-rule": () => (this.isRepair ? sandbox.restart() : sandbox.switchRule()),
       "other-fault": () => this.go(this.task, (this.task.seed + 1) % 1e9),
       "next-challenge": () => (this.nextUp ? this.go(this.nextUp, this.task.seed) : sandbox.go(["challenges", ""])),
     };
     for (const [id, action] of Object.entries(actions)) {
-      control(id).addEventListener("click", () => sandbox.film && action());
+      byID(id).addEventListener("click", () => sandbox.animation && action());
     }
   }
 
@@ -67,12 +67,12 @@ export class Challenge {
   open(task) {
     this.task = task;
     this.verdict = null;
-    control("task").hidden = !task;
+    byID("task").hidden = !task;
     document.body.classList.toggle("is-challenge", Boolean(task));
     document.body.classList.toggle("is-repair", this.isRepair);
-    const begin = (line) => () => Object.assign(control("line"), { value: line }).focus();
+    const begin = (line) => () => Object.assign(byID("line"), { value: line }).focus();
     fill(
-      control("commands"),
+      byID("commands"),
       (task?.commands ?? []).map((line) =>
         element("button", { onclick: begin(line) }, line.replace(/^etcdutl (\S+ \S+).*/, "$1").trim())
       ),
@@ -103,35 +103,35 @@ export class Challenge {
 
   followHint() {
     const { sandbox, progress } = this;
-    if (progress === null) sandbox.again();
+    if (progress === null) sandbox.restart();
     else sandbox.act(this.task.hints[progress].enter);
     this.showsHints = true;
     sandbox.play(true);
-    control("follow-hint").disabled = true;
+    byID("follow-hint").disabled = true;
   }
 
   /** Sets the `verdict` for the moment that is shown. Its state is "open", "solved" or "failed". */
-  judge(film, now) {
+  grade(animation, now) {
     const before = this.verdict?.state;
-    const loss = film.sandbox.losses.find(({ time }) => time <= now);
+    const loss = animation.sandbox.losses.find(({ time }) => time <= now);
     if (!this.isRepair) this.verdict = { state: loss ? "solved" : "open", words: loss?.text };
-    else if (film !== this.judged?.film || !this.sandbox.isPlaying || Math.abs(now - this.judged.now) > 100) {
-      this.verdict = verdictOf(this.task.goal, film.surveys, this.sandbox.begin, now);
-      this.judged = { film, now };
+    else if (animation !== this.graded?.animation || !this.sandbox.isPlaying || Math.abs(now - this.graded.now) > 100) {
+      this.verdict = gradeRepair(this.task.goal, animation.inventories, this.sandbox.begin, now);
+      this.graded = { animation, now };
     }
     // The address must reach as far as the verdict, because a student hands it in.
-    if (before && before !== this.verdict.state) this.sandbox.remember();
+    if (before && before !== this.verdict.state) this.sandbox.updateURL();
   }
 
   /** What the ring shows of a repair. It must not give the fault away. */
   visiblePart(scene, { lines }) {
     const asks = ({ text, isAutomatic, outputs: [first] }) =>
       !isAutomatic && /^status|endpoint (status|health)/.test(text) && first?.time <= scene.time;
-    this.isVeiled = this.verdict.state === "open" && !lines.some(asks);
+    this.isConcealed = this.verdict.state === "open" && !lines.some(asks);
     const isShown = ({ time, text, outputs }) =>
       time >= this.sandbox.begin && !(text.startsWith("endpoint") && outputs.length > 0);
     const own = { ...scene, calls: scene.calls.filter(isShown) };
-    return this.isVeiled ? veiled(own) : own;
+    return this.isConcealed ? concealMembers(own) : own;
   }
 
   words(progress) {
@@ -162,24 +162,24 @@ export class Challenge {
     const { progress, sandbox: { scene, run, time } } = this;
     const words = this.words(progress);
     // What a cluster lacks can name the faulty member, but never the missing key.
-    const isNoSecret = !this.isVeiled || (this.task.goal?.values && progress === null);
+    const isNoSecret = !this.isConcealed || (this.task.goal?.values && progress === null);
     const tellsLack = this.isRepair && !hasEnded && !this.showsHints && isNoSecret;
     const lack = tellsLack ? `Not yet: ${this.verdict.words}` : "";
-    if (this.said !== words + lack) fill(control("goal"), marked(words), lack && [" ", element("small", {}, lack)]);
+    if (this.said !== words + lack) fill(byID("goal"), renderCaption(words), lack && [" ", element("small", {}, lack)]);
     this.said = words + lack;
     const isOpen = !hasEnded && !this.isRuleOn;
     // The next hint makes sense only when the last one has had its effect.
     const waited = time - (run.actions.findLast(([when]) => when <= time)?.[0] ?? 0);
     const isSettled = waited >= (this.task.hints[progress]?.after ?? 100) &&
-      scene.flights.every((flight) => flight.isRoutine);
-    control("hint").hidden = !isOpen || this.showsHints;
-    control("follow-hint").hidden = !isOpen || !this.showsHints || progress === this.task.hints.length;
-    control("follow-hint").disabled = !isSettled;
-    set(control("follow-hint"), {}, progress === null ? "Start again" : "Do it");
+      scene.packets.every((packet) => packet.isRoutine);
+    byID("hint").hidden = !isOpen || this.showsHints;
+    byID("follow-hint").hidden = !isOpen || !this.showsHints || progress === this.task.hints.length;
+    byID("follow-hint").disabled = !isSettled;
+    set(byID("follow-hint"), {}, progress === null ? "Start again" : "Do it");
     const switching = hasEnded ? "Replay with the rule" : "Switch it off";
-    set(control("with-rule"), {}, this.isRepair ? "Try again" : switching);
-    control("with-rule").hidden = isOpen || isRepaired;
-    control("other-fault").hidden = !isRepaired;
-    control("next-challenge").hidden = isOpen;
+    set(byID("with-rule"), {}, this.isRepair ? "Try again" : switching);
+    byID("with-rule").hidden = isOpen || isRepaired;
+    byID("other-fault").hidden = !isRepaired;
+    byID("next-challenge").hidden = isOpen;
   }
 }

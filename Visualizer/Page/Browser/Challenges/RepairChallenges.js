@@ -10,7 +10,7 @@
 //
 // READ NEXT  RepairGrader.js
 
-import { operated, settled } from "OperationsClaims.js";
+import { operatorSetup, settled } from "OperationsClaims.js";
 
 const hint = (enter, say, after = 600) => ({ enter, say, after });
 const status = "endpoint status -w table";
@@ -34,7 +34,7 @@ const rotated = (items, seed) => items.map((_, number) => items[(seed + 2 + numb
 const valueFor = (seed, number) => `${100 + (seed * 617 + number * (1 + seed % 97) * 7) % 887}`;
 
 function ledBy(leader, ...lines) {
-  const setup = operated(...lines);
+  const setup = operatorSetup(...lines);
   return { ...setup, actions: setup.actions.with(0, [0, `timeout ${leader}`]) };
 }
 
@@ -94,7 +94,14 @@ function undo(seed) {
   const values = { [deleted]: valueFor(seed, 3), [other]: valueFor(seed, 5) };
   const first = [`put ${deleted} ${valueFor(seed, 0)}`, `put ${other} ${valueFor(seed, 4)}`];
   return {
-    setup: operated(first, "snapshot save backup.db", 1000, changes, `del ${deleted}`, `put ${other} ${values[other]}`),
+    setup: operatorSetup(
+      first,
+      "snapshot save backup.db",
+      1000,
+      changes,
+      `del ${deleted}`,
+      `put ${other} ${values[other]}`,
+    ),
     goal: { voters: 3, values },
     hints: [
       hint("get *", "List the keys and compare them with the backup."),
@@ -107,7 +114,7 @@ function undo(seed) {
   };
 }
 
-export const repairs = [
+export const repairChallenges = [
   {
     name: "replace",
     title: "Replace a dead member",

@@ -1,6 +1,6 @@
 // RepairGrader.js: the verdict on a repair, from what the cluster has offered its clients.
 //
-// The judge gets the surveys of a run (Survey.swift), and never the commands. A cluster SERVES while it has a leader
+// The judge gets the inventories of a run (Survey.swift), and never the commands. A cluster SERVES while it has a leader
 // that is up to date, and a majority of its voters work. Clients can then write, and they read the keys of that leader.
 //
 //     confirmed writes   only a later write may change a value that was served
@@ -16,7 +16,7 @@
 //
 // This is the last file of the page.
 
-import { listed } from "DiskChanges.js";
+import { formatList } from "DiskChanges.js";
 
 /** A leader needs a moment to apply an entry. No client would call that an outage. */
 const unnoticed = 100;
@@ -27,43 +27,46 @@ const contentOf = ({ keys }) => JSON.stringify(keys.map(({ key, value }) => [key
 const machineOf = ({ machines }, name) => machines.find((machine) => machine.name === name);
 
 /** The leaders of the clusters that serve. */
-function sourcesOf(survey) {
-  return survey.tallies.filter(({ source, hasMajority }) => source && hasMajority).map(({ source }) =>
-    machineOf(survey, source)
+function sourcesOf(inventory) {
+  return inventory.clusters.filter(({ source, hasMajority }) => source && hasMajority).map(({ source }) =>
+    machineOf(inventory, source)
   );
 }
 
 /** Judges the time from `start` to `now`. The `state` is "solved", "failed" or "open", and `words` say why. */
-export function verdictOf(goal, allSurveys, start, now) {
-  const past = allSurveys.filter(({ time }) => time < start);
-  const surveys = [{ ...past.at(-1), time: start }, ...allSurveys.filter(({ time }) => start <= time && time <= now)];
-  const served = [past.flatMap(sourcesOf).at(-1), ...surveys.flatMap(sourcesOf)];
-  const outages = outagesOf(surveys, now);
-  const failure = lostWrite(served) ?? longOutage(goal, outages) ?? revival(goal, surveys) ??
-    lastCopy(goal, served, surveys.at(-1));
+export function gradeRepair(goal, allInventories, start, now) {
+  const past = allInventories.filter(({ time }) => time < start);
+  const inventories = [
+    { ...past.at(-1), time: start },
+    ...allInventories.filter(({ time }) => start <= time && time <= now),
+  ];
+  const served = [past.flatMap(sourcesOf).at(-1), ...inventories.flatMap(sourcesOf)];
+  const outages = outagesOf(inventories, now);
+  const failure = lostWrite(served) ?? longOutage(goal, outages) ?? revival(goal, inventories) ??
+    lastCopy(goal, served, inventories.at(-1));
   if (failure) return { state: "failed", words: failure };
-  const lack = outages.at(-1)?.isOpen ? "Clients cannot write." : lackOf(goal, served, surveys.at(-1));
+  const lack = outages.at(-1)?.isOpen ? "Clients cannot write." : lackOf(goal, served, inventories.at(-1));
   if (lack) return { state: "open", words: lack };
   const total = outages.reduce((sum, { length }) => sum + length, 0);
-  const more = outages[0]?.since === surveys[0] ? "another " : "";
+  const more = outages[0]?.since === inventories[0] ? "another " : "";
   const service = total > 0
     ? `Clients could not write for ${more}${seconds(total)}`
     : "Writes stayed available throughout";
-  return { state: "solved", words: `${account(goal, surveys)}. ${service}, and no acknowledged write was lost.` };
+  return { state: "solved", words: `${account(goal, inventories)}. ${service}, and no acknowledged write was lost.` };
 }
 
-function outagesOf(surveys, now) {
+function outagesOf(inventories, now) {
   const outages = [];
   let since = null;
-  for (const survey of surveys) {
-    if (sourcesOf(survey).length === 0) since ??= survey;
+  for (const inventory of inventories) {
+    if (sourcesOf(inventory).length === 0) since ??= inventory;
     else if (since) {
-      outages.push({ since, length: survey.time - since.time });
+      outages.push({ since, length: inventory.time - since.time });
       since = null;
     }
   }
   if (since) outages.push({ since, length: now - since.time, isOpen: true });
-  return outages.filter(({ since, length }) => length > unnoticed || since === surveys[0]);
+  return outages.filter(({ since, length }) => length > unnoticed || since === inventories[0]);
 }
 
 function lostWrite(served) {
@@ -83,18 +86,21 @@ function lostWrite(served) {
 function longOutage({ longestOutage = Infinity }, outages) {
   const outage = outages.find(({ length }) => length > longestOutage);
   if (!outage) return null;
-  const { time, tallies: [tally] } = outage.since;
-  let why = tally ? "the cluster had no leader" : "no member was running";
-  if (tally && !tally.hasMajority) {
-    why = `${tally.working} of ${tally.voters} voters were working, but ${tally.needed} were needed`;
+  const { time, clusters: [clusterHealth] } = outage.since;
+  let why = clusterHealth ? "the cluster had no leader" : "no member was running";
+  if (clusterHealth && !clusterHealth.hasMajority) {
+    why =
+      `${clusterHealth.working} of ${clusterHealth.voters} voters were working, but ${clusterHealth.needed} were needed`;
   }
   return `From ${seconds(time)}, clients could not write for more than ${seconds(longestOutage)}: ${why}.`;
 }
 
-function revival({ dead }, surveys) {
-  const works = ({ tallies }) => tallies.some(({ seats }) => seats.some(({ name, works }) => name === dead && works));
-  const isBack = (survey) => works(survey) && machineOf(survey, dead)?.id === machineOf(surveys[0], dead).id;
-  return surveys.some(isBack)
+function revival({ dead }, inventories) {
+  const works = ({ clusters }) =>
+    clusters.some(({ members }) => members.some(({ name, works }) => name === dead && works));
+  const isBack = (inventory) =>
+    works(inventory) && machineOf(inventory, dead)?.id === machineOf(inventories[0], dead).id;
+  return inventories.some(isBack)
     ? `${dead} came back as the same member. Its old disk cannot be trusted, so replace the member.`
     : null;
 }
@@ -108,32 +114,32 @@ function lastCopy({ values = {} }, served, { machines, files }) {
   return gone && `The last value of \`${gone[0]}\` is gone: no member has it in its history, and no backup has it.`;
 }
 
-function lackOf({ voters, values = {} }, served, survey) {
-  if (survey.tallies.length !== 1) return `There are ${survey.tallies.length} clusters.`;
-  const [{ seats, working }] = survey.tallies;
-  const absent = seats.find(({ works, isLearner }) => !works || isLearner);
+function lackOf({ voters, values = {} }, served, inventory) {
+  if (inventory.clusters.length !== 1) return `There are ${inventory.clusters.length} clusters.`;
+  const [{ members, working }] = inventory.clusters;
+  const absent = members.find(({ works, isLearner }) => !works || isLearner);
   if (absent) return `${absent.name} is a member, but isn't ${absent.works ? "a voter" : "working"}.`;
   if (working !== voters) return `The cluster should have ${voters} voters, but has ${working}.`;
   const hasValues = (store) => Object.entries(values).every(([key, value]) => valueOf(store, key) === value);
   if (!hasValues(served.at(-1))) return "A key is missing, or has the wrong value.";
   // A follower may be a few writes behind its leader.
   const contents = new Set(served.filter(hasValues).map(contentOf));
-  const stranger = seats.find(({ name }) => !contents.has(contentOf(machineOf(survey, name))));
+  const stranger = members.find(({ name }) => !contents.has(contentOf(machineOf(inventory, name))));
   return stranger && `${stranger.name} doesn't have the same data as its leader.`;
 }
 
 /** Where the data of each member have come from, and which values are back. */
-function account({ values = {} }, surveys) {
-  const [first] = surveys;
-  const namesIn = ({ tallies }) => tallies[0].seats.map(({ name }) => name);
+function account({ values = {} }, inventories) {
+  const [first] = inventories;
+  const namesIn = ({ clusters }) => clusters[0].members.map(({ name }) => name);
   const originOf = (name) => {
-    const { id } = machineOf(surveys.at(-1), name);
+    const { id } = machineOf(inventories.at(-1), name);
     const isRestored = ({ machines }) =>
       machines.some((machine) => machine.id === id && machine.condition === "restored");
-    if (surveys.some(isRestored)) return "started from a snapshot file";
+    if (inventories.some(isRestored)) return "started from a snapshot file";
     return machineOf(first, name)?.id === id ? "kept the data" : "joined and got a copy";
   };
-  const names = namesIn(surveys.at(-1));
+  const names = namesIn(inventories.at(-1));
   const clauses = ["kept the data", "started from a snapshot file", "joined and got a copy"]
     .map((origin) => [names.filter((name) => originOf(name) === origin), origin]);
   clauses.push([namesIn(first).filter((name) => !names.includes(name)), "left"]);
@@ -141,6 +147,8 @@ function account({ values = {} }, surveys) {
     first.machines.every((machine) => valueOf(machine, key) !== values[key])
   );
   clauses.push([back.map((key) => `\`${key}=${values[key]}\``), "came back"]);
-  return clauses.filter(([subjects]) => subjects.length > 0).map(([subjects, verb]) => `${listed(subjects)} ${verb}`)
+  return clauses.filter(([subjects]) => subjects.length > 0).map(([subjects, verb]) =>
+    `${formatList(subjects)} ${verb}`
+  )
     .join("; ");
 }

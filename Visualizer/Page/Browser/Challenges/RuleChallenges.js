@@ -7,7 +7,7 @@
 
 const hint = (enter, say) => ({ enter, say });
 
-export const brokenRules = [
+export const ruleChallenges = [
   {
     name: "majority",
     title: "No quorum needed",

@@ -4,7 +4,7 @@
 //     run 1500                     lets the time pass until 1500 ms
 //     do put x 1                   a line of the prompt
 //     complete get co              what Tab could complete, one choice per line
-//     film                         what has happened, as JSON
+//     animation                    what has happened, as JSON
 //     trace election 7             the trace of a demo with a seed, and
 //     replay election 7            the data of its replay: tests compare both with those of the native program
 //
@@ -39,7 +39,7 @@ private func reply(to request: String) -> String {
     case "complete":
         return sandbox!.completions(of: String(decoding: request.utf8.dropFirst(9), as: UTF8.self)).joined(
             separator: "\n")
-    case "film": return sandbox!.film
+    case "animation": return sandbox!.film
     default: return demo(KnownScenario.named(words[1])!, seed: UInt64(words[2])!, asReplay: words[0] == "replay")
     }
     return ""

@@ -1,45 +1,45 @@
-// DiskAnimation.js: a film whose scenes also have the open disk, from the stills of DiskFilm.swift.
+// DiskAnimation.js: an animation whose scenes also have the open disk, from the frames of DiskFilm.swift.
 //
 // READ NEXT  DiskChanges.js
 
 import { countBefore } from "ChapterFacts.js";
 import { changeBetween } from "DiskChanges.js";
-import { Film } from "ClusterAnimation.js";
+import { ClusterAnimation } from "ClusterAnimation.js";
 
 /** The steps of a commit are 60 ms apart. Shortly before a change, one second shows this many milliseconds. */
 const writingRate = 75;
 
-export class FilmWithDisk extends Film {
+export class DiskAnimation extends ClusterAnimation {
   pieces = new Map(this.sandbox.pieces.map((piece) => [piece.id, piece]));
 
-  stillAt(time) {
-    return countBefore(this.sandbox.stills, (still) => still.time > time) - 1;
+  frameAt(time) {
+    return countBefore(this.sandbox.frames, (frame) => frame.time > time) - 1;
   }
 
   scene(time) {
-    const [scene, number] = [super.scene(time), this.stillAt(time)];
-    const [before, still, next] = [-1, 0, 1].map((offset) => this.sandbox.stills[number + offset]);
-    if (!still?.disk.member) return scene;
-    still.shown ??= {
+    const [scene, number] = [super.scene(time), this.frameAt(time)];
+    const [before, frame, next] = [-1, 0, 1].map((offset) => this.sandbox.frames[number + offset]);
+    if (!frame?.disk.member) return scene;
+    frame.shown ??= {
       ...this.compared(number),
       before: before?.disk.member && before.time,
       next: next?.time,
-      since: this.sandbox.stills[0].time,
+      since: this.sandbox.frames[0].time,
     };
-    return { ...scene, disk: still.shown };
+    return { ...scene, disk: frame.shown };
   }
 
-  advance(time, seconds, hurry = 1) {
-    const [usual, next] = [super.advance(time, seconds, hurry), this.sandbox.stills[this.stillAt(time) + 1]];
+  advance(time, seconds, speedup = 1) {
+    const [usual, next] = [super.advance(time, seconds, speedup), this.sandbox.frames[this.frameAt(time) + 1]];
     return next?.disk.member && next.time - time < writingRate
-      ? Math.min(usual, time + writingRate * hurry * seconds)
+      ? Math.min(usual, time + writingRate * speedup * seconds)
       : usual;
   }
 
   /** The disk of a still with its `change`. A piece that was overwritten in place also has the `former` one. */
   compared(number) {
-    const { time, disk: listing } = this.sandbox.stills[number];
-    const earlier = this.sandbox.stills.slice(0, number).map(({ disk }) => disk);
+    const { time, disk: listing } = this.sandbox.frames[number];
+    const earlier = this.sandbox.frames.slice(0, number).map(({ disk }) => disk);
     const own = earlier.slice(earlier.findLastIndex(({ member }) => member !== listing.member) + 1);
     const disk = this.resolve(listing);
     for (const file of ["records", "pages"]) {

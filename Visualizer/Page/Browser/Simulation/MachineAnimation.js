@@ -1,32 +1,32 @@
-// MachineAnimation.js: a film in which an operator adds, removes and restores members.
+// MachineAnimation.js: an animation in which an operator adds, removes and restores members.
 //
-// The trace knows members by their IDs, and a machine gets a new ID with each replacement. This film calls each member
-// by the name of its machine. Once there are surveys (Survey.swift), a scene has the members that they list, and also:
+// The trace knows members by their IDs, and a machine gets a new ID with each replacement. This animation calls each member
+// by the name of its machine. Once there are inventories (Survey.swift), a scene has the members that they list, and also:
 //
-//     tallies    for each cluster: its ID, its voters and learners, and which of them work
+//     clusters    for each cluster: its ID, its voters and learners, and which of them work
 //     files      the saved snapshots
 //     tool       the command that an operator has just typed on a machine, if any
 //
 // READ NEXT  QuorumBar.js
 
-import { FilmWithDisk } from "DiskAnimation.js";
+import { DiskAnimation } from "DiskAnimation.js";
 
 /** A member that has no trace yet, or no disk. */
 const blank = { role: "down", term: -1, entries: [], history: [], timer: null, lease: false, isWriting: false };
 
 /** The beginning of a cluster's ID. */
-export const short = (id) => id.slice(0, 4);
+export const shortID = (id) => id.slice(0, 4);
 
-export class FilmOfMachines extends FilmWithDisk {
+export class MachineAnimation extends DiskAnimation {
   constructor(chapter, sandbox) {
     super(chapter, sandbox.columns.map(({ name }) => name), sandbox);
     // The write that has raised the revision of a restored database has no key.
     const resolved = (store) =>
       withKeys(store, store.writes.map((number) => sandbox.writes[number]).filter(({ key }) => key));
-    this.surveys = sandbox.surveys.map(({ time, machines, tallies, files }) => ({
+    this.inventories = sandbox.inventories.map(({ time, machines, clusters, files }) => ({
       time,
       machines: machines.map(resolved),
-      tallies: tallies.map(counted),
+      clusters: clusters.map(counted),
       files: files.map(resolved),
     }));
   }
@@ -41,17 +41,17 @@ export class FilmOfMachines extends FilmWithDisk {
   }
 
   /** An operator often has to wait for seconds. */
-  advance(time, seconds, hurry = this.sandbox.surveys.length > 0 ? 3 : 1) {
-    return super.advance(time, seconds, hurry);
+  advance(time, seconds, speedup = this.sandbox.inventories.length > 0 ? 3 : 1) {
+    return super.advance(time, seconds, speedup);
   }
 
   /**
    * Members should not jump around: a small ring keeps the places of those that have left, and a fourth member takes
    * the new place.
    */
-  seating({ machines }) {
+  ringOrder({ machines }) {
     if (machines.length === 4) return [0, 1, 3, 2].map((number) => machines[number]);
-    const gone = this.sandbox.surveys[0].machines.filter(({ name }) =>
+    const gone = this.sandbox.inventories[0].machines.filter(({ name }) =>
       !machines.some((machine) => machine.name === name)
     )
       .map(({ name }) => ({ name, condition: "removed", keys: [] }));
@@ -63,30 +63,31 @@ export class FilmOfMachines extends FilmWithDisk {
 
   scene(time) {
     const scene = super.scene(time);
-    const survey = this.surveys.findLast((each) => each.time <= time);
-    if (!survey) return scene;
-    const isAmongStrangers =
-      new Set(survey.machines.filter(({ condition }) => condition !== "disk lost").map(({ cluster }) => cluster)).size >
+    const inventory = this.inventories.findLast((each) => each.time <= time);
+    if (!inventory) return scene;
+    const hasMultipleClusters =
+      new Set(inventory.machines.filter(({ condition }) => condition !== "disk lost").map(({ cluster }) => cluster))
+        .size >
         1;
-    const members = this.seating(survey).map((machine) => ({
+    const members = this.ringOrder(inventory).map((machine) => ({
       ...((machine.id && ["", "removed"].includes(machine.condition) &&
         scene.members.find(({ id }) => id === machine.id)) || blank),
       ...machine,
-      home: machine.id && machine.condition !== "disk lost" && short(machine.cluster),
-      isAmongStrangers,
+      clusterLabel: machine.id && machine.condition !== "disk lost" && shortID(machine.cluster),
+      hasMultipleClusters,
     }));
     const typed = this.sandbox.lines.filter((line) => line.time <= time);
-    const tool = typed.findLast((line) => /snapshot restore|--force/.test(line.text));
+    const recoveryCommand = typed.findLast((line) => /snapshot restore|--force/.test(line.text));
     // What the client has heard before is about a cluster that no longer exists.
-    const calls = scene.calls.filter((call) => !tool || call.time >= tool.time);
-    const isNew = tool && typed.at(-1).time - tool.time <= 100;
+    const calls = scene.calls.filter((call) => !recoveryCommand || call.time >= recoveryCommand.time);
+    const isNew = recoveryCommand && typed.at(-1).time - recoveryCommand.time <= 100;
     return {
       ...scene,
       members,
       calls,
-      tallies: survey.tallies,
-      files: survey.files,
-      tool: isNew && tool.text,
+      clusters: inventory.clusters,
+      files: inventory.files,
+      recoveryCommand: isNew && recoveryCommand.text,
     };
   }
 }
@@ -99,13 +100,13 @@ function withKeys(store, writes) {
 }
 
 /** The scene for an operator who has not yet asked the members how they are. */
-export function veiled(scene) {
+export function concealMembers(scene) {
   const members = scene.members.map(({ name }) => ({ ...blank, name, role: "unknown", keys: [] }));
-  return { ...scene, members, flights: scene.flights.filter(({ message }) => !message), isVeiled: true };
+  return { ...scene, members, packets: scene.packets.filter(({ message }) => !message), isConcealed: true };
 }
 
-function counted({ cluster, seats, source }) {
-  const voters = seats.filter(({ isLearner }) => !isLearner);
+function counted({ cluster, members, source }) {
+  const voters = members.filter(({ isLearner }) => !isLearner);
   const [working, needed] = [voters.filter(({ works }) => works).length, Math.floor(voters.length / 2) + 1];
-  return { cluster, seats, source, voters: voters.length, working, needed, hasMajority: working >= needed };
+  return { cluster, members, source, voters: voters.length, working, needed, hasMajority: working >= needed };
 }

@@ -1,21 +1,21 @@
 // Sandbox.js: a cluster that runs by itself, and that the reader can break.
 //
 // An action happens at the moment that is shown. If the reader has dragged the time back, it replaces all later ones.
-// The picture waits until the film with that action has arrived, so it never shows a future that will not happen.
+// The picture waits until the animation with that action has arrived, so it never shows a future that will not happen.
 //
 // READ NEXT  CaptionPacer.js
 
 import { Challenge } from "Challenge.js";
 import { ClusterView } from "ClusterView.js";
 import { limits, link, linkOfRun, readActions, readSetup, readTime } from "Links.js";
-import { Narration } from "CaptionPacer.js";
-import { operatorsLook } from "OperationsClaims.js";
-import { control } from "Player.js";
-import { led } from "Setups.js";
+import { CaptionPacer } from "CaptionPacer.js";
+import { operatorDisplay } from "OperationsClaims.js";
+import { byID } from "Player.js";
+import { withLeader } from "Setups.js";
 import { intervalsOf } from "Timeline.js";
 
 /**
- * A film is replaced when less than this is left of it, in milliseconds. Of its past, it has all events for `memory`.
+ * An animation is replaced when less than this is left of it, in milliseconds. Of its past, it has all events for `memory`.
  */
 const [reserve, memory] = [1500, 7000];
 /**
@@ -26,16 +26,18 @@ const noIntervals = [];
 
 export class Sandbox extends ClusterView {
   run = null;
-  narration = new Narration();
+  captionPacer = new CaptionPacer();
 
   constructor(player) {
     super(player, 10);
     this.challenge = new Challenge(this);
-    // This also works after a trap, when there is no film.
-    control("again").addEventListener("click", () => this.again());
+    // This also works after a trap, when there is no animation.
+    byID("again").addEventListener("click", () => this.restart());
     addEventListener("keydown", (event) => {
-      const isCovered = control("replay").open || control("menu").matches(":popover-open");
-      if (event.key === "Escape" && this.film && !this.isStale && this.scene.disk && !isCovered) this.act("disk close");
+      const isCovered = byID("replay").open || byID("menu").matches(":popover-open");
+      if (event.key === "Escape" && this.animation && !this.isStale && this.scene.disk && !isCovered) {
+        this.act("disk close");
+      }
     });
   }
 
@@ -45,7 +47,7 @@ export class Sandbox extends ClusterView {
       ? this.challenge.setup(challenge, fields)
       : readSetup(fields, isNew ? { seed: `${calmSeed}` } : {});
     // The election of n1 has happened before the reader comes. Only a link can lead to a run without it.
-    const [[first, second], { actions: opening, start }] = [readActions(fields), challenge?.setup ?? led(setup)];
+    const [[first, second], { actions: opening, start }] = [readActions(fields), challenge?.setup ?? withLeader(setup)];
     const isLed = challenge || isNew || (`${first}` === `${opening[0]}` && !(second?.[0] < start));
     [this.opening, this.begin] = isLed ? [opening, start] : [[], 0];
     // An address cannot change what has happened before the reader came.
@@ -61,20 +63,20 @@ export class Sandbox extends ClusterView {
     [this.run, this.furthest] = [{ setup, actions }, Math.max(this.time, actions.at(-1)?.[0] ?? 0)];
     this.challenge.open(challenge);
     Object.assign(this.player.ring, {
-      look: setup.style === "operated"
-        ? { ...operatorsLook, showsRevisions: true }
+      display: setup.style === "operated"
+        ? { ...operatorDisplay, showsRevisions: true }
         : { hides: ["manual", "stepwise"].includes(setup.style) ? ["timers"] : [], showsRevisions: false },
       choose: (what, node) => this.choose(what, node),
       isReadOnly: false,
     });
-    this.play(!this.player.isCalm || Boolean(challenge), false);
+    this.play(!this.player.prefersReducedMotion || Boolean(challenge), false);
     this.load(true);
   }
 
   close() {
     this.player.simulator.abandonLongRun();
-    [this.run, this.film, this.loading] = [null, null, null];
-    control("menu").hidePopover();
+    [this.run, this.animation, this.loading] = [null, null, null];
+    byID("menu").hidePopover();
   }
 
   get link() {
@@ -87,10 +89,10 @@ export class Sandbox extends ClusterView {
   }
 
   /** Browsers limit how often the address can change, so this waits. It does nothing if the reader has moved on. */
-  remember() {
-    clearTimeout(this.remembering);
+  updateURL() {
+    clearTimeout(this.urlTimer);
     const [run, address] = [this.run, location.hash];
-    this.remembering = setTimeout(() => {
+    this.urlTimer = setTimeout(() => {
       if (this.run === run && location.hash === address) history.replaceState(null, "", this.link);
     }, 150);
   }
@@ -101,12 +103,12 @@ export class Sandbox extends ClusterView {
     }`;
   }
 
-  play(isPlaying, isRemembered = true) {
+  play(isPlaying, updatesURL = true) {
     super.play(isPlaying);
-    if (isRemembered) this.remember();
+    if (updatesURL) this.updateURL();
   }
 
-  again() {
+  restart() {
     [this.run, this.time, this.furthest] = [{ ...this.run, actions: this.opening }, this.begin, this.begin];
     this.player.simulator.abandonLongRun();
     this.loading = null;
@@ -122,8 +124,8 @@ export class Sandbox extends ClusterView {
       return this.prompt.warn(`A run is limited to ${limits.actions} actions. Rewind or start again.`);
     }
     [this.run, this.furthest] = [{ ...this.run, actions: [...past, [this.time, line]] }, this.time];
-    this.narration.interrupt();
-    this.remember();
+    this.captionPacer.interrupt();
+    this.updateURL();
     this.load(true);
   }
 
@@ -138,11 +140,11 @@ export class Sandbox extends ClusterView {
   seek(time) {
     this.time = Math.max(this.begin, time);
     this.play(false);
-    if (this.time < this.film.present - memory || this.time > this.film.end - reserve) this.load(true);
+    if (this.time < this.animation.present - memory || this.time > this.animation.end - reserve) this.load(true);
   }
 
   /**
-   * With `isUrgent`, the film that is shown is no longer true. While one film is made, only the newest wish is kept.
+   * With `isUrgent`, the animation that is shown is no longer true. While one animation is made, only the newest wish is kept.
    */
   async load(isUrgent) {
     if (isUrgent) [this.isStale, this.isWanted, this.player.state] = [true, true, "loading"];
@@ -150,57 +152,62 @@ export class Sandbox extends ClusterView {
     const [loading, present] = [this.loading = {}, this.time];
     this.isWanted = false;
     try {
-      const film = await this.player.simulator.film(this.run, present);
+      const animation = await this.player.simulator.animation(this.run, present);
       if (this.loading !== loading) return;
       this.loading = null;
       if (this.isWanted) return this.load(true);
-      [this.film, this.isStale, this.shown, this.player.state] = [
-        Object.assign(film, { present }),
+      [this.animation, this.isStale, this.shown, this.player.state] = [
+        Object.assign(animation, { present }),
         false,
         null,
         "ready",
       ];
-      [this.player.onFrame, control("problem").hidden] = [(seconds) => this.frame(seconds), true];
+      [this.player.onFrame, byID("problem").hidden] = [(seconds) => this.frame(seconds), true];
       // After going back in time, the timeline still shows what has happened since.
-      if (this.longest?.run !== this.run || film.end > this.longest.end) {
-        const intervals = intervalsOf(film.replay[0].futures[0]).filter(({ kind }) => kind !== "omitted");
+      if (this.longest?.run !== this.run || animation.end > this.longest.end) {
+        const intervals = intervalsOf(animation.replay[0].recordings[0]).filter(({ kind }) => kind !== "omitted");
         this.longest = {
           run: this.run,
-          end: film.end,
-          intervals: intervals.map((item) => ({ ...item, end: Math.min(item.end, film.end) })),
+          end: animation.end,
+          intervals: intervals.map((item) => ({ ...item, end: Math.min(item.end, animation.end) })),
         };
       }
-      this.narration.use(film, this.begin);
+      this.captionPacer.use(animation, this.begin);
       this.frame(0);
     } catch (error) {
       if (this.loading !== loading) return;
-      [this.film, this.loading] = [null, null];
+      [this.animation, this.loading] = [null, null];
       this.player.fail(error, this.link);
     }
   }
 
   frame(seconds) {
-    const { film } = this;
-    if (!film || this.isStale) return;
+    const { animation } = this;
+    if (!animation || this.isStale) return;
     if (this.isPlaying) {
-      const watched = seconds * control("speed").value;
+      const watched = seconds * byID("speed").value;
       // In a challenge, the reader follows the task instead.
-      const read = this.challenge.task ? Infinity : this.narration.limit(this.time, watched);
-      this.time = Math.min(film.advance(this.time, watched), read, film.end - 2 * film.latency, limits.time);
-      if (this.time > film.end - reserve) this.load(false);
+      const read = this.challenge.task ? Infinity : this.captionPacer.limit(this.time, watched);
+      this.time = Math.min(
+        animation.advance(this.time, watched),
+        read,
+        animation.end - 2 * animation.latency,
+        limits.time,
+      );
+      if (this.time > animation.end - reserve) this.load(false);
     }
     if (this.shown === this.time) return;
     [this.shown, this.furthest] = [this.time, Math.max(this.furthest, this.time)];
-    this.scene = film.scene(this.time);
-    if (this.challenge.task) this.challenge.judge(film, this.time);
-    const visible = this.challenge.isRepair ? this.challenge.visiblePart(this.scene, film.sandbox) : this.scene;
+    this.scene = animation.scene(this.time);
+    if (this.challenge.task) this.challenge.grade(animation, this.time);
+    const visible = this.challenge.isRepair ? this.challenge.visiblePart(this.scene, animation.sandbox) : this.scene;
     // The lanes would give away the fault that a repair challenge asks you to find.
-    this.draw(visible, visible.isVeiled ? noIntervals : this.longest.intervals, this.begin, this.furthest);
+    this.draw(visible, visible.isConcealed ? noIntervals : this.longest.intervals, this.begin, this.furthest);
     const opening = this.begin > 0
       ? "n1 is the leader. Click a member, a link or a message."
       : "The members have started and are waiting for a leader.";
-    if (!this.challenge.isRepair) this.narration.draw(this.scene, opening);
-    const rows = film.sandbox.lines.slice(this.opening.length).filter((line) => !line.isAutomatic)
+    if (!this.challenge.isRepair) this.captionPacer.draw(this.scene, opening);
+    const rows = animation.sandbox.lines.slice(this.opening.length).filter((line) => !line.isAutomatic)
       .flatMap(({ time, text, outputs }) => [{ time, text: `› ${text}`, isTyped: true }, ...outputs]);
     this.prompt.draw(
       rows.filter((row) => row.time <= this.time && row.text).sort((one, other) => one.time - other.time),

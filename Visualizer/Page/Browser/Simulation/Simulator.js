@@ -1,20 +1,20 @@
 // Simulator.js: the compiled members, on a thread of their own.
 //
-// A RUN is a setup and a list of actions, each a line of the prompt with its time. The page asks for the film of a run
-// at some time. That film reaches a few seconds into the future, because a message can only be drawn if its end is
+// A RUN is a setup and a list of actions, each a line of the prompt with its time. The page asks for the animation of a run
+// at some time. That animation reaches a few seconds into the future, because a message can only be drawn if its end is
 // known:
 //
-//     0 ------------------- present ------------ end of the film
-//                           copy the memory      make the film, and put the copy back
+//     0 ------------------- present ------------ end of the animation
+//                           copy the memory      make the animation, and put the copy back
 //
 // The whole state of a WebAssembly program is its memory, so the future leaves no trace, and the next action can change
 // it. To go back in time, the run is repeated from its beginning.
 //
 // READ NEXT  Player.js
 
-import { Chapter } from "ChapterFacts.js";
-import { FilmOfMachines } from "MachineAnimation.js";
-import { Trap } from "Player.js";
+import { ChapterFacts } from "ChapterFacts.js";
+import { MachineAnimation } from "MachineAnimation.js";
+import { WasmTrap } from "Player.js";
 
 export class Simulator {
   waiting = [];
@@ -47,7 +47,7 @@ export class Simulator {
     const { reply, mistake, trap, stack, bytes } = await new Promise((resolve) =>
       this.waiting.push({ resolve, isLong: message.present > 600_000 })
     );
-    if (trap) throw new Trap(trap, { cause: stack });
+    if (trap) throw new WasmTrap(trap, { cause: stack });
     if (mistake) throw new Error(mistake);
     this.bytes = bytes;
     return reply;
@@ -64,9 +64,9 @@ export class Simulator {
     return this.send({ setup: words, actions, present: Math.floor(time), end: Math.floor(time) + ahead, question });
   }
 
-  async film(run, time, ahead = 4000) {
-    const data = JSON.parse(await this.askAt(run, time, ahead, "film"));
-    return Object.assign(new FilmOfMachines(new Chapter(data.replay[1]), data), { replay: data.replay });
+  async animation(run, time, ahead = 4000) {
+    const data = JSON.parse(await this.askAt(run, time, ahead, "animation"));
+    return Object.assign(new MachineAnimation(new ChapterFacts(data.replay[1]), data), { replay: data.replay });
   }
 }
 
@@ -114,7 +114,7 @@ function serve() {
     return JSON.stringify(past.slice(0, current.past.length)) === JSON.stringify(current.past) && past.every(isNew);
   }
 
-  async function film({ setup, actions, present, end, question }) {
+  async function animation({ setup, actions, present, end, question }) {
     const past = actions.filter(([time]) => time <= present);
     if (!leadsTo(setup, past, present)) {
       await restart();
@@ -135,7 +135,7 @@ function serve() {
   async function handle(message) {
     try {
       if (message.request) await restart();
-      postMessage(message.request ? { reply: ask(message.request) } : await film(message));
+      postMessage(message.request ? { reply: ask(message.request) } : await animation(message));
     } catch (error) {
       current = null;
       postMessage({ trap: `${written().slice(0, 300)} ${error.message}`.trim(), stack: error.stack });

@@ -22,15 +22,15 @@ import {
   waits,
   writes,
 } from "Claims.js";
-import { led } from "Setups.js";
+import { withLeader } from "Setups.js";
 
 const simple = { hides: ["terms", "timers", "logs"], mutes: ["", "commit", "still leader?", "yes", "vote?"] };
 const votes = { hides: ["logs", "client"], mutes: ["", "commit", "got it"] };
 
 const oneServer = [
   {
-    setup: { ...led(1), actions: [] },
-    look: { hides: [...simple.hides, "roles"] },
+    setup: { ...withLeader(1), actions: [] },
+    display: { hides: [...simple.hides, "roles"] },
     claim: stores("n1", ""),
     say: "This is [a server|n1] that stores keys and values. It isn't just an animation: real database code is " +
       "running in your browser.",
@@ -53,8 +53,8 @@ const oneServer = [
     say: "The client tries again and [times out|reply]. Everything that depends on this server is now down too.",
   },
   {
-    setup: led(3),
-    look: simple,
+    setup: withLeader(3),
+    display: simple,
     after: 600,
     claim: both(is("n1", "leader"), count("follower", 2)),
     say: "Let's use a *cluster* of three servers instead, called *members*. One is [the *leader*|n1], and the others " +
@@ -90,8 +90,8 @@ const oneServer = [
       "[won't acknowledge writes|reply]. Why not?",
   },
   {
-    setup: led(3, "put x 1"),
-    look: simple,
+    setup: withLeader(3, "put x 1"),
+    display: simple,
     enter: ["isolate n1"],
     until: both(count("leader", 2), quiet),
     say: "It can't tell a crash from a network failure. Here n1 hears nothing either, but only because " +
@@ -105,16 +105,16 @@ const oneServer = [
       "can have a quorum, so only one side can write.",
   },
   {
-    setup: led(4),
-    look: simple,
+    setup: withLeader(4),
+    display: simple,
     enter: ["kill n3", "kill n4", "put x 1"],
     until: noAnswer(),
     say: "Would four members be better? No: the quorum becomes three, so we can still only lose one. Here " +
       "[two have failed|n3 n4], and the write [times out|reply].",
   },
   {
-    setup: led(5),
-    look: simple,
+    setup: withLeader(5),
+    display: simple,
     enter: ["kill n3", "kill n4", "put x 1"],
     until: both(printed("OK"), quiet),
     say: "Five members can [survive two failures|reply], which is why clusters usually have three or five. The " +
@@ -125,7 +125,7 @@ const oneServer = [
 const election = [
   {
     setup: { members: 3, seed: 20, style: "paper" },
-    look: votes,
+    display: votes,
     after: 150,
     claim: count("follower", 3),
     say: "Three members have just started. They're all [*followers*|role], waiting to hear from a leader, but there " +
@@ -189,8 +189,8 @@ const election = [
       "The higher term always wins.",
   },
   {
-    setup: led(3),
-    look: votes,
+    setup: withLeader(3),
+    display: votes,
     enter: ["kill n1", "timeout n2", "timeout n3"],
     until: flies("no"),
     claim: both(flies("no"), count("candidate", 2)),
@@ -205,8 +205,8 @@ const election = [
 
 const write = [
   {
-    setup: { ...led(3), actions: [[0, "timeout n1"], [700, "slow-disk n3 700"]] },
-    look: { hides: ["timers"] },
+    setup: { ...withLeader(3), actions: [[0, "timeout n1"], [700, "slow-disk n3 700"]] },
+    display: { hides: ["timers"] },
     after: 50,
     claim: logLength("all", 1),
     say: "Each member keeps a *Raft log*, a numbered list of entries. A new leader appends an empty one, " +
@@ -277,8 +277,8 @@ const write = [
     say: "In fact, it succeeded. The new leader had the entry in its log and [committed it|{leader} entry y=2, reply].",
   },
   {
-    setup: led(3),
-    look: { hides: ["timers"] },
+    setup: withLeader(3),
+    display: { hides: ["timers"] },
     enter: ["isolate n1", "put y 2"],
     until: flies("y=2"),
     claim: both(logs("n1", "y=2"), isLost("y=2")),
@@ -300,7 +300,7 @@ const write = [
 
 const partition = [
   {
-    setup: led(3, "put x 1"),
+    setup: withLeader(3, "put x 1"),
     after: 100,
     claim: both(sameLogs, stores("all", "x=1")),
     say: "n1 is the leader, and [all three logs|log] match.",
@@ -377,7 +377,7 @@ const partition = [
 
 const staleRead = [
   {
-    setup: led(3, "put x 1"),
+    setup: withLeader(3, "put x 1"),
     after: 100,
     claim: stores("all", "x=1"),
     say: "Every member has [a copy of the data|keys], so why not serve reads straight from it?",

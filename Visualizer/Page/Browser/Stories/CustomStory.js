@@ -6,7 +6,7 @@
 // READ NEXT  ClusterView.js
 
 import * as claims from "Claims.js";
-import { led } from "Setups.js";
+import { withLeader } from "Setups.js";
 
 export const example = `title: One slow disk, and then two
 members: 3
@@ -33,7 +33,7 @@ say: A write is only as fast as the second-fastest disk.
 `;
 
 /** The first paragraph describes the cluster, and each further one is a step. */
-export function ownStory(text) {
+export function parseCustomStory(text) {
   const [head = "", ...paragraphs] = text.trim().split(/\n\s*\n/);
   const { title = ["Your story"], members = [3], style = ["paper"], seed = [13] } = fields(head, [
     "title",
@@ -46,7 +46,7 @@ export function ownStory(text) {
   );
   if (steps.length === 0 || steps.length > 30) throw new Error("a story needs 1 to 30 steps, separated by blank lines");
   if (steps[0].ask) throw new Error("the first step can't have a question, because there's nothing to show yet");
-  steps[0].setup = led({ members: members[0], style: style[0], seed: seed[0] });
+  steps[0].setup = withLeader({ members: members[0], style: style[0], seed: seed[0] });
   return { name: "own", title: title[0], text, steps };
 }
 
@@ -108,7 +108,7 @@ const facts = {
 };
 
 /** The part of a scene that a claim is about. */
-function found(line, { members, flights, calls }) {
+function found(line, { members, packets, calls }) {
   const [name, who] = line.split(/\s+/).filter((word) => word !== "not");
   if (["printed", "waits", "noAnswer"].includes(name)) {
     const output = calls.at(-1)?.outputs.at(-1);
@@ -116,7 +116,7 @@ function found(line, { members, flights, calls }) {
     return calls.length > 0 ? `“${calls.at(-1).text}” ${reply}` : "no request";
   }
   if (["flies", "carries", "isLost", "quiet"].includes(name)) {
-    return flights.filter(({ word }) => word).map(({ word, from }) => `“${word}” from ${from || "the client"}`).join(
+    return packets.filter(({ word }) => word).map(({ word, from }) => `“${word}” from ${from || "the client"}`).join(
       ", ",
     ) || "no labeled message";
   }

@@ -16,13 +16,13 @@ import {
   stores,
   waits,
 } from "Claims.js";
-import { led } from "Setups.js";
+import { withLeader } from "Setups.js";
 
 const written = (number) => both(printed("OK", "put"), revision("all", number), quiet);
 const watch = [
   {
-    setup: led(3),
-    look: { hides: ["timers", "terms"], mutes: ["commit", "got it", "still leader?", "yes"], showsRevisions: true },
+    setup: withLeader(3),
+    display: { hides: ["timers", "terms"], mutes: ["commit", "got it", "still leader?", "yes"], showsRevisions: true },
     after: 100,
     claim: revision("all", 1),
     say: "etcd numbers every change to its data with a counter called the *revision*. An empty store starts at " +
@@ -93,12 +93,12 @@ const watch = [
 ];
 
 const leaseChecks = ["still leader?", "yes"];
-const holding = { ...led(3, "lease grant 5"), start: 1900 };
+const holding = { ...withLeader(3, "lease grant 5"), start: 1900 };
 holding.actions.push([1300, "put boss A --lease=last"]);
 const leases = [
   {
-    setup: led(3),
-    look: { hides: ["timers"], mutes: leaseChecks },
+    setup: withLeader(3),
+    display: { hides: ["timers"], mutes: leaseChecks },
     after: 100,
     claim: stores("all", ""),
     say: "An application wants to announce that it's the boss. But if it crashes, who takes the announcement down?",
@@ -152,7 +152,7 @@ const leases = [
   },
   {
     setup: holding,
-    look: { mutes: leaseChecks },
+    display: { mutes: leaseChecks },
     until: lease(0, 1500),
     say: "Let's try that again. This time, the lease is down to its last [second and a half|n1 note].",
   },

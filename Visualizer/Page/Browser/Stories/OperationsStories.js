@@ -6,12 +6,12 @@ import { both, count, is, not, printed, quiet, revision, stores, waits } from "C
 import {
   clusters,
   hangs,
-  operated,
-  operatorsLook as look,
+  hasCondition,
+  hasMembership,
+  operatorDisplay as display,
+  operatorSetup,
   saved,
-  seated,
   settled,
-  stands,
   votes,
 } from "OperationsClaims.js";
 
@@ -20,8 +20,8 @@ const done = (words) => both(printed(words), quiet);
 
 const members = [
   {
-    setup: operated("put x 1", settled),
-    look,
+    setup: operatorSetup("put x 1", settled),
+    display,
     claim: both(votes(3, 3), stores("all", "x=1")),
     say: "Sooner or later, hardware fails and you have to replace a member. Keep an eye on [the tally|count]: there " +
       "are three *voters*, and a write needs two.",
@@ -36,7 +36,7 @@ const members = [
   {
     enter: ["member add n4"],
     until: done("added"),
-    claim: both(stands("n4", "not started"), votes(2, 4)),
+    claim: both(hasCondition("n4", "not started"), votes(2, 4)),
     say: "The operator adds a fourth member. It isn't running yet, but it counts right away, " +
       "[raising the quorum to *three*|count].",
   },
@@ -59,18 +59,18 @@ const members = [
       "Writes are blocked until n4 starts.",
   },
   {
-    setup: operated("put x 1", settled, "hang-disk n3"),
-    look,
+    setup: operatorSetup("put x 1", settled, "hang-disk n3"),
+    display,
     enter: ["member add n4 --learner"],
     until: done("added"),
-    claim: both(seated("n1 n2 n3 (n4)"), votes(2, 3), hangs("n3")),
+    claim: both(hasMembership("n1 n2 n3 (n4)"), votes(2, 3), hangs("n3")),
     say: "Let's start over, this time with `--learner`. [A *learner*|n4] receives the data but doesn't vote, so the " +
       "quorum is [still two|count].",
   },
   {
     enter: ["put x 2"],
     until: done("OK"),
-    claim: both(printed("OK"), stands("n4", "not started"), votes(2, 3)),
+    claim: both(printed("OK"), hasCondition("n4", "not started"), votes(2, 3)),
     say: "[Writes keep working|reply], no matter how long the new machine takes to set up.",
   },
   {
@@ -89,15 +89,15 @@ const members = [
   {
     enter: ["member remove n3"],
     until: done("removed"),
-    claim: both(seated("n1 n2 n4"), votes(3, 3)),
+    claim: both(hasMembership("n1 n2 n4"), votes(3, 3)),
     say: "Finally, we remove the faulty member. The cluster [is healthy again|count], and it never lost quorum.",
   },
   {
-    setup: operated("put x 1", settled, "wipe n3"),
-    look,
+    setup: operatorSetup("put x 1", settled, "wipe n3"),
+    display,
     enter: ["member add n4 --learner"],
     until: printed("unhealthy cluster"),
-    claim: both(printed("unhealthy cluster"), stands("n3", "disk lost"), votes(2, 3)),
+    claim: both(printed("unhealthy cluster"), hasCondition("n3", "disk lost"), votes(2, 3)),
     say: "What if n3 is completely dead? The leader can detect that kind of failure, and [it refuses|reply] " +
       "to add a member.",
   },
@@ -123,7 +123,7 @@ const newToken = " --initial-cluster-token=second";
 const past = ["put x 1", "snapshot save backup.db", 1000, "put x 2", "put x 3"];
 /** n3 is switched off while the other two are restored. */
 const withoutN3 = (flags) =>
-  operated(
+  operatorSetup(
     ...past,
     "stop n3",
     ["wipe n1", "wipe n2", ...restore(flags, "n1", "n2"), "start n1", "start n2"],
@@ -132,15 +132,15 @@ const withoutN3 = (flags) =>
     1000,
   );
 const [withRevisions, withClusters] = [true, false].map((showsRevisions) => ({
-  ...look,
+  ...display,
   showsRevisions,
   showsClusters: !showsRevisions,
 }));
 
 const backup = [
   {
-    setup: operated("put x 1"),
-    look: withRevisions,
+    setup: operatorSetup("put x 1"),
+    display: withRevisions,
     enter: ["snapshot save backup.db"],
     until: printed("Snapshot saved"),
     claim: both(saved(2), revision("all", 2)),
@@ -157,20 +157,20 @@ const backup = [
   {
     enter: all.map((name) => `wipe ${name}`),
     after: 300,
-    claim: both(saved(2), ...all.map((name) => stands(name, "disk lost"))),
+    claim: both(saved(2), ...all.map((name) => hasCondition(name, "disk lost"))),
     say: "Then we lose all three disks, leaving only [the backup|backup].",
   },
   {
     enter: restore(newToken, ...all),
-    look: withClusters,
+    display: withClusters,
     after: 100,
-    claim: both(...all.map((name) => both(stands(name, "restored"), stores(name, "x=1")))),
+    claim: both(...all.map((name) => both(hasCondition(name, "restored"), stores(name, "x=1")))),
     say: "We use `etcdutl` to *restore* each member from that file. They form a new cluster, [whose ID|note] is " +
       "derived from their peer URLs and [a *token*|flags] that you choose.",
   },
   {
     enter: ["start", 100, "timeout n1", 1500, "get x"],
-    look: withRevisions,
+    display: withRevisions,
     until: done("x\n1"),
     claim: both(votes(3, 3), stores("all", "x=1"), revision("all", 2)),
     say: "The members start, and clients are back in the past: [`x` is 1|reply, keys]. Every write since the backup " +
@@ -185,14 +185,14 @@ const backup = [
       "and the watcher silently misses it.",
   },
   {
-    setup: operated(
+    setup: operatorSetup(
       ...past,
       ["stop", ...restore(`${newToken} --bump-revision=1000 --mark-compacted`, ...all), "start"],
       -400,
       "timeout n1",
       1000,
     ),
-    look: withRevisions,
+    display: withRevisions,
     after: 100,
     claim: both(revision("all", 1002), stores("all", "x=1")),
     say: "A safer restore [bumps the revision|note] past anything a client has seen, and marks all earlier " +
@@ -206,7 +206,7 @@ const backup = [
   },
   {
     setup: withoutN3(""),
-    look: withClusters,
+    display: withClusters,
     claim: both(clusters(1), is("n3", "down"), stores("n3", "x=3"), stores("all", "x=1")),
     say: "Why use a new token? Here we left it out, so the restored cluster has [the old ID|note]. We only restored " +
       "n1 and n2, because n3 was powered off.",
@@ -231,7 +231,7 @@ const backup = [
   },
   {
     setup: withoutN3(newToken),
-    look: withClusters,
+    display: withClusters,
     enter: ["start n3", 2000, "get x --endpoints=n3", "get x --endpoints=n1"],
     until: printed("deadline exceeded", "get x --endpoints=n3"),
     claim: both(clusters(2), printed("x\n1", "get x --endpoints=n1"), is("n1", "leader")),
@@ -242,8 +242,8 @@ const backup = [
 
 const forced = [
   {
-    setup: operated("put a 1", "isolate n3"),
-    look,
+    setup: operatorSetup("put a 1", "isolate n3"),
+    display,
     enter: ["put b 2"],
     until: done("OK"),
     claim: both(printed("OK"), stores("n2", "a=1 b=2"), stores("n3", "a=1")),
@@ -267,7 +267,7 @@ const forced = [
     enter: ["stop n3", "start n3 --force-new-cluster"],
     until: is("n3", "leader"),
     linger: 300,
-    claim: both(is("n3", "leader"), seated("n3")),
+    claim: both(is("n3", "leader"), hasMembership("n3")),
     say: "The way out is to break Raft's rules. When we restart n3 with [`--force-new-cluster`|flags], it removes " +
       "the others without a vote. [One out of one|count] is a quorum.",
   },
@@ -295,8 +295,8 @@ const forced = [
       "would be next.",
   },
   {
-    setup: operated("put x 1"),
-    look,
+    setup: operatorSetup("put x 1"),
+    display,
     enter: ["isolate n3", "put x 2 --endpoints=n3"],
     until: noAnswer,
     claim: both(noAnswer, votes(2, 3), is("n1", "leader")),
@@ -307,7 +307,7 @@ const forced = [
     enter: ["stop n3", "start n3 --force-new-cluster"],
     until: is("n3", "leader"),
     linger: 300,
-    claim: both(count("leader", 2), seated("n1 n2 n3 | n3")),
+    claim: both(count("leader", 2), hasMembership("n1 n2 n3 | n3")),
     say: "The operator forces a new cluster on n3. Now there are [two clusters|count] with the same ID, each with " +
       "its own leader and quorum.",
   },
@@ -320,7 +320,7 @@ const forced = [
   },
 ];
 
-export const operatingStories = [
+export const operationsStories = [
   {
     name: "members",
     title: "Replacing a member",

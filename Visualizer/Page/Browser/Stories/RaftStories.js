@@ -23,15 +23,15 @@ import {
   voted,
   waits,
 } from "Claims.js";
-import { led } from "Setups.js";
+import { withLeader } from "Setups.js";
 
 const all = (names, claim) => both(...names.split(" ").map(claim));
 const routine = ["commit", "got it"];
 
 const whoMayLead = [
   {
-    setup: led({ style: "manual" }),
-    look: { hides: ["timers"], mutes: ["commit"] },
+    setup: withLeader({ style: "manual" }),
+    display: { hides: ["timers"], mutes: ["commit"] },
     enter: ["isolate n3", "put x 1"],
     until: both(printed("OK"), quiet),
     claim: both(printed("OK"), all("n1 n2", (name) => logs(name, "x=1", "committed")), not(logs("n3", "x=1"))),
@@ -81,12 +81,12 @@ const whoMayLead = [
   },
 ];
 
-const lagging = led({ style: "manual" }, "isolate n3", "put x 1");
+const lagging = withLeader({ style: "manual" }, "isolate n3", "put x 1");
 lagging.actions.push([1400, "kill n1"], [1400, "heal"], [1600, "timeout n3"], [2000, "timeout n2"]);
 const logRepair = [
   {
     setup: { ...lagging, start: 2000 },
-    look: { hides: ["timers", "client"], mutes: ["commit"] },
+    display: { hides: ["timers", "client"], mutes: ["commit"] },
     until: is("n2", "leader", 4),
     linger: 15,
     claim: both(holds("n2", 2, 5), logLength("n3", 1)),
@@ -128,8 +128,8 @@ const logRepair = [
 
 const figure8 = [
   {
-    setup: led({ members: 5, style: "stepwise" }),
-    look: { indexes: [6, 7, 8], hides: ["timers"], mutes: [...routine, "vote?", "yes", "no"] },
+    setup: withLeader({ members: 5, style: "stepwise" }),
+    display: { indexes: [6, 7, 8], hides: ["timers"], mutes: [...routine, "vote?", "yes", "no"] },
     enter: ["partition n1 n2", "put x 1"],
     until: both(logs("n2", "x=1", "stored"), quiet),
     claim: both(all("n1 n2", (name) => logs(name, "x=1", "stored")), all("n3 n4 n5", (name) => logLength(name, 1))),
@@ -163,12 +163,12 @@ const figure8 = [
     until: knows("n1", "n3", 7, 9),
     linger: 40,
     claim: both(knows("n1", "n2", 8, 9), knows("n1", "n3", 7, 9), logs("n1", "x=1", "stored")),
-    look: { matches: "n1" },
+    display: { matches: "n1" },
     say: "n1 knows [from `matchIndex`|n2 n3 match] that a majority has entry 7, but it " +
       "[doesn't commit it|n1 entry 7], because it's from an *earlier term*. Why so cautious?",
   },
   {
-    look: { matches: null },
+    display: { matches: null },
     enter: ["drop n1 n3", "kill n1", "start n4", "start n5", 300, "timeout n5", 300, "timeout n5"],
     until: is("n5", "leader", 5),
     linger: 40,
@@ -196,7 +196,7 @@ const figure8 = [
       choices: { Yes: voted("n3", "n5"), No: flies("no", "n3") },
     },
     enter: ["kill n1", "start n4", "start n5", 300, "timeout n5", 300, "timeout n5"],
-    look: { mutes: ["vote?"], matches: null },
+    display: { mutes: ["vote?"], matches: null },
     until: flies("no", "n2"),
     claim: both(is("n5", "candidate", 5), all("n2 n3", (name) => both(flies("no", name), stores(name, "x=1")))),
     say: "Now n2 and n3 [reject n5|message no], so `x=1` is safe. Hence the rule: a leader only counts replicas for " +
@@ -206,8 +206,8 @@ const figure8 = [
 
 const preVote = [
   {
-    setup: led(3),
-    look: { hides: ["logs", "client"], mutes: ["", ...routine] },
+    setup: withLeader(3),
+    display: { hides: ["logs", "client"], mutes: ["", ...routine] },
     enter: ["isolate n3"],
     until: flies("vote?", "n3"),
     claim: both(is("n3", "candidate", 3), isLost("vote?"), is("n1", "leader", 2)),
@@ -237,8 +237,8 @@ const preVote = [
       "has caused an outage.",
   },
   {
-    setup: led({ style: "etcd" }),
-    look: { hides: ["logs", "client"], mutes: ["", ...routine] },
+    setup: withLeader({ style: "etcd" }),
+    display: { hides: ["logs", "client"], mutes: ["", ...routine] },
     enter: ["isolate n3"],
     until: flies("would you?", "n3"),
     claim: both(is("n3", "pre-candidate", 2), carries("would you?", "term", 3)),
@@ -293,7 +293,7 @@ const onlyN1Lags = both(holds("n2", 2, 6), holds("n3", 2, 6), not(holds("n1", 2,
 const cloudflare = [
   {
     setup: ledByN3("legacy"),
-    look: { mutes: ["", ...routine] },
+    display: { mutes: ["", ...routine] },
     enter: ["put db alive"],
     until: both(printed("OK"), quiet),
     claim: both(printed("OK"), is("n3", "leader", 2)),
@@ -361,7 +361,7 @@ const cloudflare = [
   },
   {
     setup: ledByN3("etcd"),
-    look: { mutes: ["", ...routine] },
+    display: { mutes: ["", ...routine] },
     enter: ["cut n1 n3"],
     after: 3500,
     until: quiet,
@@ -390,8 +390,8 @@ const cloudflare = [
 
 const farBehind = [
   {
-    setup: led({ style: "forgetful" }),
-    look: { hides: ["timers"], mutes: ["commit"] },
+    setup: withLeader({ style: "forgetful" }),
+    display: { hides: ["timers"], mutes: ["commit"] },
     enter: ["kill n3", "put a 1"],
     until: both(printed("OK"), quiet),
     claim: both(stores("all", "a=1"), not(logs("n3", "a=1"))),

@@ -6,7 +6,7 @@
  * A cluster that n1 leads, and in which these lines were entered earlier. `settings` is the number of members, or part
  * of a setup.
  */
-export function led(settings, ...lines) {
+export function withLeader(settings, ...lines) {
   const setup = {
     members: 3,
     seed: 13,

@@ -40,7 +40,7 @@ const survives = printed("z\n3", "get");
 const log = [
   {
     setup: opened(),
-    look: { parts: memoryAndDisk },
+    display: { parts: memoryAndDisk },
     claim: synced("empty"),
     say: "A member keeps data in memory and in two files. The *write-ahead log* (WAL) is a list of " +
       "[*records*|piece members, piece empty]. Each row is a *sector*: 512 bytes that a good disk writes " +
@@ -60,14 +60,14 @@ const log = [
       "[reply OK|reply].",
   },
   {
-    look: { opens: "put x" },
+    display: { opens: "put x" },
     after: 600,
     claim: both(field("put x", "key", "x"), field("put x", "value", "1"), field("put x", "checksum")),
     say: "These are the record's actual bytes. [The key `x` and value `1`|field key, field value] follow a length " +
       "and [a *checksum*|field checksum] computed from the data. You can click any other record to inspect it.",
   },
   {
-    look: { opens: null },
+    display: { opens: null },
     enter: ["put y 2"],
     until: printed("OK"),
     claim: both(printed("OK"), synced("put y"), stores("n1", "x=1 y=2"), indexed("y", "")),
@@ -113,7 +113,7 @@ const log = [
       "and starts up. That's safe, because the write was [never acknowledged|reply].",
   },
   {
-    look: { opens: "damaged" },
+    display: { opens: "damaged" },
     enter: ["flip n1 log 457"],
     after: 50,
     claim: both(isDown, field("damaged", "key", "x"), field("damaged", "value", "0")),
@@ -129,7 +129,7 @@ const log = [
         "It won't start": isDown,
       },
     },
-    look: { opens: null, parts: ["memory", "log"] },
+    display: { opens: null, parts: ["memory", "log"] },
     enter: ["start n1"],
     after: 50,
     claim: both(isDown, says("the checksum of the entry record"), says("has changed since")),
@@ -140,13 +140,13 @@ const log = [
     ask: {
       say: "Your turn: try to lose an acknowledged write. Drag the slider through `put z 3` and cut the power " +
         "whenever you like.",
-      deed: "Cut the power",
+      action: "Cut the power",
       within: 450,
       usual: 230,
       enter: ["kill n1", 200, "start n1", "timeout n1", 600, "get z"],
     },
     setup: opened(),
-    look: { parts: memoryAndDisk },
+    display: { parts: memoryAndDisk },
     enter: ["put z 3"],
     until: not(waits("get")),
     claim: not(both(wasConfirmed, not(survives))),
@@ -169,13 +169,13 @@ const path = "branch buckets leaf";
 const tree = [
   {
     setup: opened(filled("abcdefghi")),
-    look: { parts: ["database", "lookup"] },
+    display: { parts: ["database", "lookup"] },
     claim: pages("current", `${path} leaf leaf`),
     say: "The backend database is a single file of 4\u00a0KiB *pages* that form a *B+tree*. Its " +
       "[*leaves*|pages leaf] hold the key-value pairs, sorted by revision.",
   },
   {
-    look: { parts: ["database", "lookup", "index"] },
+    display: { parts: ["database", "lookup", "index"] },
     enter: ["get e"],
     until: printed("e\nzzz"),
     claim: both(indexed("e", "6"), leafHas(1, "e")),
@@ -187,7 +187,7 @@ const tree = [
       say: "A leaf has room for three of these large values. Where will the next one, `j`, go?",
       choices: { "Into a longer third leaf": leafHas(2, "j"), "Into a fourth leaf": leafHas(3, "j") },
     },
-    look: { parts: ["database", "lookup"] },
+    display: { parts: ["database", "lookup"] },
     enter: ["fill j 1200"],
     until: both(indexed("j", "11"), pagesSynced),
     claim: leafHas(3, "j"),
@@ -195,7 +195,7 @@ const tree = [
       "[another key|from 11]. A branch can hold over a hundred keys, so even a large tree is shallow.",
   },
   {
-    look: { parts: ["database", "copies"] },
+    display: { parts: ["database", "copies"] },
     claim: both(meta(0, "current"), meta(1, "older"), not(pages("replaced", ""))),
     say: "Two [*meta pages*|piece page 0, piece page 1] each point to a root. Every update to the file is a numbered " +
       "*transaction*, and the higher number is current. The other page points to the tree before the split.",
@@ -269,7 +269,7 @@ const settled = (...claims) => both(pagesSynced, pages("new", ""), ...claims);
 const space = [
   {
     setup: opened(filled("abcdef"), filled("ghi")),
-    look: { parts: ["database", "index"] },
+    display: { parts: ["database", "index"] },
     claim: both(fileSize(64), indexed("a", "2"), indexed("i", "10")),
     say: "This database holds nine large values in a [64\u00a0KiB|size] file. The leaves are sorted by revision, and " +
       "the *index* maps each key to its revisions.",

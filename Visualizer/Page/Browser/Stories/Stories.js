@@ -2,20 +2,20 @@
 //
 //     setup    begins with a new cluster; `actions` have happened before `start`
 //     back     or continues after the step that is this many before it; by default 1
-//     look     what the ring leaves out from here on (Ring.js)
+//     display  what the ring leaves out from here on (Ring.js)
 //     enter    lines for the prompt; a number between them lets that many milliseconds pass
 //     until    the step ends when this is true, but not before `after` milliseconds, and `linger` milliseconds later
 //     claim    must be true at the end; by default the same as `until`
 //     inside   shows the fields of the message with this word, or what the member with this name knows as a leader
 //     say      the caption, in which {leader} and {candidate} stand for names. It points (Highlights.js)
 //     ask      a question that comes before the step (Question.js)
-//     outcomes if the reader's deed decides what happens: beginnings of the caption, each with its `claim`
+//     outcomes if the reader's action decides what happens: beginnings of the caption, each with its `claim`
 //
 // READ NEXT  Claims.js
 
 import { basicStories } from "BasicStories.js";
 import { keyStories } from "KeyStories.js";
-import { operatingStories } from "OperationsStories.js";
+import { operationsStories } from "OperationsStories.js";
 import { raftStories } from "RaftStories.js";
 import { storageStories } from "StorageStories.js";
 
@@ -24,7 +24,7 @@ export const course = [
   { title: "Raft", about: "The rules that are easy to miss.", stories: raftStories },
   { title: "Keys", about: "What etcd builds on top of Raft.", stories: keyStories },
   { title: "Storage", about: "What's on disk, byte by byte.", stories: storageStories },
-  { title: "Operations", about: "What to do when things break.", stories: operatingStories },
+  { title: "Operations", about: "What to do when things break.", stories: operationsStories },
 ];
 
 export const stories = course.flatMap((part) => part.stories);

@@ -1,38 +1,38 @@
 // CaptionPacer.js: the sentence below the sandbox, at a pace at which it can be read.
 //
-// A sentence must be true of the picture, so it cannot wait in a queue. The picture waits instead: the film slows down
+// A sentence must be true of the picture, so it cannot wait in a queue. The picture waits instead: the animation slows down
 // until the next sentence is due no earlier than the end of the reading time. Events that only echo another one get no
 // sentence.
 //
 // READ NEXT  Prompt.js
 
 import { countBefore } from "ChapterFacts.js";
-import { control } from "Player.js";
-import { tell } from "Ring.js";
+import { byID } from "Player.js";
+import { showCaption } from "Ring.js";
 
 const [secondsToNotice, secondsPerWord] = [1, 0.2];
 
-export class Narration {
+export class CaptionPacer {
   /** For how many more seconds the sentence stays. */
   unread = 0;
 
   /** Sentences from before `begin` are not told. */
-  use(film, begin) {
-    const leads = ({ from, member }) => film.chapter.at(from, "roles", member)[0].role === "leader";
+  use(animation, begin) {
+    const leads = ({ from, member }) => animation.chapter.at(from, "roles", member)[0].role === "leader";
     const isEcho = (step) =>
       ["leader-known", "entries-appended"].includes(step.event) ||
       (step.event === "vote-decided" && step.words.includes(" grants ")) ||
       (step.event === "commit-advanced" && !leads(step));
-    this.steps = film.headlines.filter((step) => step.time / 1000 >= begin && !isEcho(step));
+    this.steps = animation.headlines.filter((step) => step.time / 1000 >= begin && !isEcho(step));
   }
 
-  told(time) {
+  countShown(time) {
     return countBefore(this.steps, (step) => step.time / 1000 > time);
   }
 
-  /** The latest time that the film may reach from `time` in these seconds. */
+  /** The latest time that the animation may reach from `time` in these seconds. */
   limit(time, seconds) {
-    const [next, share] = [this.steps[this.told(time)], seconds / this.unread];
+    const [next, share] = [this.steps[this.countShown(time)], seconds / this.unread];
     this.unread -= seconds;
     return next && this.unread > 0 ? time + share * (next.time / 1000 - time) : Infinity;
   }
@@ -44,9 +44,9 @@ export class Narration {
 
   /** While a disk is open, the sentence is about its last change. */
   draw({ time, disk }, opening) {
-    const [node, before] = [control("told"), control("told").state];
+    const [node, before] = [byID("told"), byID("told").state];
     const change = disk && { words: disk.change.words, opening: "", reason: disk.change.why || "" };
-    tell(node, change ?? this.steps[this.told(time) - 1], opening);
+    showCaption(node, change ?? this.steps[this.countShown(time) - 1], opening);
     if (node.state !== before) {
       this.unread = secondsToNotice + secondsPerWord * node.textContent.trim().split(" ").length;
     }

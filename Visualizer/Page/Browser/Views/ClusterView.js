@@ -2,7 +2,7 @@
 //
 // Every button, menu item and click on a link turns into a line for the prompt. So a subclass has little to provide:
 //
-//     film, scene, time    what is on the stage
+//     animation, scene, time    what is on the stage
 //     act(line)            runs a command            complete(line)     the choices for Tab
 //     seek(time)           moves through time        offers(command)    whether menus should list a command
 //     nextWrite            the Write button's command
@@ -11,9 +11,9 @@
 
 import { set } from "Elements.js";
 import { Menu } from "Menu.js";
-import { control } from "Player.js";
+import { byID } from "Player.js";
 import { Prompt } from "Prompt.js";
-import { clock, Timeline } from "Timeline.js";
+import { formatSeconds, Timeline } from "Timeline.js";
 
 export class ClusterView {
   /** The arrow keys move the time by `step` milliseconds. */
@@ -21,7 +21,7 @@ export class ClusterView {
     this.player = player;
     this.prompt = new PromptClass(this);
     this.menu = new Menu(this);
-    this.timeline = new Timeline((time, episode) => this.film && this.seek(time, episode), step);
+    this.timeline = new Timeline((time, episode) => this.animation && this.seek(time, episode), step);
     const actions = {
       play: () => this.play(!this.isPlaying),
       details: () => this.showDetails(),
@@ -31,10 +31,10 @@ export class ClusterView {
       add: () => this.act("add"),
     };
     for (const [id, action] of Object.entries(actions)) {
-      control(id).addEventListener("click", () => this.film && action());
+      byID(id).addEventListener("click", () => this.animation && action());
     }
     addEventListener("keydown", (event) => {
-      if (event.key !== " " || !this.film || !event.target.matches("body, #disk, #timeline *")) return;
+      if (event.key !== " " || !this.animation || !event.target.matches("body, #disk, #timeline *")) return;
       event.preventDefault();
       this.play(!this.isPlaying);
     });
@@ -42,16 +42,16 @@ export class ClusterView {
 
   play(isPlaying) {
     this.isPlaying = isPlaying;
-    control("play").textContent = isPlaying ? "Pause" : "Play";
+    byID("play").textContent = isPlaying ? "Pause" : "Play";
   }
 
   showDetails() {
-    this.player.showDetails(this.film, this.time);
+    this.player.showDetails(this.animation, this.time);
   }
 
   /** A click on the stage. */
   choose(what, node) {
-    if (!this.film) return;
+    if (!this.animation) return;
     if (what.command) this.act(what.command);
     else if (what.time) this.seek(what.time);
     else if (what.link) this.act(`${this.player.ring.isCut(...what.link) ? "heal" : "cut"} ${what.link.join(" ")}`);
@@ -60,8 +60,8 @@ export class ClusterView {
 
   /** Draws the stage, the clock and the timeline. */
   draw(scene, intervals, start, end) {
-    this.player.ring.draw(this.player.isCalm && this.isPlaying ? { ...scene, flights: [] } : scene);
+    this.player.ring.draw(this.player.prefersReducedMotion && this.isPlaying ? { ...scene, packets: [] } : scene);
     this.timeline.draw({ intervals, start, end, isGrowing: true, isPlaying: this.isPlaying }, this.time);
-    set(control("clock"), {}, clock(this.time));
+    set(byID("clock"), {}, formatSeconds(this.time));
   }
 }

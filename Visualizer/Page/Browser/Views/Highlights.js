@@ -5,17 +5,17 @@
 //
 // READ NEXT  Question.js
 
-import { element, fill, shape } from "Elements.js";
+import { element, fill, svgElement } from "Elements.js";
 import { RingWithTable } from "LogTable.js";
 
-export const pointing = /\[([^\]|]+)\|([^\]]+)\]/;
+export const highlightPattern = /\[([^\]|]+)\|([^\]]+)\]/;
 
 /** Text in which `this` is a command, *this* is a new word, and [this|n1] points. */
-export function marked(text) {
-  const match = pointing.exec(text);
+export function renderCaption(text) {
+  const match = highlightPattern.exec(text);
   if (!match) return styled(text);
   const rest = text.slice(match.index + match[0].length);
-  return [styled(text.slice(0, match.index)), element("mark", {}, styled(match[1])), marked(rest)];
+  return [styled(text.slice(0, match.index)), element("mark", {}, styled(match[1])), renderCaption(rest)];
 }
 
 function styled(text) {
@@ -36,11 +36,11 @@ const parts = {
   log: ".cells",
   entry: ".cell:is([data-label=$], [data-index=$])",
   match: ".match",
-  message: ".flight[data-word=$] :is(rect, circle:not(.reach))",
+  message: ".packet[data-word=$] :is(rect, circle:not(.reach))",
   cut: ".is-cut .break",
   reply: ".result, .disk-call b",
   count: ".tally",
-  backup: "#ledger .file",
+  backup: "#quorum-bar .file",
   flags: ".tool b",
   piece: ":is(.record, .node)[title=$]",
   pages: ".node[data-role=$]:not(.is-meta), .node.is-current[data-type=$]",
@@ -66,7 +66,7 @@ export function selectorOf(target) {
 }
 
 export function targetsOf(caption) {
-  return [...caption.matchAll(new RegExp(pointing, "g"))].flatMap((match) => match[2].split(","));
+  return [...caption.matchAll(new RegExp(highlightPattern, "g"))].flatMap((match) => match[2].split(","));
 }
 
 /** The roles, keys and entries that are new in a scene, as targets. */
@@ -83,11 +83,11 @@ export function changesBetween(before, after) {
 }
 
 /** A scene can have `targets` and `changes`. */
-export class RingWithPointer extends RingWithTable {
+export class RingWithHighlights extends RingWithTable {
   constructor(root) {
     super(root);
     this.roots = [root, root.nextElementSibling];
-    this.marks = shape("g", { class: "marks" });
+    this.marks = svgElement("g", { class: "marks" });
     this.svg.prepend(this.marks);
     // An entry may still be sliding to its place.
     this.svg.addEventListener("transitionend", ({ propertyName }) => propertyName === "translate" && this.point());
@@ -127,17 +127,17 @@ export class RingWithPointer extends RingWithTable {
     const { x, y, width, height } = this.boxOf(node);
     const isRound = node.matches("circle, .break");
     const isText = node.matches("text, tspan");
-    let side = !isText && node.closest(".flight, .log-table") ? 10 : 6;
+    let side = !isText && node.closest(".packet, .log-table") ? 10 : 6;
     if (isRound) side = 9 + width / 11;
     const top = isText ? 1.5 : side;
     let rx = isText ? 6 : Number(node.getAttribute("rx") ?? 5) + side;
     if (isRound) rx = width / 2 + side;
-    return shape("rect", { x: x - side, y: y - top, width: width + 2 * side, height: height + 2 * top, rx });
+    return svgElement("rect", { x: x - side, y: y - top, width: width + 2 * side, height: height + 2 * top, rx });
   }
 
   underline(node) {
     const { x, y, width, height } = this.boxOf(node);
-    return shape("rect", {
+    return svgElement("rect", {
       class: "is-change",
       x,
       y: y + height,

@@ -75,7 +75,7 @@ function candidacy({ index, logTerm }, from) {
 const heading = (name, remark) => element("h3", {}, name, " ", element("small", {}, remark));
 
 /** The fields that `caption` names are marked. */
-export function insideMessage({ message, from, to }, caption = "") {
+export function messageInspector({ message, from, to }, caption = "") {
   const [name, ...fields] = messages[message.type]?.(message, from) ?? [message.label];
   const isProposed = message.type.startsWith("preVote") && !message.isRejection;
   const term = message.term > 0 &&
@@ -90,7 +90,7 @@ export function insideMessage({ message, from, to }, caption = "") {
     );
   return element(
     "div",
-    { class: "inside" },
+    { class: "inspector" },
     heading(name, `${from} → ${to}`),
     element("dl", {}, [term, ...fields].filter(Boolean).map(row)),
   );
@@ -103,7 +103,7 @@ export function progressOf({ members, progress }, leader) {
   );
 }
 
-export function insideLeader(scene, leader, caption = "") {
+export function leaderInspector(scene, leader, caption = "") {
   const followers = progressOf(scene, leader);
   const row = (field, column, meaning) =>
     element(
@@ -115,7 +115,7 @@ export function insideLeader(scene, leader, caption = "") {
   return followers.length > 0 &&
     element(
       "div",
-      { class: "inside" },
+      { class: "inspector" },
       element(
         "table",
         {},

@@ -4,13 +4,13 @@
 //
 // READ NEXT  OperationsClaims.js
 
-import { fill, set, shape } from "Elements.js";
+import { fill, set, svgElement } from "Elements.js";
 import { progressOf } from "Inspector.js";
-import { RingWithLedger } from "QuorumBar.js";
-import { emblems, hue } from "RingMember.js";
+import { RingWithQuorumBar } from "QuorumBar.js";
+import { icons, termColorClass } from "RingMember.js";
 
 const columnX = (number) => 190 + 98 * number;
-const text = (classes, x, y, ...words) => shape("text", { class: classes, x, y }, words);
+const text = (classes, x, y, ...words) => svgElement("text", { class: classes, x, y }, words);
 
 const beside = {
   width: 1180,
@@ -27,14 +27,14 @@ const below = {
   client: { x: 150, y: 35, textX: 108, textY: 38, anchor: "end", letters: 10 },
 };
 
-export class RingWithTable extends RingWithLedger {
+export class RingWithTable extends RingWithQuorumBar {
   constructor(root) {
     super(root);
-    this.table = this.svg.appendChild(shape("g", { class: "log-table" }));
+    this.table = this.svg.appendChild(svgElement("g", { class: "log-table" }));
   }
 
   layoutOf(scene) {
-    if (!this.look.indexes) return super.layoutOf(scene);
+    if (!this.display.indexes) return super.layoutOf(scene);
     const frame = this.space.width > 1.3 * this.space.height ? beside : below;
     const { x, y, rx, ry } = frame.centre;
     const places = scene.members.map((_, number) => {
@@ -46,7 +46,7 @@ export class RingWithTable extends RingWithLedger {
 
   draw(scene) {
     super.draw(scene);
-    const { indexes, matches } = this.look;
+    const { indexes, matches } = this.display;
     if (indexes) set(this.table, { transform: `translate(${this.layout.table})` });
     const known = matches ? progressOf(scene, matches) : [];
     const state = indexes &&
@@ -65,12 +65,12 @@ export class RingWithTable extends RingWithLedger {
 
 function row({ name, role, term, entries }, number, indexes, known) {
   const progress = known.find(({ follower }) => follower === name);
-  return shape(
+  return svgElement(
     "g",
-    { class: `is-${role} ${hue(term)}`, "data-name": name, transform: `translate(0 ${40 + 66 * number})` },
-    shape("path", { class: "rule", d: "M0 0h580" }),
+    { class: `is-${role} ${termColorClass(term)}`, "data-name": name, transform: `translate(0 ${40 + 66 * number})` },
+    svgElement("path", { class: "rule", d: "M0 0h580" }),
     text("name", 6, 42, name),
-    text("status", 62, 28, shape("tspan", { class: "part" }, role)),
+    text("status", 62, 28, svgElement("tspan", { class: "part" }, role)),
     text("row-term", 62, 54, `term ${term}`),
     indexes.map((index, column) => cell(entries.find((entry) => entry.index === index), column)),
     progress && text("match", 530, 42, progress.match),
@@ -80,18 +80,18 @@ function row({ name, role, term, entries }, number, indexes, known) {
 function cell(entry, column) {
   if (!entry) return null;
   const { index, term, label, state } = entry;
-  return shape(
+  return svgElement(
     "g",
     {
-      class: `cell is-${state} ${hue(term)}`,
+      class: `cell is-${state} ${termColorClass(term)}`,
       "data-label": label,
       "data-index": index,
       transform: `translate(${columnX(column)} 7)`,
     },
-    shape("rect", { width: 86, height: 52, rx: 8 }),
+    svgElement("rect", { width: 86, height: 52, rx: 8 }),
     label
       ? text("label", 43, 23, label)
-      : shape("path", { d: emblems.leader, transform: "translate(43 18) scale(.8)" }),
+      : svgElement("path", { d: icons.leader, transform: "translate(43 18) scale(.8)" }),
     text("", 43, 44, `term ${term}`),
   );
 }

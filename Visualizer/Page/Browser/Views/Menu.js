@@ -4,14 +4,14 @@
 // READ NEXT  Inspector.js
 
 import { element, fill } from "Elements.js";
-import { insideLeader, insideMessage } from "Inspector.js";
-import { control } from "Player.js";
+import { leaderInspector, messageInspector } from "Inspector.js";
+import { byID } from "Player.js";
 
 export class Menu {
   constructor(view) {
     this.view = view;
-    control("menu").addEventListener("keydown", (event) => {
-      const items = [...control("menu").querySelectorAll("button")];
+    byID("menu").addEventListener("keydown", (event) => {
+      const items = [...byID("menu").querySelectorAll("button")];
       const direction = { ArrowUp: -1, ArrowDown: 1 }[event.key];
       if (!direction) return;
       event.preventDefault();
@@ -44,11 +44,11 @@ export class Menu {
   }
 
   open(what, node) {
-    const { member, flight } = what;
+    const { member, packet } = what;
     const items = member ? this.items(member) : [];
-    if (flight && !flight.isLost) items.push(["Drop this message", `drop ${flight.from} ${flight.to} ${flight.end}`]);
+    if (packet && !packet.isLost) items.push(["Drop this message", `drop ${packet.from} ${packet.to} ${packet.end}`]);
     const choose = (command) => () => {
-      control("menu").hidePopover();
+      byID("menu").hidePopover();
       this.view.act(command);
     };
     showMenu(
@@ -63,12 +63,12 @@ export class Menu {
 }
 
 /** Shows the inside of a message or a leader beside its node, with these buttons. */
-export function showMenu({ member, flight }, node, scene, buttons = []) {
-  const menu = control("menu");
+export function showMenu({ member, packet }, node, scene, buttons = []) {
+  const menu = byID("menu");
   const leads = scene.members.some(({ name, role }) => name === member && role === "leader");
-  const inside = flight ? insideMessage(flight) : leads && insideLeader(scene, member);
-  if (!inside && buttons.length === 0) return;
-  fill(menu, inside, buttons.length > 0 && element("div", { role: "menu" }, buttons));
+  const inspector = packet ? messageInspector(packet) : leads && leaderInspector(scene, member);
+  if (!inspector && buttons.length === 0) return;
+  fill(menu, inspector, buttons.length > 0 && element("div", { role: "menu" }, buttons));
   menu.ariaLabel = member ?? "Message";
   menu.showPopover();
   const { left, right, top } = node.getBoundingClientRect();

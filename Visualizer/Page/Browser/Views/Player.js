@@ -5,10 +5,10 @@
 
 import { element, fill } from "Elements.js";
 
-export const control = (id) => document.getElementById(id);
+export const byID = (id) => document.getElementById(id);
 
 /** The members have stopped at a check of their own, or at a bug. */
-export class Trap extends Error {}
+export class WasmTrap extends Error {}
 
 export class Player {
   /** Receives the seconds since the last frame, or 0 while the reader looks into a message or a menu. */
@@ -19,7 +19,7 @@ export class Player {
   constructor(ring, simulator) {
     [this.ring, this.simulator] = [ring, simulator];
     const root = document.documentElement;
-    control("theme").addEventListener("click", () => {
+    byID("theme").addEventListener("click", () => {
       const isDark = root.dataset.theme
         ? root.dataset.theme === "dark"
         : matchMedia("(prefers-color-scheme: dark)").matches;
@@ -31,8 +31,8 @@ export class Player {
     let before = 0;
     const frame = (now) => {
       requestAnimationFrame(frame);
-      const isHeld = this.ring.isHeld || control("menu").matches(":popover-open");
-      if (this.isVisible && !control("replay").open) this.onFrame?.(isHeld ? 0 : Math.min(0.1, (now - before) / 1000));
+      const isHeld = this.ring.isHeld || byID("menu").matches(":popover-open");
+      if (this.isVisible && !byID("replay").open) this.onFrame?.(isHeld ? 0 : Math.min(0.1, (now - before) / 1000));
       this.keepFocus();
       before = now;
     };
@@ -43,7 +43,7 @@ export class Player {
     addEventListener("pointerdown", () => {
       this.pressed = null;
     });
-    control("replay").addEventListener("close", () => control("replay").querySelector("iframe").remove());
+    byID("replay").addEventListener("close", () => byID("replay").querySelector("iframe").remove());
   }
 
   /**
@@ -63,7 +63,7 @@ export class Player {
     [pressed, ...others].find(isUsable)?.focus({ preventScroll: true });
   }
 
-  get isCalm() {
+  get prefersReducedMotion() {
     return matchMedia("(prefers-reduced-motion: reduce)").matches;
   }
 
@@ -73,38 +73,40 @@ export class Player {
 
   /** Shows what has gone wrong. `link` repeats it. */
   fail(error, link, [href, words] = ["#stories", "Browse the stories."]) {
-    [this.onFrame, this.state, control("problem").hidden] = [null, "failed", false];
-    if (error instanceof Trap) {
+    [this.onFrame, this.state, byID("problem").hidden] = [null, "failed", false];
+    if (error instanceof WasmTrap) {
       fill(
-        control("problem"),
+        byID("problem"),
         `The WebAssembly module crashed: ${error.message}. Unless a rule is switched off, this is a bug. `,
         element("a", { href: link, id: "repeat" }, "This link reproduces it"),
         ", so please include it in a bug report.",
       );
     } else {
       fill(
-        control("problem"),
+        byID("problem"),
         `${error.message[0].toUpperCase()}${error.message.slice(1)}. `,
         element("a", { href }, words),
       );
     }
   }
 
-  /** Opens the replay of a film, with the same page as `visualizer replay`. It has the same modules as this one. */
-  showDetails(film, time) {
-    const frame = decodeURIComponent(control("replay-page").textContent);
+  /** Opens the replay of an animation, with the same page as `visualizer replay`. It has the same modules as this one. */
+  showDetails(animation, time) {
+    const frame = decodeURIComponent(byID("replay-page").textContent);
     const script = (type, text) => `<script type="${type}">${text}</${"script"}>\n`;
-    const data = film.replay.map((part) => script("application/json", JSON.stringify(part).replaceAll("<", "\\u003c")));
+    const data = animation.replay.map((part) =>
+      script("application/json", JSON.stringify(part).replaceAll("<", "\\u003c"))
+    );
     const modules = script("importmap", document.querySelector('[type="importmap"]').textContent);
     const srcdoc = [frame, modules, script("module", 'import "Start.js";'), ...data].join("");
-    const now = film.stepAt(time);
+    const now = animation.stepAt(time);
     const onload = ({ target: { contentWindow: { viewer }, contentDocument } }) => {
       // The way back to the ring is the button of the dialog.
       contentDocument.getElementById("view").style.display = "none";
       viewer.change({ view: "details", theme: document.documentElement.dataset.theme ?? "" });
-      viewer.go(film.chapter.steps.findLast((step) => step.from <= now && step.isMajor)?.from ?? now);
+      viewer.go(animation.chapter.steps.findLast((step) => step.from <= now && step.isMajor)?.from ?? now);
     };
-    control("replay").append(element("iframe", { srcdoc, onload, title: "The replay of this run" }));
-    control("replay").showModal();
+    byID("replay").append(element("iframe", { srcdoc, onload, title: "The replay of this run" }));
+    byID("replay").showModal();
   }
 }

@@ -3,7 +3,7 @@
 // READ NEXT  Menu.js
 
 import { element, fill, set } from "Elements.js";
-import { control } from "Player.js";
+import { byID } from "Player.js";
 
 function classOf({ isTyped, isError, text }) {
   if (isTyped) return "is-typed";
@@ -14,7 +14,7 @@ function classOf({ isTyped, isError, text }) {
 
 /** The rows of the latest command and of everything printed since. */
 function newestRows() {
-  const all = [...control("output").children];
+  const all = [...byID("output").children];
   return all.slice(Math.max(0, all.findLastIndex((row) => row.matches(".is-typed"))));
 }
 
@@ -26,21 +26,21 @@ export class Prompt {
   typed = [];
 
   constructor(view) {
-    const line = control("line");
+    const line = byID("line");
     let place = 0;
-    control("prompt").addEventListener("submit", (event) => {
+    byID("prompt").addEventListener("submit", (event) => {
       event.preventDefault();
-      if (!line.value.trim() || !view.film) return;
+      if (!line.value.trim() || !view.animation) return;
       this.typed = [...this.typed.slice(-50), line.value];
       view.act(line.value.trim().toWellFormed());
-      if (line.value.trim() === "replay") control("details").click();
+      if (line.value.trim() === "replay") byID("details").click();
       // A request needs time to be answered.
       view.play(true);
       [line.value, place] = ["", this.typed.length];
     });
     line.addEventListener("keydown", (event) => {
       // In an empty line, Tab still moves the focus.
-      if (event.key === "Tab" && !event.shiftKey && line.value && view.film) {
+      if (event.key === "Tab" && !event.shiftKey && line.value && view.animation) {
         event.preventDefault();
         this.complete(line, view);
       }
@@ -66,14 +66,14 @@ export class Prompt {
     else this.warn(choices.slice(0, 50).join("  "), "is-typed");
   }
 
-  warn(text, look = "is-error") {
-    control("output").append(element("div", { class: look }, text));
-    control("output").scrollTop = control("output").scrollHeight;
+  warn(text, className = "is-error") {
+    byID("output").append(element("div", { class: className }, text));
+    byID("output").scrollTop = byID("output").scrollHeight;
   }
 
   /** Rows are only added, unless the time has gone back, so that a screen reader reads each one once. */
   draw(rows) {
-    const output = control("output");
+    const output = byID("output");
     const known = this.rows ?? [];
     const isContinued = known.length <= rows.length && known.every((row, number) => row.text === rows[number].text);
     if (isContinued && known.length === rows.length) return;
@@ -90,7 +90,7 @@ export class Prompt {
 
   /** The window grows with the newest output. An error is shown whole, and anything else up to a limit. */
   showNewRows() {
-    const output = control("output");
+    const output = byID("output");
     const height = heightOf(newestRows()) + 2 + output.offsetHeight - output.clientHeight;
     const limit = innerHeight * (this.rows.at(-1)?.isError ? 1 : 0.3);
     output.style.setProperty("--newest", `${Math.min(height, limit)}px`);
@@ -105,35 +105,35 @@ export class Prompt {
 export class OverlayPrompt extends Prompt {
   constructor(view) {
     super(view);
-    control("expand").addEventListener("click", () => (this.isExpanded ? this.collapse() : this.expandAll()));
+    byID("expand").addEventListener("click", () => (this.isExpanded ? this.collapse() : this.expandAll()));
     addEventListener("keydown", ({ key }) => key === "Escape" && this.collapse());
-    addEventListener("pointerdown", ({ target }) => !control("terminal").contains(target) && this.collapse());
+    addEventListener("pointerdown", ({ target }) => !byID("terminal").contains(target) && this.collapse());
     addEventListener("resize", () => this.isExpanded && this.reveal());
   }
 
   get isExpanded() {
-    return control("terminal").classList.contains("is-expanded");
+    return byID("terminal").classList.contains("is-expanded");
   }
 
   set isExpanded(isExpanded) {
-    control("terminal").classList.toggle("is-expanded", isExpanded);
-    set(control("expand"), { "aria-expanded": isExpanded }, isExpanded ? "Collapse" : "Expand");
+    byID("terminal").classList.toggle("is-expanded", isExpanded);
+    set(byID("expand"), { "aria-expanded": isExpanded }, isExpanded ? "Collapse" : "Expand");
   }
 
-  warn(text, look) {
-    super.warn(text, look);
+  warn(text, className) {
+    super.warn(text, className);
     this.reveal();
   }
 
   /** A watch can print at any time. That must neither cover the stage nor scroll away what you're reading. */
   showNewRows(wasAtEnd) {
-    if (wasAtEnd || !this.isExpanded) control("output").scrollTop = control("output").scrollHeight;
+    if (wasAtEnd || !this.isExpanded) byID("output").scrollTop = byID("output").scrollHeight;
   }
 
   /** Shows the latest command's output from its first line, and expands only if it doesn't fit. */
   reveal() {
     this.collapse();
-    const output = control("output");
+    const output = byID("output");
     const rows = newestRows();
     if (heightOf(rows) <= output.clientHeight && rows.every((row) => row.scrollWidth <= row.clientWidth)) return;
     this.expand(rows);
@@ -141,26 +141,26 @@ export class OverlayPrompt extends Prompt {
   }
 
   expandAll() {
-    this.expand([...control("output").children]);
-    control("output").scrollTop = control("output").scrollHeight;
+    this.expand([...byID("output").children]);
+    byID("output").scrollTop = byID("output").scrollHeight;
   }
 
   /** Makes room for these rows, as far as the window allows. */
   expand(rows) {
-    const terminal = control("terminal");
-    const output = control("output");
+    const terminal = byID("terminal");
+    const output = byID("output");
 
     // The width comes first, because it decides where lines wrap. Only tables and listings get more of it.
     terminal.classList.add("is-measuring");
     const widths = rows.filter((row) => row.matches(".is-long")).map((row) => row.offsetWidth);
     terminal.classList.remove("is-measuring");
     const missingWidth = Math.max(...widths) - output.clientWidth;
-    const roomLeft = terminal.getBoundingClientRect().left - control("ring").getBoundingClientRect().left;
+    const roomLeft = terminal.getBoundingClientRect().left - byID("ring").getBoundingClientRect().left;
     terminal.style.setProperty("--extra-width", `${Math.max(0, Math.min(missingWidth, roomLeft))}px`);
 
     // We grow by whole lines, so the edge doesn't cut one in half.
     const lineHeight = parseFloat(getComputedStyle(output).lineHeight);
-    const roomAbove = terminal.getBoundingClientRect().top - Math.max(0, control("ring").getBoundingClientRect().top);
+    const roomAbove = terminal.getBoundingClientRect().top - Math.max(0, byID("ring").getBoundingClientRect().top);
     const extraHeight = Math.min(heightOf(rows) - output.clientHeight, roomAbove - roomAbove % lineHeight);
     terminal.style.setProperty("--extra-height", `${Math.max(0, extraHeight)}px`);
     this.isExpanded = true;
@@ -169,8 +169,8 @@ export class OverlayPrompt extends Prompt {
   collapse() {
     if (!this.isExpanded) return;
     this.isExpanded = false;
-    control("terminal").style.removeProperty("--extra-width");
-    control("terminal").style.removeProperty("--extra-height");
-    control("output").scrollTop = control("output").scrollHeight;
+    byID("terminal").style.removeProperty("--extra-width");
+    byID("terminal").style.removeProperty("--extra-height");
+    byID("output").scrollTop = byID("output").scrollHeight;
   }
 }

@@ -5,25 +5,27 @@
 
 import { RingWithDisk } from "DiskView.js";
 import { element, fill } from "Elements.js";
-import { short } from "MachineAnimation.js";
+import { shortID } from "MachineAnimation.js";
 
-export class RingWithLedger extends RingWithDisk {
+export class RingWithQuorumBar extends RingWithDisk {
   draw(scene) {
-    drawLedger(this.svg.parentElement.nextElementSibling, scene);
+    drawQuorumBar(this.svg.parentElement.nextElementSibling, scene);
     super.draw(scene);
   }
 }
 
-function drawLedger(node, { tallies, files, tool, isVeiled }) {
-  const state = JSON.stringify([tallies, files, tool, isVeiled]);
+function drawQuorumBar(node, { clusters, files, recoveryCommand, isConcealed }) {
+  const state = JSON.stringify([clusters, files, recoveryCommand, isConcealed]);
   if (node.state === state) return;
-  [node.state, node.hidden] = [state, !tallies];
-  if (!tallies) return;
+  [node.state, node.hidden] = [state, !clusters];
+  if (!clusters) return;
   fill(
     node,
-    tool && element("p", { class: "tool" }, tool.split(" ").map(word)),
-    isVeiled ? element("p", {}, element("small", {}, "To see the members, ask for their status.")) : tallies.map(tally),
-    !isVeiled && tallies.length === 0 &&
+    recoveryCommand && element("p", { class: "tool" }, recoveryCommand.split(" ").map(word)),
+    isConcealed
+      ? element("p", {}, element("small", {}, "To see the members, ask for their status."))
+      : clusters.map(clusterHealth),
+    !isConcealed && clusters.length === 0 &&
       element("p", { class: "tally is-stuck" }, element("b", {}, "No cluster is up")),
     files.map(file),
   );
@@ -39,8 +41,8 @@ function word(text) {
   ];
 }
 
-function tally({ cluster, seats, voters, working, needed, hasMajority }) {
-  const seat = ({ name, isLearner, works }) =>
+function clusterHealth({ cluster, members, voters, working, needed, hasMajority }) {
+  const memberBadge = ({ name, isLearner, works }) =>
     element("i", {
       class: `${isLearner ? "is-learner" : ""} ${works ? "" : "is-absent"}`,
       role: "img",
@@ -49,12 +51,12 @@ function tally({ cluster, seats, voters, working, needed, hasMajority }) {
   return element(
     "p",
     { class: `tally ${hasMajority ? "" : "is-stuck"}` },
-    element("small", {}, "cluster ", element("code", {}, short(cluster))),
+    element("small", {}, "cluster ", element("code", {}, shortID(cluster))),
     element(
       "span",
       { class: "seats" },
-      seats.filter(({ isLearner }) => !isLearner).map(seat),
-      seats.filter(({ isLearner }) => isLearner).map(seat),
+      members.filter(({ isLearner }) => !isLearner).map(memberBadge),
+      members.filter(({ isLearner }) => isLearner).map(memberBadge),
     ),
     element(
       "span",

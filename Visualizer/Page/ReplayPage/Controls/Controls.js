@@ -11,17 +11,17 @@ import { currentRequest } from "RequestView.js";
 const kinds = ["vote", "append", "heartbeat", "snapshot", "read", "other"];
 const landmarks = ["election", "crash", "commit", "error"];
 const keyNames = { " ": "Space", ArrowLeft: "←", ArrowRight: "→" };
-const control = (id) => document.getElementById(id);
+const byID = (id) => document.getElementById(id);
 
 export function connectControls(viewer) {
   for (const [id, action] of Object.entries({ ...moves(viewer), ...switches(viewer) })) {
-    control(id).addEventListener("click", (event) => action(event.shiftKey));
+    byID(id).addEventListener("click", (event) => action(event.shiftKey));
   }
-  control("chapter").addEventListener(
+  byID("chapter").addEventListener(
     "change",
     ({ target }) => viewer.go(target.selectedIndex * viewer.contents.chapterLength),
   );
-  control("speed").addEventListener("change", ({ target }) => {
+  byID("speed").addEventListener("change", ({ target }) => {
     viewer.speed = Number(target.value);
   });
   connectKeyboard(viewer);
@@ -31,15 +31,15 @@ export function connectControls(viewer) {
 /** The actions that change the moment, by the ID of their button. */
 function moves(viewer) {
   const step = (direction) => (isSingle) =>
-    viewer.go(isSingle ? viewer.step + direction : viewer.stage.nextStop(viewer.step, direction)?.from ?? viewer.step);
+    viewer.go(isSingle ? viewer.step + direction : viewer.pane.nextStop(viewer.step, direction)?.from ?? viewer.step);
   const jump = (landmark) => (isBack) =>
-    viewer.seek(isBack ? -1 : 1, (each) => each.landmark === landmark && viewer.stage.shows(each.member)) ||
+    viewer.seek(isBack ? -1 : 1, (each) => each.landmark === landmark && viewer.pane.shows(each.member)) ||
     viewer.say(`These traces have no ${isBack ? "earlier" : "later"} ${landmark}.`);
   return {
     first: () => viewer.go(0),
     back: step(-1),
     step: step(1),
-    last: () => viewer.go(viewer.stage.last),
+    last: () => viewer.go(viewer.pane.last),
     play: () => viewer.play(!viewer.isPlaying),
     difference: () => viewer.go(viewer.contents.difference),
     ...Object.fromEntries(landmarks.map((landmark) => [landmark, jump(landmark)])),
@@ -61,23 +61,23 @@ function switches(viewer) {
     theme: () => viewer.change({ theme: viewer.isDark ? "light" : "dark" }),
     other: () => viewer.lead(1 - settings.side),
     print: () => print(),
-    help: () => control("keyboard").showModal(),
+    help: () => byID("keyboard").showModal(),
   };
 }
 
-function keyAtHand({ stage }) {
-  return stage.now ? stage.now.key || currentRequest(stage)?.key || "" : "";
+function keyAtHand({ pane }) {
+  return pane.now ? pane.now.key || currentRequest(pane)?.key || "" : "";
 }
 
 function connectKeyboard(viewer) {
   const changeSpeed = (change) => {
-    const speed = control("speed");
+    const speed = byID("speed");
     speed.selectedIndex = Math.max(0, Math.min(speed.length - 1, speed.selectedIndex + change));
     viewer.speed = Number(speed.value);
   };
   const others = {
-    w: ["Why? Go to the cause", () => viewer.stage.told?.cause >= 0 && viewer.go(viewer.stage.told.cause)],
-    "/": ["Search; Enter finds the next match, Shift-Enter the previous one", () => control("search-for").select()],
+    w: ["Why? Go to the cause", () => viewer.pane.captionStep?.cause >= 0 && viewer.go(viewer.pane.captionStep.cause)],
+    "/": ["Search; Enter finds the next match, Shift-Enter the previous one", () => byID("search-for").select()],
     "[": ["Play more slowly", () => changeSpeed(-1)],
     "]": ["Play faster", () => changeSpeed(1)],
     Escape: ["Leave a field or a menu, so that these keys work again", () => document.activeElement.blur()],
@@ -90,7 +90,7 @@ function connectKeyboard(viewer) {
     ...Object.entries(others).map(([key, [words]]) => [key, words]),
   ];
   fill(
-    control("keyboard").querySelector("dl"),
+    byID("keyboard").querySelector("dl"),
     list.map(([key, words]) => [element("dt", {}, element("kbd", {}, keyNames[key] ?? key)), element("dd", {}, words)]),
   );
   // The overview has its own buttons for some keys.
@@ -109,24 +109,24 @@ function connectKeyboard(viewer) {
 
 /** Whether a key has its own meaning: in a shortcut, in a field, or as Space on a button. */
 function isForBrowser({ ctrlKey, metaKey, altKey, key, target }) {
-  if (ctrlKey || metaKey || altKey || control("keyboard").open) return true;
+  if (ctrlKey || metaKey || altKey || byID("keyboard").open) return true;
   return (key !== "Escape" && target.matches('input[type="search"], select')) ||
     (key === " " && target.matches("button:not([data-episode])"));
 }
 
 function showPosition(viewer) {
-  const { stage, contents, step } = viewer;
-  const { chapterTimes } = stage.future;
+  const { pane, contents, step } = viewer;
+  const { chapterTimes } = pane.recording;
   fill(
-    control("chapter"),
-    chapterTimes.map((time, number) => element("option", {}, `Chapter ${number + 1}: from ${stage.when({ time })}`)),
+    byID("chapter"),
+    chapterTimes.map((time, number) => element("option", {}, `Chapter ${number + 1}: from ${pane.when({ time })}`)),
   );
-  Object.assign(control("chapter"), {
+  Object.assign(byID("chapter"), {
     hidden: chapterTimes.length < 2,
     selectedIndex: Math.floor(step / contents.chapterLength),
   });
-  control("play").textContent = viewer.isPlaying ? "Pause" : "Play";
-  control("notice").textContent = viewer.notice;
+  byID("play").textContent = viewer.isPlaying ? "Pause" : "Play";
+  byID("notice").textContent = viewer.notice;
 }
 
 function showSettings(viewer) {
@@ -139,8 +139,8 @@ function showSettings(viewer) {
       });
     return element("button", { class: classes, "aria-pressed": isShown, "data-name": name, onclick }, name);
   };
-  fill(control("member-switches"), viewer.stage.future.members.map((name) => hider("hiddenMembers", name, "")));
-  fill(control("kind-switches"), kinds.map((kind) => hider("hiddenKinds", kind, kind)));
+  fill(byID("member-switches"), viewer.pane.recording.members.map((name) => hider("hiddenMembers", name, "")));
+  fill(byID("kind-switches"), kinds.map((kind) => hider("hiddenKinds", kind, kind)));
   const pressed = {
     all: settings.showsAll,
     axis: settings.isTrueTime,
@@ -148,10 +148,10 @@ function showSettings(viewer) {
     theme: viewer.isDark,
     follow: settings.key,
   };
-  for (const [id, isOn] of Object.entries(pressed)) control(id).setAttribute("aria-pressed", Boolean(isOn));
+  for (const [id, isOn] of Object.entries(pressed)) byID(id).setAttribute("aria-pressed", Boolean(isOn));
   const key = settings.key || keyAtHand(viewer);
-  Object.assign(control("follow"), { hidden: !key, textContent: `${settings.key ? "following" : "follow"} ${key}` });
-  control("other").hidden = contents.futures.length < 2;
-  control("difference").hidden = !(contents.difference >= 0);
-  document.title = control("title").textContent = contents.title;
+  Object.assign(byID("follow"), { hidden: !key, textContent: `${settings.key ? "following" : "follow"} ${key}` });
+  byID("other").hidden = contents.recordings.length < 2;
+  byID("difference").hidden = !(contents.difference >= 0);
+  document.title = byID("title").textContent = contents.title;
 }

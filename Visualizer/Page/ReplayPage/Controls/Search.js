@@ -23,10 +23,10 @@ export function connectSearch(viewer) {
 }
 
 function search(viewer, kind, text, direction) {
-  const { stage } = viewer;
+  const { pane } = viewer;
   const isWanted = tests[kind](text);
-  const found = stage.find(viewer.step, direction, isWanted) ??
-    stage.find(direction > 0 ? -1 : stage.last + 1, direction, isWanted);
+  const found = pane.find(viewer.step, direction, isWanted) ??
+    pane.find(direction > 0 ? -1 : pane.last + 1, direction, isWanted);
   if (!found) return viewer.say(`No event matches the ${kind} “${text}”.`);
   if (kind === "key") Object.assign(viewer.settings, { key: found.key, request: -1 });
   if (kind === "request") Object.assign(viewer.settings, { key: "", request: found.from });

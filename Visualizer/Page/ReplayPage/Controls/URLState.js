@@ -9,7 +9,7 @@
 
 import { defaults } from "Viewer.js";
 
-export function connectAddress(viewer) {
+export function connectURLState(viewer) {
   read(viewer);
   // Inside the cluster in a browser tab, a replay has no address of its own.
   if (location.protocol === "about:") return;
@@ -20,10 +20,10 @@ export function connectAddress(viewer) {
 function read(viewer) {
   const fields = new URLSearchParams(location.hash.slice(1));
   for (const [name, usual] of Object.entries(defaults)) viewer.settings[name] = parsed(fields.get(name), usual);
-  if (!viewer.stage) viewer.settings.side = 0;
+  if (!viewer.pane) viewer.settings.side = 0;
   // Two futures open where they begin to differ.
   const event = parsed(fields.get("event"), (viewer.contents.difference ?? 0) + 1);
-  viewer.step = Math.max(0, Math.min(event - 1, viewer.stage.last));
+  viewer.step = Math.max(0, Math.min(event - 1, viewer.pane.last));
   viewer.go(viewer.step);
 }
 

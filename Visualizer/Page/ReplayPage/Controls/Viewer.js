@@ -7,7 +7,7 @@
 //
 // READ NEXT  HistoryPane.js
 
-import { Stage } from "HistoryPane.js";
+import { HistoryPane } from "HistoryPane.js";
 
 export const defaults = {
   side: 0,
@@ -26,7 +26,7 @@ export const defaults = {
 
 export class Viewer {
   settings = { ...defaults };
-  stages = [];
+  panes = [];
   step = 0;
   /** While it plays: how far the moment has moved towards the next stop, from 0 to 1. */
   progress = 0;
@@ -45,16 +45,16 @@ export class Viewer {
     this.contents = read(0);
     this.predicts ??= Boolean(this.contents.predicts);
     let next = 1;
-    this.contents.futures.forEach((future, side) => {
+    this.contents.recordings.forEach((recording, side) => {
       const first = next;
-      next += future.chapterTimes.length;
-      this.stages[side] ??= new Stage(this, side);
-      this.stages[side].load(future, (chapter) => read(first + chapter));
+      next += recording.chapterTimes.length;
+      this.panes[side] ??= new HistoryPane(this, side);
+      this.panes[side].load(recording, (chapter) => read(first + chapter));
     });
   }
 
-  get stage() {
-    return this.stages[this.settings.side];
+  get pane() {
+    return this.panes[this.settings.side];
   }
 
   change(settings) {
@@ -64,7 +64,7 @@ export class Viewer {
 
   /** Shows a step, or the first unanswered question on the way to it. */
   go(step) {
-    const wanted = Math.max(0, Math.min(step, this.stage.last));
+    const wanted = Math.max(0, Math.min(step, this.pane.last));
     this.step = this.firstQuestion(this.step, wanted - 1)?.from ?? wanted;
     [this.progress, this.verdict, this.notice] = [0, null, ""];
     if (this.question) this.isPlaying = false;
@@ -74,7 +74,7 @@ export class Viewer {
 
   /** Goes to the next or previous step for which `isWanted(step, chapter)` is true. Returns whether there is one. */
   seek(direction, isWanted) {
-    const found = this.stage.find(this.step, direction, isWanted);
+    const found = this.pane.find(this.step, direction, isWanted);
     if (found) this.go(found.from);
     return Boolean(found);
   }
@@ -86,20 +86,20 @@ export class Viewer {
 
   /** Lets the other future lead. */
   lead(side) {
-    this.step = this.stepOf(this.stages[side]);
+    this.step = this.stepOf(this.panes[side]);
     this.change({ side, request: -1 });
   }
 
   /** The step that a stage shows. Up to the first difference, both futures have the same steps. */
-  stepOf(stage) {
+  stepOf(pane) {
     const { difference } = this.contents;
-    if (stage === this.stage || difference < 0 || this.step <= difference) return Math.min(this.step, stage.last);
-    return Math.min(stage.last, Math.max(difference, stage.lastStepAt(this.stage.stepAt(this.step).time)));
+    if (pane === this.pane || difference < 0 || this.step <= difference) return Math.min(this.step, pane.last);
+    return Math.min(pane.last, Math.max(difference, pane.lastStepAt(this.pane.stepAt(this.step).time)));
   }
 
   /** Two futures and predictions exist only in the details. */
   get hasOverview() {
-    return this.stages.length === 1 && !this.predicts;
+    return this.panes.length === 1 && !this.predicts;
   }
 
   get showsOverview() {
@@ -117,9 +117,9 @@ export class Viewer {
       theme: this.isDark ? "dark" : "light",
       projector: this.settings.isProjector,
     });
-    document.body.classList.toggle("two", this.stages.length === 2);
+    document.body.classList.toggle("two", this.panes.length === 2);
     document.body.classList.toggle("overview", this.showsOverview);
-    if (!this.showsOverview) { for (const stage of this.stages) stage.draw(this.stepOf(stage)); }
+    if (!this.showsOverview) { for (const pane of this.panes) pane.draw(this.stepOf(pane)); }
     this.onDraw.forEach((listener) => listener());
   }
 
@@ -131,11 +131,11 @@ export class Viewer {
 
   firstQuestion(first, last) {
     if (!this.predicts) return undefined;
-    for (let step = first; step <= last; step = this.stage.chapterAt(step).last + 1) {
-      const open = this.stage.chapterAt(step).tables.questions.filter(
+    for (let step = first; step <= last; step = this.pane.chapterAt(step).last + 1) {
+      const open = this.pane.chapterAt(step).tables.questions.filter(
         ({ from }) => first <= from && from <= last && !this.answers.has(from),
       );
-      if (open.length > 0 || this.stage.last < 0) return open.sort((one, other) => one.from - other.from)[0];
+      if (open.length > 0 || this.pane.last < 0) return open.sort((one, other) => one.from - other.from)[0];
     }
     return undefined;
   }
@@ -168,10 +168,10 @@ export class Viewer {
 
   /** Between two stops, only the view of the members changes. */
   advance(seconds) {
-    const next = this.stage.nextStop(this.step, 1);
+    const next = this.pane.nextStop(this.step, 1);
     if (!next) return this.play(false);
-    this.progress += (seconds * this.speed) / this.stage.secondsTo(next);
+    this.progress += (seconds * this.speed) / this.pane.secondsTo(next);
     if (this.progress >= 1) this.go(next.from);
-    else this.stage.drawMembers();
+    else this.pane.drawMembers();
   }
 }

@@ -5,7 +5,7 @@
 //
 // READ NEXT  Viewer.js
 
-export class Chapter {
+export class ChapterFacts {
   constructor({ tables, texts }) {
     this.tables = {};
     for (const [name, table] of Object.entries(tables)) this.tables[name] = objects(table, texts);

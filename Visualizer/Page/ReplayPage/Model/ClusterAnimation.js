@@ -1,32 +1,32 @@
 // ClusterAnimation.js: the facts of a chapter as a function of time.
 //
-// The facts change from step to step, but a message must move smoothly between two steps. A film therefore counts in
+// The facts change from step to step, but a message must move smoothly between two steps. An animation therefore counts in
 // milliseconds, and returns a SCENE for any of them: the members, the cut links, the messages in flight, and the
 // client.
 //
 // THE PACE changes. A message can take a ten-thousandth of the time of an election timeout, so no single speed shows
-// both. The film slows down until the message can be followed, and speeds up while only heartbeats fly.
+// both. The animation slows down until the message can be followed, and speeds up while only heartbeats fly.
 //
-// A recorded trace, a live playground and the simulator in the browser all become films. Only the simulator also knows
+// A recorded trace, a live playground and the simulator in the browser all become animations. Only the simulator also knows
 // what its client has typed and printed (`sandbox`, from Film.swift).
 //
 // READ NEXT  Packets.js
 
 import { countBefore } from "ChapterFacts.js";
-import { callsOf, flightsOf, typicalLatency } from "Packets.js";
+import { callsOf, packetsOf, typicalLatency } from "Packets.js";
 
 /** How long a reader needs to follow one message, in seconds; and the milliseconds per second if there is none. */
-const [secondsPerFlight, idleRate] = [0.9, 220];
+const [secondsPerPacket, idleRate] = [0.9, 220];
 
-export class Film {
+export class ClusterAnimation {
   constructor(chapter, names, sandbox = null, findCalls = callsOf) {
     Object.assign(this, { chapter, names, sandbox });
     [this.start, this.end] = [this.timeOf(chapter.first), sandbox?.end ?? this.timeOf(chapter.last)];
     this.latency = sandbox?.latency ?? typicalLatency(this);
     this.labels = new Map(sandbox?.labels.map(({ entry, text }) => [entry, text]));
     this.calls = findCalls(this);
-    this.flights = flightsOf(this);
-    this.busy = this.flights.filter((flight) => !flight.isRoutine);
+    this.packets = packetsOf(this);
+    this.notablePackets = this.packets.filter((packet) => !packet.isRoutine);
     this.headlines = chapter.tables.headlines.map(({ from, words }) => ({ ...this.step(from), words }));
     this.tick = this.measureTick();
   }
@@ -50,35 +50,35 @@ export class Film {
   }
 
   /** The time after a reader has watched for some seconds. It never skips the start of a message. */
-  advance(time, seconds, hurry = 1) {
-    const next = countBefore(this.busy, (flight) => flight.ready > time);
-    const current = this.busy.slice(Math.max(0, next - 50), next).filter((flight) =>
-      time < flight.end && flight.start - time <= this.latency
+  advance(time, seconds, speedup = 1) {
+    const next = countBefore(this.notablePackets, (packet) => packet.ready > time);
+    const current = this.notablePackets.slice(Math.max(0, next - 50), next).filter((packet) =>
+      time < packet.end && packet.start - time <= this.latency
     );
     const shortest = Math.max(this.latency, Math.min(...current.map(({ start, end }) => end - start)));
-    const rate = current.length > 0 ? shortest / secondsPerFlight : Math.max(idleRate * hurry, this.latency);
-    const waiting = this.busy.slice(Math.max(0, next - 50), next).map((flight) => flight.start).filter((start) =>
-      start > time
-    );
-    return Math.min(time + rate * seconds, this.busy[next]?.ready ?? Infinity, ...waiting);
+    const rate = current.length > 0 ? shortest / secondsPerPacket : Math.max(idleRate * speedup, this.latency);
+    const waiting = this.notablePackets.slice(Math.max(0, next - 50), next).map((packet) => packet.start).filter((
+      start,
+    ) => start > time);
+    return Math.min(time + rate * seconds, this.notablePackets[next]?.ready ?? Infinity, ...waiting);
   }
 
   scene(time, step = this.stepAt(time)) {
     if (this.state?.step !== step) this.state = this.stateAt(step);
-    const newest = countBefore(this.flights, (flight) => flight.ready > time);
-    const flights = this.flights.slice(Math.max(0, newest - 200), newest).filter((flight) => time < flight.end);
+    const newest = countBefore(this.packets, (packet) => packet.ready > time);
+    const packets = this.packets.slice(Math.max(0, newest - 200), newest).filter((packet) => time < packet.end);
     const members = this.state.members.map((member) => ({
       ...member,
       timer: this.timerLeft(member, time),
       lease: member.leaseEnd && Math.max(0, member.leaseEnd - time),
-      isWriting: member.isWriting || flights.some((flight) => flight.from === member.name && time < flight.start),
+      isWriting: member.isWriting || packets.some((packet) => packet.from === member.name && time < packet.start),
     }));
     const calls = this.calls.slice(0, countBefore(this.calls, (call) => call.time > time)).slice(-40)
       .map((call) => ({ ...call, outputs: call.outputs.filter((output) => output.time <= time) }));
     return {
       time,
       members,
-      flights,
+      packets,
       calls,
       cuts: this.state.cuts,
       progress: this.state.progress,

@@ -12,7 +12,7 @@ export function element(name, attributes, ...children) {
   return complete(document.createElement(name), attributes, children);
 }
 
-export function shape(name, attributes, ...children) {
+export function svgElement(name, attributes, ...children) {
   return complete(document.createElementNS("http://www.w3.org/2000/svg", name), attributes, children);
 }
 
@@ -64,7 +64,7 @@ export function set(node, attributes, text) {
 }
 
 /** Gives a parent one child for each item. A child stays as long as an item has its key. */
-export function keyed(parent, items, keyOf, create, update) {
+export function reconcileChildren(parent, items, keyOf, create, update) {
   const unused = new Map([...parent.children].map((child) => [child.key, child]));
   const seen = new Set();
   items.forEach((item, number) => {

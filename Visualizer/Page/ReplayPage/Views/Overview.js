@@ -6,11 +6,11 @@
 // READ NEXT  ClusterAnimation.js
 
 import { countBefore } from "ChapterFacts.js";
-import { Film } from "ClusterAnimation.js";
-import { Ring, tell } from "Ring.js";
+import { ClusterAnimation } from "ClusterAnimation.js";
+import { Ring, showCaption } from "Ring.js";
 import { intervalsOf, Timeline } from "Timeline.js";
 
-const control = (id) => document.getElementById(id);
+const byID = (id) => document.getElementById(id);
 
 export function connectOverview(viewer) {
   const overview = (viewer.overview = new Overview(viewer));
@@ -24,7 +24,7 @@ export function connectOverview(viewer) {
     "ring-next": () => overview.jump(1),
     "ring-play": () => overview.play(!overview.isPlaying),
   };
-  for (const [id, action] of Object.entries(actions)) control(id).addEventListener("click", action);
+  for (const [id, action] of Object.entries(actions)) byID(id).addEventListener("click", action);
   viewer.onMove.push(() => overview.stop());
   viewer.onDraw.push(() => overview.draw());
   overview.draw();
@@ -32,28 +32,28 @@ export function connectOverview(viewer) {
 
 class Overview {
   isPlaying = false;
-  /** While it plays: milliseconds, as the film counts them. */
+  /** While it plays: milliseconds, as the animation counts them. */
   time = null;
 
   constructor(viewer) {
-    [this.viewer, this.ring] = [viewer, new Ring(control("ring"))];
-    this.timeline = new Timeline((time) => viewer.go(viewer.stage.lastStepAt(Math.round(1000 * time))), "any");
+    [this.viewer, this.ring] = [viewer, new Ring(byID("ring"))];
+    this.timeline = new Timeline((time) => viewer.go(viewer.pane.lastStepAt(Math.round(1000 * time))), "any");
   }
 
-  get film() {
-    const { stage, step } = this.viewer;
-    const chapter = stage.chapterAt(step);
-    return (chapter.film ??= new Film(chapter, stage.future.members));
+  get animation() {
+    const { pane, step } = this.viewer;
+    const chapter = pane.chapterAt(step);
+    return (chapter.animation ??= new ClusterAnimation(chapter, pane.recording.members));
   }
 
   /** Goes to the next or the previous sentence. */
   jump(direction) {
-    const { film, viewer } = this;
-    const told = countBefore(film.headlines, (step) => step.from > viewer.step) - 1;
-    const wanted = film.headlines[told + direction];
-    const beyond = direction > 0 ? film.chapter.last + 1 : film.chapter.first - 1;
+    const { animation, viewer } = this;
+    const current = countBefore(animation.headlines, (step) => step.from > viewer.step) - 1;
+    const wanted = animation.headlines[current + direction];
+    const beyond = direction > 0 ? animation.chapter.last + 1 : animation.chapter.first - 1;
     viewer.go(
-      wanted ? film.stepAt(wanted.time / 1000) : beyond,
+      wanted ? animation.stepAt(wanted.time / 1000) : beyond,
     );
   }
 
@@ -64,9 +64,9 @@ class Overview {
 
   play(isPlaying) {
     const { viewer } = this;
-    viewer.go(isPlaying && viewer.step >= viewer.stage.last ? 0 : viewer.step);
+    viewer.go(isPlaying && viewer.step >= viewer.pane.last ? 0 : viewer.step);
     this.isPlaying = isPlaying;
-    if (isPlaying) this.animate(this.film.timeOf(viewer.step));
+    if (isPlaying) this.animate(this.animation.timeOf(viewer.step));
     this.draw();
   }
 
@@ -74,11 +74,14 @@ class Overview {
     cancelAnimationFrame(this.frame);
     let before;
     const frame = (now) => {
-      this.time = this.film.advance(this.time, Math.min(0.1, (now - (before ?? now)) / 1000));
+      this.time = this.animation.advance(this.time, Math.min(0.1, (now - (before ?? now)) / 1000));
       before = now;
-      const { film, viewer } = this;
-      viewer.step = Math.min(viewer.stage.last, this.time > film.end ? film.chapter.last + 1 : film.stepAt(this.time));
-      if (this.time > film.end && viewer.step === viewer.stage.last) return viewer.go(viewer.step);
+      const { animation, viewer } = this;
+      viewer.step = Math.min(
+        viewer.pane.last,
+        this.time > animation.end ? animation.chapter.last + 1 : animation.stepAt(this.time),
+      );
+      if (this.time > animation.end && viewer.step === viewer.pane.last) return viewer.go(viewer.step);
       this.frame = requestAnimationFrame(frame);
       this.drawMoment();
     };
@@ -88,7 +91,7 @@ class Overview {
 
   draw() {
     const { viewer } = this;
-    Object.assign(control("view"), {
+    Object.assign(byID("view"), {
       hidden: !viewer.hasOverview,
       textContent: viewer.showsOverview ? "Details" : "Overview",
     });
@@ -99,28 +102,28 @@ class Overview {
 
   /** While the viewer is predicting, the timeline stops at the present so that it gives nothing away. */
   drawTimeline() {
-    const { stage, step, predicts } = this.viewer;
-    const time = this.time ?? (stage.stepAt(step)?.time ?? 0) / 1000;
-    stage.intervals ??= intervalsOf(stage.future);
+    const { pane, step, predicts } = this.viewer;
+    const time = this.time ?? (pane.stepAt(step)?.time ?? 0) / 1000;
+    pane.intervals ??= intervalsOf(pane.recording);
     const intervals = predicts
-      ? stage.intervals.filter(({ kind, start }) => kind === "role" && start < time)
-      : stage.intervals;
-    const end = predicts ? time : stage.future.end / 1000;
-    this.timeline.draw({ intervals, start: 0, end, hasTimes: Boolean(stage.future.hasTimes) }, time);
+      ? pane.intervals.filter(({ kind, start }) => kind === "role" && start < time)
+      : pane.intervals;
+    const end = predicts ? time : pane.recording.end / 1000;
+    this.timeline.draw({ intervals, start: 0, end, hasTimes: Boolean(pane.recording.hasTimes) }, time);
   }
 
   drawMoment() {
-    const { film, viewer, time } = this;
-    const step = time === null ? viewer.step : film.stepAt(time);
+    const { animation, viewer, time } = this;
+    const step = time === null ? viewer.step : animation.stepAt(time);
     // At its very first step, a trace knows only one member.
-    const shown = step === 0 ? film.stepAt(film.start) : step;
-    if (viewer.stage.last >= 0) this.ring.draw(film.scene(time ?? film.timeOf(step), shown));
-    tell(
-      control("told"),
-      film.headlineAt(step),
-      viewer.stage.last < 0 ? "No event has been recorded yet." : "The recording begins here.",
+    const shown = step === 0 ? animation.stepAt(animation.start) : step;
+    if (viewer.pane.last >= 0) this.ring.draw(animation.scene(time ?? animation.timeOf(step), shown));
+    showCaption(
+      byID("told"),
+      animation.headlineAt(step),
+      viewer.pane.last < 0 ? "No event has been recorded yet." : "The recording begins here.",
     );
-    control("ring-play").textContent = this.isPlaying ? "Pause" : "Play";
+    byID("ring-play").textContent = this.isPlaying ? "Pause" : "Play";
     this.drawTimeline();
   }
 }

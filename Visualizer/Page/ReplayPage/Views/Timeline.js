@@ -8,8 +8,8 @@
 // READ NEXT  Overview.js
 
 import { countBefore } from "ChapterFacts.js";
-import { element, keyed, set } from "Elements.js";
-import { hue } from "RingMember.js";
+import { element, reconcileChildren, set } from "Elements.js";
+import { termColorClass } from "RingMember.js";
 
 /** A replay's intervals, in milliseconds. States that last until its final event get no end. */
 export function intervalsOf({ timeline }) {
@@ -25,7 +25,7 @@ export function intervalsOf({ timeline }) {
   }));
 }
 
-export function clock(time) {
+export function formatSeconds(time) {
   return `${(time / 1000).toFixed(1)} s`;
 }
 
@@ -77,7 +77,7 @@ export class Timeline {
       max: Math.ceil(run.end) + (run.isGrowing ? 1000 : 0),
       value: this.time = time,
     });
-    set(this.slider, { "aria-valuetext": clock(time) });
+    set(this.slider, { "aria-valuetext": formatSeconds(time) });
   }
 
   layOut(run = this.run) {
@@ -104,7 +104,7 @@ export class Timeline {
     this.positions = sums.map((sum) => left + ((this.width - left - 2 * this.letter) * sum) / room);
 
     const parts = [
-      ...lanes.map((text, lane) => ({ key: text, look: "name", x: 0, width: left, lane, text })),
+      ...lanes.map((text, lane) => ({ key: text, className: "name", x: 0, width: left, lane, text })),
       ...items.filter(({ kind }) => kind === "role" || kind === "fault" || bands[kind]).map((item) =>
         this.bar(item, lanes)
       ),
@@ -115,15 +115,15 @@ export class Timeline {
     const create = (
       { episode },
     ) => (episode ? element("button", { onclick, "data-episode": episode.number }) : element("div", {}));
-    keyed(
+    reconcileChildren(
       this.parts,
       parts,
       ({ key }) => key,
       create,
-      (node, { look, x, width, lane = 0, text, title = "", episode }) => {
+      (node, { className, x, width, lane = 0, text, title = "", episode }) => {
         const style = `left: ${x.toFixed(1)}px; width: ${width.toFixed(1)}px; --lane: ${lane}`;
         set(Object.assign(node, { episode }), {
-          class: `strip-${look}`,
+          class: `strip-${className}`,
           style,
           title,
           ...(episode && { "aria-label": title }),
@@ -137,8 +137,16 @@ export class Timeline {
     const [x, labels] = [this.x(start), bands[kind] ?? texts];
     const width = Math.max(kind === "role" ? 1 : 2, this.x(end) - x);
     const text = labels.find((label) => kind !== "fault" && (label.length + 2) * this.letter < width) ?? "";
-    const look = kind === "role" ? `role as-${style} ${hue(number)}` : kind;
-    return { key: `${kind} ${member} ${start}`, look, x, width, lane: lanes.indexOf(member), text, title: labels[0] };
+    const className = kind === "role" ? `role as-${style} ${termColorClass(number)}` : kind;
+    return {
+      key: `${kind} ${member} ${start}`,
+      className,
+      x,
+      width,
+      lane: lanes.indexOf(member),
+      text,
+      title: labels[0],
+    };
   }
 
   /** A badge for each episode. If they crowd, failures and faults get the first pick, and the rest shrink to a tick. */
@@ -162,7 +170,9 @@ export class Timeline {
         if (x !== undefined) taken.push({ number, middle, x, width });
         return {
           key: `episode ${number}`,
-          look: `episode ${call ? `as-${call.end > this.run.end ? "open" : call.style}` : ""} ${x ? "" : "is-tick"}`,
+          className: `episode ${call ? `as-${call.end > this.run.end ? "open" : call.style}` : ""} ${
+            x ? "" : "is-tick"
+          }`,
           ...(x ? { x, width, text: `${number}` } : { x: middle - 2, width: 4, text: "" }),
           title: `Episode ${number}: ${words}`,
           words: call?.texts[0] ?? words,
@@ -183,7 +193,7 @@ export class Timeline {
     const labels = flags.map((flag, index) => {
       x = Math.max(x, flag.x + flag.width);
       const width = (flags[index + 1]?.x ?? this.width) - x;
-      return { key: `label ${index}`, look: "label", x, width, text: flag.words, title: flag.words };
+      return { key: `label ${index}`, className: "label", x, width, text: flag.words, title: flag.words };
     });
     return [...badges, ...labels.filter(({ width }) => width > 7 * this.letter)];
   }
@@ -192,11 +202,11 @@ export class Timeline {
   ticks() {
     let [free, previous] = [0, ""];
     return this.times.slice(0, -1).flatMap((time, index) => {
-      const [x, text] = [this.positions[index], clock(time)];
+      const [x, text] = [this.positions[index], formatSeconds(time)];
       const width = (text.length + 2) * this.letter;
       if (x < free || text === previous || x + width > this.width) return [];
       [free, previous] = [x + width, text];
-      return { key: `tick ${text}`, look: "tick", x, width, text };
+      return { key: `tick ${text}`, className: "tick", x, width, text };
     });
   }
 }

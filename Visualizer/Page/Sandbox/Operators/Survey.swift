@@ -133,7 +133,7 @@ struct Surveyor {
             json.numbers("writes", store.writes.compactMap { numbers[$0] })
         }
         json.field("reusesIndexes", reusesIndexes ? 1 : 0)
-        json.list("surveys", surveys) { json, row in
+        json.list("inventories", surveys) { json, row in
             json.field("time", row.time)
             json.list("machines", row.survey.machines) { json, machine in
                 json.field("name", machine.name)
@@ -142,10 +142,10 @@ struct Surveyor {
                 json.field("condition", machine.condition)
                 add(machine.store, to: &json)
             }
-            json.list("tallies", row.survey.tallies) { json, tally in
+            json.list("clusters", row.survey.tallies) { json, tally in
                 json.field("cluster", "\(tally.cluster)")
                 json.field("source", tally.source)
-                json.list("seats", tally.seats) { json, seat in
+                json.list("members", tally.seats) { json, seat in
                     json.field("name", seat.name)
                     json.field("isLearner", seat.isLearner ? 1 : 0)
                     json.field("works", seat.works ? 1 : 0)

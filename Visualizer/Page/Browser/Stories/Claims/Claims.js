@@ -52,17 +52,17 @@ export const stores = (who, text) =>
   about(who, ({ keys }) => keys.map(({ key, value }) => `${key}=${value}`).join(" ") === text);
 
 /** A message with this word is about halfway. */
-export const flies = (word, from) => ({ flights, time }) =>
-  flights.some((flight) =>
-    flight.word === word && (!from || flight.from === from) &&
-    time - flight.start >= (flight.isLost ? 0.4 : 0.5) * (flight.end - flight.start)
+export const flies = (word, from) => ({ packets, time }) =>
+  packets.some((packet) =>
+    packet.word === word && (!from || packet.from === from) &&
+    time - packet.start >= (packet.isLost ? 0.4 : 0.5) * (packet.end - packet.start)
   );
 /** A message with this word has this value in a field of Recording.swift. */
-export const carries = (word, field, value) => ({ flights }) =>
-  flights.some((flight) => flight.word === word && flight.message?.[field] === value);
-export const isLost = (word) => ({ flights }) =>
-  flights.some((flight) => flight.word === word) && flights.every((flight) => flight.word !== word || flight.isLost);
-export const quiet = ({ flights }) => flights.every((flight) => flight.isRoutine);
+export const carries = (word, field, value) => ({ packets }) =>
+  packets.some((packet) => packet.word === word && packet.message?.[field] === value);
+export const isLost = (word) => ({ packets }) =>
+  packets.some((packet) => packet.word === word) && packets.every((packet) => packet.word !== word || packet.isLost);
+export const quiet = ({ packets }) => packets.every((packet) => packet.isRoutine);
 
 /**
  * The last output for the newest request that begins with `command` contains `text`. An empty text must be the whole

@@ -2,7 +2,7 @@
 //
 //     choices   the words of each answer, with the claim that makes it right
 //     member    the reader clicks a member; a function from its name to that claim
-//     deed      the words of a button. The reader chooses a moment `within` so many milliseconds, at which the lines of
+//     action      the words of a button. The reader chooses a moment `within` so many milliseconds, at which the lines of
 //               `enter` follow those of the step. If the reader skips the question, that is the `usual` moment
 //
 // No question says which answer is right. The members decide that, by what they have done at the end of the step.
@@ -24,10 +24,10 @@ export function choiceButtons(ask, scene, answer) {
 }
 
 /** `preview` and `act` receive the milliseconds since the beginning of the step. */
-export function deedControls({ deed, within }, preview, act) {
+export function actionControls({ action, within }, preview, act) {
   const slider = element("input", { type: "range", max: within, step: 5, value: 0, "aria-label": "Time" });
   slider.addEventListener("input", () => preview(slider.valueAsNumber));
-  return [slider, element("button", { onclick: () => act(slider.valueAsNumber) }, deed)];
+  return [slider, element("button", { onclick: () => act(slider.valueAsNumber) }, action)];
 }
 
 export function feedback(answer, right) {

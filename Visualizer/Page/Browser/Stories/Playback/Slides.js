@@ -4,23 +4,23 @@
 // READ NEXT  Stories.js
 
 import { element, fill } from "Elements.js";
-import { control } from "Player.js";
-import { marked, RingWithPointer } from "Highlights.js";
+import { byID } from "Player.js";
+import { renderCaption, RingWithHighlights } from "Highlights.js";
 import { choicesOf } from "Question.js";
 import { citation } from "StoryPlayer.js";
-import { Takes } from "StoryRunner.js";
+import { StoryRunner } from "StoryRunner.js";
 
 export async function showSlides(story, player) {
-  const takes = new Takes(story, player.simulator);
+  const runner = new StoryRunner(story, player.simulator);
   const button = element("button", { class: "strong", disabled: "", onclick: () => print() }, "Print, or save as PDF");
-  fill(control("slides"), element("div", { class: "transport" }, button));
+  fill(byID("slides"), element("div", { class: "transport" }, button));
   document.body.dataset.story = story.name;
   try {
     for (const number of story.steps.keys()) {
-      const take = await takes.of(number);
+      const stepResult = await runner.of(number);
       // The reader has left.
       if (!button.isConnected) return;
-      addSlide(story, number, take);
+      addSlide(story, number, stepResult);
     }
     button.disabled = false;
     player.state = "ready";
@@ -30,21 +30,21 @@ export async function showSlides(story, player) {
 }
 
 /** A slide repeats the IDs of the stage, so that the same styles apply. The stage comes first in the document. */
-function addSlide({ title, steps, source }, number, { scene, shownLook, inside, caption }) {
-  const stage = element("div", { id: "ring", class: "ring", inert: "" });
+function addSlide({ title, steps, source }, number, { scene, finalDisplay, inspector, caption }) {
+  const container = element("div", { id: "ring", class: "ring", inert: "" });
   const cite = element("cite", {}, citation(source));
   const ask = steps[number + 1]?.ask;
   const choices = Object.keys(choicesOf(ask ?? {}, scene)).map((words) => element("i", {}, words));
-  control("slides").append(element(
+  byID("slides").append(element(
     "article",
     { class: "slide" },
     element("h2", {}, title, cite, element("small", {}, `${number + 1} / ${steps.length}`)),
-    stage,
-    element("div", { id: "ledger", hidden: "" }),
-    element("p", { class: "caption" }, element("span", {}, marked(caption))),
-    choices.length > 0 && element("footer", {}, element("span", {}, marked(ask.say)), choices),
+    container,
+    element("div", { id: "quorum-bar", hidden: "" }),
+    element("p", { class: "caption" }, element("span", {}, renderCaption(caption))),
+    choices.length > 0 && element("footer", {}, element("span", {}, renderCaption(ask.say)), choices),
   ));
-  const ring = Object.assign(new RingWithPointer(stage), { look: shownLook, isReadOnly: true });
-  fill(ring.inset, inside);
+  const ring = Object.assign(new RingWithHighlights(container), { display: finalDisplay, isReadOnly: true });
+  fill(ring.inset, inspector);
   ring.draw(scene);
 }

@@ -8,11 +8,11 @@
 import { element, fill } from "Elements.js";
 import { link, linkOfRun } from "Links.js";
 import { showMenu } from "Menu.js";
-import { control } from "Player.js";
-import { marked } from "Highlights.js";
-import { choiceButtons, deedControls, feedback } from "Question.js";
+import { byID } from "Player.js";
+import { renderCaption } from "Highlights.js";
+import { actionControls, choiceButtons, feedback } from "Question.js";
 import { stories } from "Stories.js";
-import { Takes } from "StoryRunner.js";
+import { StoryRunner } from "StoryRunner.js";
 
 /** Links a true story's source, spelled out so it survives printing. A story from the URL can't set `source`. */
 export function citation(source) {
@@ -20,9 +20,9 @@ export function citation(source) {
   return source ? ["Source: ", element("a", attributes, source.replace(/^https:\/\/|\/$/g, ""))] : [];
 }
 
-export class Storyteller {
+export class StoryPlayer {
   story = null;
-  source = control("story").appendChild(element("cite", {}));
+  source = byID("story").appendChild(element("cite", {}));
 
   constructor(player) {
     this.player = player;
@@ -30,27 +30,27 @@ export class Storyteller {
       next: () => this.move(1),
       back: () => this.move(-1),
       "take-over": () => {
-        location.hash = linkOfRun([["sandbox", ""]], this.take.run, this.time);
+        location.hash = linkOfRun([["sandbox", ""]], this.stepResult.run, this.time);
       },
       "to-slides": () => {
         location.hash = link(["slides", this.story.name], ...this.text);
       },
-      "story-details": () => player.showDetails(this.take.film, this.time),
+      "story-details": () => player.showDetails(this.stepResult.animation, this.time),
     };
     for (const [id, action] of Object.entries(actions)) {
-      control(id).addEventListener("click", () => this.take && action());
+      byID(id).addEventListener("click", () => this.stepResult && action());
     }
     // After a click with the mouse, Space should advance, and not repeat that click.
-    control("story").addEventListener(
+    byID("story").addEventListener(
       "click",
-      ({ detail, target }) => detail > 0 && target.closest("#back, #progress") && control("next").focus(),
+      ({ detail, target }) => detail > 0 && target.closest("#back, #progress") && byID("next").focus(),
     );
     addEventListener("keydown", (event) => {
       if (event.key === " " && event.target.closest("button, a, [role=button]")) return;
       if (event.key.startsWith("Arrow") && event.target.closest("input")) return;
       const space = event.shiftKey ? -1 : 1;
       const direction = { ArrowRight: 1, PageDown: 1, ArrowLeft: -1, PageUp: -1, " ": space }[event.key];
-      if (!direction || !this.take || event.altKey || event.metaKey || control("replay").open) return;
+      if (!direction || !this.stepResult || event.altKey || event.metaKey || byID("replay").open) return;
       event.preventDefault();
       this.move(direction);
     });
@@ -63,10 +63,10 @@ export class Storyteller {
     }
     this.story = story;
     fill(this.source, citation(story.source));
-    this.takes = new Takes(story, this.player.simulator);
+    this.runner = new StoryRunner(story, this.player.simulator);
     this.player.ring.isReadOnly = true;
     fill(
-      control("progress"),
+      byID("progress"),
       story.steps.map((_, number) =>
         element("button", {
           "aria-label": `Step ${number + 1} of ${count}`,
@@ -79,7 +79,7 @@ export class Storyteller {
   }
 
   close() {
-    [this.story, this.take, this.wanted] = [null, null, null];
+    [this.story, this.stepResult, this.wanted] = [null, null, null];
     fill(this.player.ring.inset);
     this.isAsking = false;
     delete document.body.dataset.story;
@@ -98,7 +98,7 @@ export class Storyteller {
     if (this.isAsking && direction < 0) return this.show(this.number, false);
     if (!this.isAsking && direction > 0 && this.story.steps[number]?.ask) return this.ask(number);
     if (number >= 0 && number < this.story.steps.length) return this.show(number, direction > 0);
-    if (direction > 0 && !control("next").disabled) {
+    if (direction > 0 && !byID("next").disabled) {
       location.hash = this.nextStory ? link(["story", this.nextStory.name]) : link(["challenges", ""]);
     }
   }
@@ -124,25 +124,29 @@ export class Storyteller {
     const { wanted } = this;
     this.isAsking = true;
     await shown;
-    if (this.wanted !== wanted || !control("problem").hidden) return;
+    if (this.wanted !== wanted || !byID("problem").hidden) return;
     this.player.state = "moving";
-    const rehearsal = ask.deed && await this.takes.rehearse(number);
+    const dryRun = ask.action && await this.runner.dryRun(number);
     if (this.wanted !== wanted) return;
     const answer = (words) => this.show(number, true, words);
-    const preview = (moment) => ring.draw(rehearsal.film.scene(rehearsal.start + moment));
+    const preview = (moment) => ring.draw(dryRun.animation.scene(dryRun.start + moment));
     const act = (moment) => {
-      this.takes.redo(number, moment);
-      this.show(number, true, ask.deed, moment);
+      this.runner.redo(number, moment);
+      this.show(number, true, ask.action, moment);
     };
-    ring.look = rehearsal?.look ?? { ...ring.look, asksForMember: Boolean(ask.member) };
+    ring.display = dryRun?.display ?? { ...ring.display, asksForMember: Boolean(ask.member) };
     if (ask.member) ring.choose = ({ member }) => member && answer(member);
-    if (ask.deed) preview(0);
-    else ring.draw({ ...this.take.scene, targets: [], changes: [] });
-    const controls = ask.deed ? deedControls(ask, preview, act) : choiceButtons(ask, this.take.scene, answer);
+    if (ask.action) preview(0);
+    else ring.draw({ ...this.stepResult.scene, targets: [], changes: [] });
+    const controls = ask.action ? actionControls(ask, preview, act) : choiceButtons(ask, this.stepResult.scene, answer);
     const question = ask.member ? `${ask.say} Click on it.` : ask.say;
-    fill(control("caption"), element("span", {}, marked(question)), element("span", { class: "answers" }, controls));
-    control("next").textContent = "Skip";
-    control("back").disabled = false;
+    fill(
+      byID("caption"),
+      element("span", {}, renderCaption(question)),
+      element("span", { class: "answers" }, controls),
+    );
+    byID("next").textContent = "Skip";
+    byID("back").disabled = false;
     this.player.state = "ready";
   }
 
@@ -152,19 +156,22 @@ export class Storyteller {
     const { ring } = this.player;
     ring.choose = (what, node) => showMenu(what, node, ring.scene);
     this.isAsking = false;
-    if (answer) control("next").focus({ preventScroll: true });
+    if (answer) byID("next").focus({ preventScroll: true });
     [this.number, this.player.state] = [number, "moving"];
-    control("menu").hidePopover();
+    byID("menu").hidePopover();
     try {
-      const take = await this.takes.of(number);
+      const stepResult = await this.runner.of(number);
       if (this.wanted !== wanted) return;
-      [this.take, this.time] = [take, isPlayed && !this.player.isCalm ? take.start + seen : take.end];
-      control("problem").hidden = true;
-      this.describe(number, take, answer ? "Let's see …" : take.caption);
+      [this.stepResult, this.time] = [
+        stepResult,
+        isPlayed && !this.player.prefersReducedMotion ? stepResult.start + seen : stepResult.end,
+      ];
+      byID("problem").hidden = true;
+      this.describe(number, stepResult, answer ? "Let's see …" : stepResult.caption);
       this.player.onFrame = (seconds) => this.play(seconds, answer);
       this.play(0, answer);
       // The next take is ready before the reader is.
-      if (number + 1 < this.story.steps.length) this.takes.of(number + 1).catch(() => {});
+      if (number + 1 < this.story.steps.length) this.runner.of(number + 1).catch(() => {});
     } catch (error) {
       if (this.wanted === wanted) {
         this.player.fail(
@@ -176,34 +183,34 @@ export class Storyteller {
     }
   }
 
-  describe(number, { shownLook }, caption) {
+  describe(number, { finalDisplay }, caption) {
     const isLast = number === this.story.steps.length - 1;
-    this.player.ring.look = shownLook;
+    this.player.ring.display = finalDisplay;
     fill(this.player.ring.inset);
-    fill(control("caption"), element("span", {}, marked(caption)));
-    [...control("progress").children].forEach((dot, place) =>
+    fill(byID("caption"), element("span", {}, renderCaption(caption)));
+    [...byID("progress").children].forEach((dot, place) =>
       Object.assign(dot, {
         className: place <= number ? "is-done" : "",
         ariaCurrent: place === number && "step",
         tabIndex: place === number ? 0 : -1,
       })
     );
-    control("back").disabled = number === 0;
+    byID("back").disabled = number === 0;
     const endsHere = document.body.matches(".is-embedded") || Boolean(this.story.text);
     const words = !isLast || endsHere ? "Next" : `Next: ${this.nextStory?.title ?? "Challenges"}`;
-    Object.assign(control("next"), { textContent: words, disabled: isLast && endsHere });
+    Object.assign(byID("next"), { textContent: words, disabled: isLast && endsHere });
     document.body.dataset.step = number + 1;
     history.replaceState(null, "", this.address(number));
   }
 
   /** A long wait is played faster, so that no step needs much more than six seconds. */
   play(seconds, answer) {
-    const { film, start, end, scene, inside, caption, right } = this.take;
-    this.time = Math.min(end, film.advance(this.time, seconds, Math.max(1, (end - start) / 1200)));
-    if (this.time < end) return this.player.ring.draw(film.scene(this.time));
-    fill(this.player.ring.inset, inside);
+    const { animation, start, end, scene, inspector, caption, right } = this.stepResult;
+    this.time = Math.min(end, animation.advance(this.time, seconds, Math.max(1, (end - start) / 1200)));
+    if (this.time < end) return this.player.ring.draw(animation.scene(this.time));
+    fill(this.player.ring.inset, inspector);
     this.player.ring.draw(scene);
-    if (answer) fill(control("caption"), right && feedback(answer, right), element("span", {}, marked(caption)));
+    if (answer) fill(byID("caption"), right && feedback(answer, right), element("span", {}, renderCaption(caption)));
     this.player.onFrame = null;
     this.player.state = "ready";
   }

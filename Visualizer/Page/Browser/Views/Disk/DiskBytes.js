@@ -6,7 +6,7 @@
 
 import { nameOf, part, range } from "DiskParts.js";
 import { counted, element } from "Elements.js";
-import { shortened } from "RingMember.js";
+import { truncate } from "RingMember.js";
 
 const byteAt = ({ hex }, place) => hex.slice(2 * place, 2 * place + 2) || "00";
 const valueIn = (fields, name) => fields.find((field) => field.name === name)?.value ?? "";
@@ -33,8 +33,8 @@ function titleOf(group) {
   const [{ name, value }] = group;
   if (name === "bucket") return `bucket ${value}`;
   if (!isRevision(group)) return "header and element offsets";
-  const deed = name === "tombstone" ? " is deleted" : `=${valueIn(group, "value")}`;
-  return `revision ${parseInt(value)}: ${valueIn(group, "key")}${deed}`;
+  const action = name === "tombstone" ? " is deleted" : `=${valueIn(group, "value")}`;
+  return `revision ${parseInt(value)}: ${valueIn(group, "key")}${action}`;
 }
 
 /** The place of the only byte that differs from what was there before, if there is just one. */
@@ -112,7 +112,7 @@ function grouped(piece, { pages }, place, tile) {
 }
 
 function pairs(keys, otherwise) {
-  const all = keys.map(({ key, value }) => element("code", {}, shortened(`${key}=${value}`, 12)));
+  const all = keys.map(({ key, value }) => element("code", {}, truncate(`${key}=${value}`, 12)));
   return element("div", { class: "pairs" }, all.length > 0 ? all : element("small", {}, otherwise));
 }
 

@@ -1,8 +1,8 @@
-// DiskChanges.js: the sentence that names the writes and syncs between two stills of a disk, and says what they mean.
+// DiskChanges.js: the sentence that names the writes and syncs between two frames of a disk, and says what they mean.
 //
 // READ NEXT  DiskView.js
 
-export const listed = (words) => new Intl.ListFormat("en-GB").format(words);
+export const formatList = (words) => new Intl.ListFormat("en-GB").format(words);
 
 const piecesOf = ({ records, pages }) => [...records, ...pages];
 const isRecord = (piece) => !("page" in piece);
@@ -11,7 +11,7 @@ const isNode = (piece) => piece.page > 1 && piece.type !== "unused";
 
 function pageNames(pages) {
   if (pages.length > 4) return `${pages.length} pages`;
-  return `${pages.length > 1 ? "pages" : "page"} ${listed(pages.map(({ page }) => `${page}`))}`;
+  return `${pages.length > 1 ? "pages" : "page"} ${formatList(pages.map(({ page }) => `${page}`))}`;
 }
 
 /** A sync mark comes with most appends, and is named only if it is alone. */
@@ -20,7 +20,7 @@ function recordNames(all) {
   if (records.length === 0) return "a sync mark";
   if (records.length > 3) return `${records.length} records`;
   const name = ({ type, kind, title }) => (type === "entry" ? kind : `a ${kind} record`) + (title && ` (${title})`);
-  return listed(records.map(name));
+  return formatList(records.map(name));
 }
 
 /** `before` is missing if the disk has just been opened. */
@@ -36,7 +36,7 @@ export function changeBetween(before, disk, isDown) {
   if (size !== before.pages.at(-1)?.end) events.push([`resizes its database to ${size / 1024} KiB`]);
   if (events.length === 0) events.push(["opens its files"]);
   return {
-    words: `${disk.member} ${listed(events.map(([deed]) => deed))}`,
+    words: `${disk.member} ${formatList(events.map(([action]) => action))}`,
     why: events.findLast(([, why]) => why)?.[1],
   };
 }

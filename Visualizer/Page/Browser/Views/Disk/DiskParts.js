@@ -7,7 +7,7 @@
 //
 // READ NEXT  DiskBytes.js
 
-import { counted, element, shape } from "Elements.js";
+import { counted, element, svgElement } from "Elements.js";
 
 export const sectorBytes = 512;
 
@@ -161,7 +161,7 @@ function tree(disk, marks, parts) {
         (100 * number).toFixed(1)
       );
       const middle = (Number(y1) + Number(y2)) / 2;
-      return shape("path", {
+      return svgElement("path", {
         class: `is-${page.shade} ${page.isSynced ? "" : "is-unsynced"}`,
         d: `M${x1} ${y1}C${x1} ${middle} ${x2} ${middle} ${x2} ${y2}`,
       });
@@ -189,7 +189,7 @@ function tree(disk, marks, parts) {
   return element(
     "div",
     { class: "tree" },
-    shape("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, lines),
+    svgElement("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none" }, lines),
     nodes,
     stubs,
   );

@@ -5,7 +5,7 @@
 //     the database       DiskParts.js         the index, or the bytes of one record or page
 //     what the member has said about its files
 //
-// A story chooses the `parts` in its `look`; "copies" are the pages that a commit has just written or replaced. It
+// A story chooses the `parts` in its `display`; "copies" are the pages that a commit has just written or replaced. It
 // `opens` a piece by its name, such as "put x" or "page 0". "lookup" leaves out the meta pages and numbers the
 // revisions. "memory" and "values" are the keys in memory and in the database.
 //
@@ -15,7 +15,7 @@ import { bytesPart, memoryPart, valuesPart } from "DiskBytes.js";
 import { databasePart, indexPart, logPart, nameOf, sectorBytes } from "DiskParts.js";
 import { element, fill } from "Elements.js";
 import { outcome, Ring, summary } from "Ring.js";
-import { shortened } from "RingMember.js";
+import { truncate } from "RingMember.js";
 
 export class RingWithDisk extends Ring {
   constructor(root) {
@@ -66,17 +66,19 @@ class DiskView {
 
   drawParts(scene) {
     const { disk } = (this.scene = scene);
-    const { look, isReadOnly } = this.ring;
+    const { display, isReadOnly } = this.ring;
     this.node.hidden = !disk;
-    if (!disk || look !== this.look) [this.opened, this.byte, this.state, this.look] = [undefined, null, null, look];
+    if (!disk || display !== this.display) {
+      [this.opened, this.byte, this.state, this.display] = [undefined, null, null, display];
+    }
     if (!disk) return void (this.known = null);
     // The piece that a story opens may be written only during its step.
     if (this.opened === undefined) {
-      this.open([...disk.records, ...disk.pages].findLast((piece) => nameOf(piece) === look.opens));
+      this.open([...disk.records, ...disk.pages].findLast((piece) => nameOf(piece) === display.opens));
     }
     this.drawHead(scene, !isReadOnly);
     const member = scene.members.find(({ name, role }) => name === disk.member && role !== "down");
-    const memory = look.parts?.includes("memory") && member ? member.keys : null;
+    const memory = display.parts?.includes("memory") && member ? member.keys : null;
     const state = JSON.stringify([
       memory,
       disk.member,
@@ -87,12 +89,12 @@ class DiskView {
       disk.repair,
       this.opened,
       this.byte,
-      look,
+      display,
     ]);
     if (state === this.state) return;
     this.state = state;
     const places = [".fields", ".keys"].map((list) => [list, this.body.querySelector(list)?.scrollTop ?? 0]);
-    this.drawBody(disk, look.parts ?? ["log", "database", "copies", "index"], memory);
+    this.drawBody(disk, display.parts ?? ["log", "database", "copies", "index"], memory);
     for (const [list, top] of places) this.body.querySelector(list)?.scrollTo({ top });
     // The log shows its end, unless an earlier record is open or damaged.
     const [sectors, record] = [".sectors", '.record:is([aria-pressed="true"], .is-damaged)'].map((selector) =>
@@ -150,11 +152,11 @@ class DiskView {
         { class: "disk-call" },
         call &&
           [
-            `${shortened(call.text, 24)} → `,
+            `${truncate(call.text, 24)} → `,
             element(
               "b",
               { class: outcome(output) },
-              output ? shortened(summary(output), 22) : "waiting…",
+              output ? truncate(summary(output), 22) : "waiting…",
             ),
           ],
       ),

@@ -4,36 +4,36 @@
 
 import { element } from "Elements.js";
 
-export function sentenceView(stage) {
-  const { told, viewer } = stage;
-  const leads = viewer.stage === stage;
+export function captionView(pane) {
+  const { captionStep, viewer } = pane;
+  const leads = viewer.pane === pane;
   return [
-    element("div", { class: `sign ${told.ink}`, "aria-hidden": true }, told.sign),
-    element("div", { class: "said" }, element("p", { class: "what" }, told.words), why(stage)),
-    element("div", { class: "when" }, element("b", {}, stage.when(told)), place(stage)),
+    element("div", { class: `sign ${captionStep.ink}`, "aria-hidden": true }, captionStep.sign),
+    element("div", { class: "said" }, element("p", { class: "what" }, captionStep.words), why(pane)),
+    element("div", { class: "when" }, element("b", {}, pane.when(captionStep)), place(pane)),
     leads && viewer.verdict && verdict(viewer),
     leads && viewer.question && question(viewer),
   ];
 }
 
 /** Without a known cause, the line stays empty, so that the page does not jump. */
-function why(stage) {
-  const { cause, opening, reason, isInferred } = stage.told;
+function why(pane) {
+  const { cause, opening, reason, isInferred } = pane.captionStep;
   if (cause < 0) return element("p", { class: "why" }, "\u00a0");
   return element(
     "p",
     { class: "why" },
     `${opening} `,
-    stage.link(cause, reason, { "data-name": "cause" }),
+    pane.link(cause, reason, { "data-name": "cause" }),
     isInferred ? " (inferred from the order of events)" : "",
   );
 }
 
-function place({ told, future, viewer }) {
+function place({ captionStep, recording, viewer }) {
   const { difference } = viewer.contents;
-  const words = `event ${told.from + 1} of ${future.count}`;
-  if (difference === undefined || (difference >= 0 && told.from > difference)) return words;
-  return `${words} · ${told.from === difference ? "the first difference" : "the same in both"}`;
+  const words = `event ${captionStep.from + 1} of ${recording.count}`;
+  if (difference === undefined || (difference >= 0 && captionStep.from > difference)) return words;
+  return `${words} · ${captionStep.from === difference ? "the first difference" : "the same in both"}`;
 }
 
 function question(viewer) {

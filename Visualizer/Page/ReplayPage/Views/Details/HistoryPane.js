@@ -6,23 +6,23 @@
 // READ NEXT  CaptionView.js
 
 import { pixelsPerTime } from "TimeAxis.js";
-import { Chapter, countBefore } from "ChapterFacts.js";
+import { ChapterFacts, countBefore } from "ChapterFacts.js";
 import { element, fill } from "Elements.js";
 import { keysView } from "KeysView.js";
 import { logsView } from "LogsView.js";
 import { drawMembers } from "MembersView.js";
 import { requestView } from "RequestView.js";
-import { sentenceView } from "CaptionView.js";
+import { captionView } from "CaptionView.js";
 
-export class Stage {
+export class HistoryPane {
   constructor(viewer, side) {
     [this.viewer, this.side, this.settings] = [viewer, side, viewer.settings];
     this.root = document.getElementById("stage").content.firstElementChild.cloneNode(true);
     document.getElementById("stages").append(this.root);
   }
 
-  load(future, readChapter) {
-    [this.future, this.readChapter, this.last] = [future, readChapter, future.count - 1];
+  load(recording, readChapter) {
+    [this.recording, this.readChapter, this.last] = [recording, readChapter, recording.count - 1];
     this.chapters = new Map();
   }
 
@@ -33,7 +33,7 @@ export class Stage {
   /** Keeps the three chapters that were used last. */
   chapterAt(step) {
     const number = Math.floor(Math.max(0, step) / this.viewer.contents.chapterLength);
-    const chapter = this.chapters.get(number) ?? new Chapter(this.readChapter(number));
+    const chapter = this.chapters.get(number) ?? new ChapterFacts(this.readChapter(number));
     this.chapters.delete(number);
     this.chapters.set(number, chapter);
     if (this.chapters.size > 3) this.chapters.delete(this.chapters.keys().next().value);
@@ -46,7 +46,7 @@ export class Stage {
   }
 
   lastStepAt(time) {
-    const number = Math.max(0, countBefore(this.future.chapterTimes, (start) => start > time) - 1);
+    const number = Math.max(0, countBefore(this.recording.chapterTimes, (start) => start > time) - 1);
     const chapter = this.chapterAt(number * this.viewer.contents.chapterLength);
     return chapter.first + countBefore(chapter.steps, (step) => step.time > time) - 1;
   }
@@ -64,11 +64,11 @@ export class Stage {
 
   /** The columns of the members that are not hidden. */
   get members() {
-    return [...this.future.members.keys()].filter((member) => this.shows(member));
+    return [...this.recording.members.keys()].filter((member) => this.shows(member));
   }
 
   shows(member) {
-    return !this.settings.hiddenMembers.includes(this.future.members[member]);
+    return !this.settings.hiddenMembers.includes(this.recording.members[member]);
   }
 
   /** The stops of a chapter. It keeps them until the settings change. */
@@ -110,13 +110,13 @@ export class Stage {
 
   /** The time of a step, as the event list counts it. */
   when({ time }) {
-    if (!this.future.hasTimes) return `step ${time}`;
+    if (!this.recording.hasTimes) return `step ${time}`;
     return `${time % 1000 === 0 ? time / 1000 : (time / 1000).toFixed(time < 100_000 ? 3 : 1)} ms`;
   }
 
   /** Goes to a step of this history, also if the other one leads. */
   go(step) {
-    if (this.viewer.stage !== this) this.viewer.lead(this.side);
+    if (this.viewer.pane !== this) this.viewer.lead(this.side);
     this.viewer.go(step);
   }
 
@@ -135,18 +135,18 @@ export class Stage {
   }
 
   draw(step) {
-    this.root.classList.toggle("leading", this.viewer.stage === this);
-    this.part("future").textContent = this.future.title;
+    this.root.classList.toggle("leading", this.viewer.pane === this);
+    this.part("future").textContent = this.recording.title;
     if (this.last < 0) return fill(this.part("sentence"), "No event has been recorded yet.");
     [this.chapter, this.now] = [this.chapterAt(step), this.stepAt(step)];
     // A step that the viewer has not chosen is usually a heartbeat, so the sentence is then about the last stop.
-    const isChosen = this.viewer.stage === this || step === this.viewer.step;
-    this.told = (!isChosen && this.nextStop(step + 1, -1)) || this.now;
-    fill(this.part("sentence"), sentenceView(this));
+    const isChosen = this.viewer.pane === this || step === this.viewer.step;
+    this.captionStep = (!isChosen && this.nextStop(step + 1, -1)) || this.now;
+    fill(this.part("sentence"), captionView(this));
     fill(this.part("logs"), logsView(this));
     fill(this.part("keys"), keysView(this));
     fill(this.part("request"), requestView(this));
-    fill(this.part("remarks"), this.future.remarks.map((remark) => element("p", { class: "note" }, remark)));
+    fill(this.part("remarks"), this.recording.remarks.map((remark) => element("p", { class: "note" }, remark)));
     this.drawMembers();
   }
 

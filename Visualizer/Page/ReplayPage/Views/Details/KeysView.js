@@ -10,30 +10,30 @@ import { counted, element, heading, note } from "Elements.js";
 /** How many keys, leases or watchers are listed. */
 const limit = 30;
 
-export function keysView(stage) {
-  const stores = stage.at("stores").filter(({ member }) => stage.shows(member)).sort((one, other) =>
+export function keysView(pane) {
+  const stores = pane.at("stores").filter(({ member }) => pane.shows(member)).sort((one, other) =>
     one.member - other.member
   );
-  const roles = stage.at("roles");
+  const roles = pane.at("roles");
   const rank = ({ member, revision }) =>
     2 * revision + roles.some((state) => state.member === member && state.role !== "down");
-  const store = stores.find(({ member }) => member === stage.settings.store) ??
+  const store = stores.find(({ member }) => member === pane.settings.store) ??
     stores.reduce((best, each) => (rank(each) > rank(best) ? each : best), stores[0]);
   if (!store) return [heading("Keys"), note("No store has been recorded up to this moment.")];
   const compacted = store.compacted > 0 ? `, compacted at ${store.compacted}` : "";
   return [
     heading(
       "Keys",
-      note(`${stage.future.members[store.member]} at revision ${store.revision}${compacted}`),
-      tabs(stage, stores, store),
+      note(`${pane.recording.members[store.member]} at revision ${store.revision}${compacted}`),
+      tabs(pane, stores, store),
     ),
-    element("div", { class: "rows" }, keys(stage, store.member)),
+    element("div", { class: "rows" }, keys(pane, store.member)),
     some(
-      stage.at("leases", store.member),
+      pane.at("leases", store.member),
       "lease",
       ({ lease, ttl }) => [element("b", {}, `lease ${lease}`), `: TTL ${ttl} s`],
     ),
-    some(stage.at("watchers", store.member), "watcher", watcher),
+    some(pane.at("watchers", store.member), "watcher", watcher),
     store.unknownKeys > 0 &&
     note(`The store started with ${counted(store.unknownKeys, "key")} that no event describes.`),
     store.untraced &&
@@ -41,8 +41,8 @@ export function keysView(stage) {
   ];
 }
 
-function tabs(stage, stores, shown) {
-  const choose = (member) => stage.viewer.change({ store: stage.settings.store === member ? -1 : member });
+function tabs(pane, stores, shown) {
+  const choose = (member) => pane.viewer.change({ store: pane.settings.store === member ? -1 : member });
   return element(
     "div",
     { class: "group" },
@@ -51,15 +51,15 @@ function tabs(stage, stores, shown) {
         "aria-pressed": member === shown.member,
         "data-name": `store ${member}`,
         onclick: () => choose(member),
-      }, stage.future.members[member])
+      }, pane.recording.members[member])
     ),
   );
 }
 
 /** The keys that changed last come first. */
-function keys(stage, member) {
-  const followed = stage.settings.key;
-  const revisions = stage.at("revisions", member).filter(({ key }) => !followed || key === followed);
+function keys(pane, member) {
+  const followed = pane.settings.key;
+  const revisions = pane.at("revisions", member).filter(({ key }) => !followed || key === followed);
   const histories = [
     ...Map.groupBy(
       revisions.sort((one, other) => other.revision - one.revision || other.from - one.from),
@@ -74,23 +74,23 @@ function keys(stage, member) {
       "table",
       {},
       element("tr", {}, ["key", "value", "version", "lease", "revisions"].map((words) => element("th", {}, words))),
-      histories.slice(0, limit).map((history) => row(stage, history)),
+      histories.slice(0, limit).map((history) => row(pane, history)),
     ),
     histories.length > limit && note(`and ${counted(histories.length - limit, "key")} that changed earlier`),
   ];
 }
 
-function row(stage, history) {
+function row(pane, history) {
   const { key, value, version, lease, isDeletion, from } = history[0];
-  const follow = () => stage.viewer.change({ key: stage.settings.key === key ? "" : key, request: -1 });
+  const follow = () => pane.viewer.change({ key: pane.settings.key === key ? "" : key, request: -1 });
   const revision = (each) =>
-    stage.link(each.from, each.revision, {
+    pane.link(each.from, each.revision, {
       class: `link ${each.isDeletion ? "deletion" : ""}`,
       title: each.isDeletion ? "deleted" : each.value,
     });
   return element(
     "tr",
-    { class: from === stage.now.from ? "key fresh" : "key" },
+    { class: from === pane.now.from ? "key fresh" : "key" },
     element(
       "td",
       {},

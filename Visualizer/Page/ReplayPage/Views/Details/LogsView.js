@@ -6,14 +6,14 @@
 // READ NEXT  KeysView.js
 
 import { element, heading, note, rem } from "Elements.js";
-import { hue } from "RingMember.js";
+import { termColorClass } from "RingMember.js";
 
 const numbers = ["commit", "durable", "applied"];
 
-export function logsView(stage) {
-  const logs = stage.at("logs");
-  const indexes = columns(stage, logs);
-  const entries = stage.at("entries").filter(({ index }) => indexes[0] <= index && index <= indexes.at(-1));
+export function logsView(pane) {
+  const logs = pane.at("logs");
+  const indexes = columns(pane, logs);
+  const entries = pane.at("entries").filter(({ index }) => indexes[0] <= index && index <= indexes.at(-1));
   const edge = (words) => element("th", { class: "edge" }, words);
   return [
     heading(
@@ -29,35 +29,35 @@ export function logsView(stage) {
       element(
         "tr",
         {},
-        element("th", { style: `width: ${nameWidth(stage)}rem` }),
+        element("th", { style: `width: ${nameWidth(pane)}rem` }),
         indexes.map((index) => element("th", { scope: "col" }, index)),
         numbers.map(edge),
       ),
-      stage.members.map((member) => row(stage, member, logs.find((log) => log.member === member), indexes, entries)),
+      pane.members.map((member) => row(pane, member, logs.find((log) => log.member === member), indexes, entries)),
     ),
   ];
 }
 
 /** In rem. */
-function nameWidth({ future }) {
-  return Math.min(8, 1 + 0.55 * Math.max(...future.members.map((name) => name.length)));
+function nameWidth({ recording }) {
+  return Math.min(8, 1 + 0.55 * Math.max(...recording.members.map((name) => name.length)));
 }
 
-function columns(stage, logs) {
-  const count = Math.max(3, Math.floor((stage.part("panels").clientWidth / rem() - 13 - nameWidth(stage)) / 2.9));
-  const newest = Math.max(0, ...logs.filter(({ member }) => stage.shows(member)).map(({ last }) => last));
-  const own = logs.find(({ member }) => member === stage.now.member).last;
+function columns(pane, logs) {
+  const count = Math.max(3, Math.floor((pane.part("panels").clientWidth / rem() - 13 - nameWidth(pane)) / 2.9));
+  const newest = Math.max(0, ...logs.filter(({ member }) => pane.shows(member)).map(({ last }) => last));
+  const own = logs.find(({ member }) => member === pane.now.member).last;
   const last = Math.max(count, own > newest - count ? newest : own + 2);
   return Array.from({ length: count }, (_, place) => last - count + 1 + place);
 }
 
-function row(stage, member, log, indexes, entries) {
-  const name = element("th", { scope: "row" }, stage.future.members[member]);
+function row(pane, member, log, indexes, entries) {
+  const name = element("th", { scope: "row" }, pane.recording.members[member]);
   if (!log) return element("tr", {}, name, element("td", { class: "quiet", colspan: indexes.length }, "no events yet"));
-  const [conflict] = stage.at("conflicts", member);
+  const [conflict] = pane.at("conflicts", member);
   const cells = indexes.map((index) => {
     const entry = entries.find((each) => each.member === member && each.index === index);
-    return entry ? box(stage, entry, log, conflict) : gap(index, log);
+    return entry ? box(pane, entry, log, conflict) : gap(index, log);
   });
   return element(
     "tr",
@@ -68,13 +68,13 @@ function row(stage, member, log, indexes, entries) {
   );
 }
 
-function box(stage, { index, term, command, from }, log, conflict) {
+function box(pane, { index, term, command, from }, log, conflict) {
   const differs = conflict && conflict.first <= index && index <= conflict.last;
   let status = index <= log.commit ? "committed" : "open";
   if (differs) status = "conflicting";
   const isInMemory = log.durable >= 0 && index > log.durable;
-  const classes = `box ${status} ${hue(term)} ${isInMemory ? "in-memory" : ""} ${
-    from === stage.now.from ? "fresh" : ""
+  const classes = `box ${status} ${termColorClass(term)} ${isInMemory ? "in-memory" : ""} ${
+    from === pane.now.from ? "fresh" : ""
   }`;
   return element(
     "td",

@@ -12,65 +12,65 @@
 // READ NEXT  TimeAxis.js
 
 import { layOut } from "TimeAxis.js";
-import { fill, rem, shape } from "Elements.js";
-import { hue } from "RingMember.js";
+import { fill, rem, svgElement } from "Elements.js";
+import { termColorClass } from "RingMember.js";
 
 const barWidths = { leader: 20, candidate: 15, "pre-candidate": 13, down: 5 };
 const top = 74;
 /** More arrows than this would be one blot, and slow to draw. */
 const arrowLimit = 200;
 
-export function drawMembers(stage, section) {
+export function drawMembers(pane, section) {
   const scale = rem() / 14;
   const [width, height] = [section.clientWidth / scale, section.clientHeight / scale];
-  const { members } = stage;
+  const { members } = pane;
   const gap = Math.max(62, Math.min(112, (width * 0.48 - 66) / members.length));
   const x = (member) => 66 + gap * (members.indexOf(member) + 0.5);
-  const view = { stage, width, height, gap, x, wordsX: 72 + gap * members.length, ...layOut(stage, top, height) };
+  const view = { pane, width, height, gap, x, wordsX: 72 + gap * members.length, ...layOut(pane, top, height) };
   const messages = visibleMessages(view);
   const drawn = messages.filter((_, number) => number % Math.ceil(messages.length / arrowLimit) === 0).map((each) =>
     ends(view, each)
   );
   const svg = section.firstElementChild;
   svg.setAttribute("viewBox", `0 0 ${width} ${height}`);
-  svg.setAttribute("aria-label", members.map((member) => headWords(stage, member).join(", ")).join("; "));
+  svg.setAttribute("aria-label", members.map((member) => headWords(pane, member).join(", ")).join("; "));
   fill(
     svg,
-    shape("rect", { class: "now", y: view.now - 11, width, height: 22 }),
+    svgElement("rect", { class: "now", y: view.now - 11, width, height: 22 }),
     bars(view),
     drawn.map(arrow),
     lines(view),
-    shape("rect", { class: `veil ${stage.viewer.predicts ? "opaque" : ""}`, y: view.now + 11, width, height }),
+    svgElement("rect", { class: `veil ${pane.viewer.predicts ? "opaque" : ""}`, y: view.now + 11, width, height }),
     drawn.map((each) => dot(view, each)),
-    shape("rect", { class: "paper", width, height: top }),
+    svgElement("rect", { class: "paper", width, height: top }),
     members.map((member) => head(view, member)),
     caption(view, messages.length - drawn.length),
   );
 }
 
-function headWords(stage, member) {
-  const [state] = stage.at("roles", member);
-  const remarks = stage.at("faults", member).map(({ fault }) => fault);
-  if (stage.future.inferred.includes(member)) remarks.push("inferred");
-  else if (state && stage.at("unrecorded", member).length > 0) remarks.push("last known");
+function headWords(pane, member) {
+  const [state] = pane.at("roles", member);
+  const remarks = pane.at("faults", member).map(({ fault }) => fault);
+  if (pane.recording.inferred.includes(member)) remarks.push("inferred");
+  else if (state && pane.at("unrecorded", member).length > 0) remarks.push("last known");
   return [
-    stage.future.members[member],
+    pane.recording.members[member],
     state?.role ?? "no events",
     state?.term >= 0 ? `term ${state.term}` : "",
     remarks.join(", "),
   ];
 }
 
-function head({ stage, x, gap }, member) {
-  const [name, role, term, remark] = headWords(stage, member);
-  const [state] = stage.at("roles", member);
-  const isFaulty = stage.at("faults", member).length > 0;
-  const text = (y, kind, words) => shape("text", { class: `middle ${kind}`, x: x(member), y }, words);
-  return shape(
+function head({ pane, x, gap }, member) {
+  const [name, role, term, remark] = headWords(pane, member);
+  const [state] = pane.at("roles", member);
+  const isFaulty = pane.at("faults", member).length > 0;
+  const text = (y, kind, words) => svgElement("text", { class: `middle ${kind}`, x: x(member), y }, words);
+  return svgElement(
     "g",
     { class: "head" },
-    shape("rect", {
-      class: `role ${term ? role : "absent"} ${hue(state?.term ?? 0)}`,
+    svgElement("rect", {
+      class: `role ${term ? role : "absent"} ${termColorClass(state?.term ?? 0)}`,
       x: x(member) - gap / 2 + 3,
       y: 8,
       width: gap - 6,
@@ -84,66 +84,70 @@ function head({ stage, x, gap }, member) {
   );
 }
 
-function caption({ stage, wordsX }, omitted) {
-  const axis = stage.settings.isTrueTime ? "↓ true time" : "↓ one line per event, causes above effects";
+function caption({ pane, wordsX }, omitted) {
+  const axis = pane.settings.isTrueTime ? "↓ true time" : "↓ one line per event, causes above effects";
   const rest = omitted > 0 ? `${omitted} messages are not drawn; zoom in` : "● in flight   ✕ lost   ? not recorded";
-  return [axis, rest].map((words, row) => shape("text", { class: "small quiet", x: wordsX, y: 26 + 16 * row }, words));
+  return [axis, rest].map((words, row) =>
+    svgElement("text", { class: "small quiet", x: wordsX, y: 26 + 16 * row }, words)
+  );
 }
 
-function bars({ stage, x, y, first, last, height }) {
-  return stage.chapter.during(first, last, "roles").filter(({ member }) => stage.shows(member)).map((state) => {
+function bars({ pane, x, y, first, last, height }) {
+  return pane.chapter.during(first, last, "roles").filter(({ member }) => pane.shows(member)).map((state) => {
     const width = barWidths[state.role] ?? 9;
     const start = Math.max(0, y(state.from));
-    const end = Math.min(height, state.until > stage.chapter.last ? y(stage.chapter.last) + 11 : y(state.until));
-    return shape("rect", {
-      class: `role ${state.role} ${hue(state.term)}`,
+    const end = Math.min(height, state.until > pane.chapter.last ? y(pane.chapter.last) + 11 : y(state.until));
+    return svgElement("rect", {
+      class: `role ${state.role} ${termColorClass(state.term)}`,
       x: x(state.member) - width / 2,
       y: start,
       width,
       height: Math.max(0, end - start),
-    }, shape("title", {}, state.term < 0 ? state.role : `${state.role}, term ${state.term}`));
+    }, svgElement("title", {}, state.term < 0 ? state.role : `${state.role}, term ${state.term}`));
   });
 }
 
 /** The sign of each stop on its member's bar, and its sentence if there is space for it. */
-function lines({ stage, lines, x, y, wordsX, width }) {
-  const current = y(stage.now.from);
+function lines({ pane, lines, x, y, wordsX, width }) {
+  const current = y(pane.now.from);
   let [lastWords, lastSign] = [-Infinity, []];
   return lines.map((step) => {
-    const [height, isCurrent] = [y(step.from), step === stage.now];
-    if (isCurrent && step !== stage.told) return shape("text", { class: "current", x: wordsX, y: height }, "now");
+    const [height, isCurrent] = [y(step.from), step === pane.now];
+    if (isCurrent && step !== pane.captionStep) {
+      return svgElement("text", { class: "current", x: wordsX, y: height }, "now");
+    }
     const hasWords = isCurrent || (height - lastWords >= 15 && Math.abs(height - current) >= 15);
-    const hasSign = !step.kind && (hasWords || !(height - lastSign[step.member] < 15)) && stage.shows(step.member);
+    const hasSign = !step.kind && (hasWords || !(height - lastSign[step.member] < 15)) && pane.shows(step.member);
     if (hasWords) lastWords = height;
     if (hasSign) lastSign[step.member] = height;
     if (!hasWords && !hasSign) return null;
-    return shape(
+    return svgElement(
       "g",
-      { class: `line ${step.ink} ${isCurrent ? "current" : ""}`, onclick: () => stage.go(step.from) },
+      { class: `line ${step.ink} ${isCurrent ? "current" : ""}`, onclick: () => pane.go(step.from) },
       hasSign && [
-        shape("circle", { class: "mark", cx: x(step.member), cy: height, r: step.sign === "·" ? 3 : 7.5 }),
-        step.sign !== "·" && shape("text", { class: "middle small", x: x(step.member), y: height }, step.sign),
+        svgElement("circle", { class: "mark", cx: x(step.member), cy: height, r: step.sign === "·" ? 3 : 7.5 }),
+        step.sign !== "·" && svgElement("text", { class: "middle small", x: x(step.member), y: height }, step.sign),
       ],
-      hasWords && shape("text", { class: "time", x: 66, y: height }, stage.when(step)),
+      hasWords && svgElement("text", { class: "time", x: 66, y: height }, pane.when(step)),
       hasWords &&
-        shape(
+        svgElement(
           "text",
           { class: "words", x: wordsX, y: height },
-          shortened(step.words, (width - wordsX) / (isCurrent ? 6.9 : 6.2)),
+          truncate(step.words, (width - wordsX) / (isCurrent ? 6.9 : 6.2)),
         ),
-      shape("title", {}, step.words),
+      svgElement("title", {}, step.words),
     );
   });
 }
 
-function shortened(words, length) {
+function truncate(words, length) {
   return words.length > length ? `${words.slice(0, Math.max(0, length - 1))}…` : words;
 }
 
-function visibleMessages({ stage, lines, first, last }) {
-  const { hiddenKinds, key } = stage.settings;
-  const [stops, members] = [new Set(key ? lines.map((step) => step.from) : []), new Set(stage.members)];
-  return stage.chapter.during(first, last, "messages").filter(({ member, receiver, kind, from, arrives }) =>
+function visibleMessages({ pane, lines, first, last }) {
+  const { hiddenKinds, key } = pane.settings;
+  const [stops, members] = [new Set(key ? lines.map((step) => step.from) : []), new Set(pane.members)];
+  return pane.chapter.during(first, last, "messages").filter(({ member, receiver, kind, from, arrives }) =>
     members.has(member) && members.has(receiver) && !hiddenKinds.includes(kind) &&
     (!key || stops.has(from) || stops.has(arrives))
   );
@@ -165,27 +169,27 @@ function colour({ kind, fate, isRejection }) {
 function arrow({ message, x1, y1, x2, y2 }) {
   const angle = (Math.atan2(y2 - y1, x2 - x1) * 180) / Math.PI;
   const end = message.fate === "received"
-    ? shape("path", { d: "M-7 -3.2 L0 0 L-7 3.2", transform: `translate(${x2} ${y2}) rotate(${angle})` })
-    : shape("text", { class: "middle name halo", x: x2, y: y2 }, message.fate === "notRecorded" ? "?" : "✕");
+    ? svgElement("path", { d: "M-7 -3.2 L0 0 L-7 3.2", transform: `translate(${x2} ${y2}) rotate(${angle})` })
+    : svgElement("text", { class: "middle name halo", x: x2, y: y2 }, message.fate === "notRecorded" ? "?" : "✕");
   const classes = `message ${colour(message)} ${message.fate} ${message.isResponse ? "response" : ""}`;
-  return shape(
+  return svgElement(
     "g",
     { class: classes, "data-kind": message.kind },
-    shape("line", { x1, y1, x2, y2 }),
+    svgElement("line", { x1, y1, x2, y2 }),
     end,
-    shape("title", {}, message.label),
+    svgElement("title", {}, message.label),
   );
 }
 
 /** A message in flight is where its arrow crosses the moment. */
-function dot({ stage, now }, { message, x1, y1, x2, y2 }) {
-  const hasLeft = message.leaves <= stage.now.from || y1 < now;
-  if (!hasLeft || message.arrives <= stage.now.from || y2 < now) return null;
+function dot({ pane, now }, { message, x1, y1, x2, y2 }) {
+  const hasLeft = message.leaves <= pane.now.from || y1 < now;
+  if (!hasLeft || message.arrives <= pane.now.from || y2 < now) return null;
   const share = y2 > y1 ? Math.max(0, (now - y1) / (y2 - y1)) : 0.5;
-  return shape(
+  return svgElement(
     "g",
     { class: `flying ${colour(message)}` },
-    shape("circle", { cx: x1 + (x2 - x1) * share, cy: now, r: 6 }),
-    shape("title", {}, message.label),
+    svgElement("circle", { cx: x1 + (x2 - x1) * share, cy: now, r: 6 }),
+    svgElement("title", {}, message.label),
   );
 }

@@ -7,8 +7,8 @@
 
 import { element, heading, note } from "Elements.js";
 
-export function currentRequest(stage) {
-  const { chapter, now, settings } = stage;
+export function currentRequest(pane) {
+  const { chapter, now, settings } = pane;
   const arrived = chapter.tables.requests.filter(({ from, key }) =>
     from <= now.from && (!settings.key || key === settings.key)
   );
@@ -16,15 +16,15 @@ export function currentRequest(stage) {
     arrived.findLast(({ steps, until }) => now.from < until && steps.includes(now.from)) ?? arrived.at(-1);
 }
 
-export function requestView(stage) {
-  const request = currentRequest(stage);
+export function requestView(pane) {
+  const request = currentRequest(pane);
   if (!request) return [heading("Request"), note("No request has arrived up to this moment.")];
-  const member = stage.future.members[request.member];
-  const isSelected = stage.settings.request === request.from;
-  const select = () => stage.viewer.change({ request: isSelected ? -1 : request.from });
+  const member = pane.recording.members[request.member];
+  const isSelected = pane.settings.request === request.from;
+  const select = () => pane.viewer.change({ request: isSelected ? -1 : request.from });
   // The rest of the request would give away the answers.
-  const steps = request.steps.filter((step) => !stage.viewer.predicts || step <= stage.now.from);
-  const isTold = !stage.viewer.predicts || request.until <= stage.now.from + 1;
+  const steps = request.steps.filter((step) => !pane.viewer.predicts || step <= pane.now.from);
+  const isTold = !pane.viewer.predicts || request.until <= pane.now.from + 1;
   return [
     heading(
       "Request",
@@ -40,7 +40,7 @@ export function requestView(stage) {
         }, "keep"),
       ),
     ),
-    isTold && request.total && waterfall(stage, request),
+    isTold && request.total && waterfall(pane, request),
     isTold && request.reply < 0 && note("These traces contain no response."),
     !request.isFollowed &&
     note(
@@ -51,12 +51,12 @@ export function requestView(stage) {
         `visualizer ${request.picture} --members ${member} --request ${request.number} --from TRACES`,
       ),
     ),
-    element("div", { class: "rows" }, element("table", {}, steps.map((step) => stepRow(stage, step)))),
+    element("div", { class: "rows" }, element("table", {}, steps.map((step) => stepRow(pane, step)))),
   ];
 }
 
-function waterfall(stage, request) {
-  const parts = stage.chapter.tables.parts.filter(({ from }) => from === request.from);
+function waterfall(pane, request) {
+  const parts = pane.chapter.tables.parts.filter(({ from }) => from === request.from);
   const whole = parts.reduce((sum, { nanoseconds }) => sum + nanoseconds, 0);
   const row = (name, duration, bar) =>
     element(
@@ -75,13 +75,13 @@ function waterfall(stage, request) {
   return element("table", {}, rows, row("total", request.total));
 }
 
-function stepRow(stage, number) {
-  const { chapter, now } = stage;
+function stepRow(pane, number) {
+  const { chapter, now } = pane;
   const step = chapter.steps[number - chapter.first];
   return element(
     "tr",
     { class: { 0: "current", 1: "later" }[Math.sign(number - now.from)] ?? "" },
-    element("td", { class: "duration" }, step && stage.when(step)),
-    element("td", {}, stage.link(number, step?.words ?? "a step in another chapter")),
+    element("td", { class: "duration" }, step && pane.when(step)),
+    element("td", {}, pane.link(number, step?.words ?? "a step in another chapter")),
   );
 }

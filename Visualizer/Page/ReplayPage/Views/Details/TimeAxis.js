@@ -10,25 +10,25 @@
 
 import { countBefore } from "ChapterFacts.js";
 
-export function pixelsPerTime({ settings, future }) {
-  return (future.hasTimes ? 0.012 : 12) * 2 ** settings.zoom;
+export function pixelsPerTime({ settings, recording }) {
+  return (recording.hasTimes ? 0.012 : 12) * 2 ** settings.zoom;
 }
 
 /**
  * Returns `y(step)`, the height `now` of the moment, the `lines` between `top` and `bottom`, and the `first` and `last`
  * step that can be visible.
  */
-export function layOut(stage, top, bottom) {
-  const { chapter, now, viewer } = stage;
-  const stops = stage.stops(chapter);
+export function layOut(pane, top, bottom) {
+  const { chapter, now, viewer } = pane;
+  const stops = pane.stops(chapter);
   const lines = [
     ...stops.slice(0, countBefore(stops, (step) => step.from >= now.from)),
     now,
     ...stops.slice(countBefore(stops, (step) => step.from > now.from)),
   ];
-  const place = stage.settings.isTrueTime ? byTime(stage) : byLine(stage, lines);
+  const place = pane.settings.isTrueTime ? byTime(pane) : byLine(pane, lines);
   const next = lines[countBefore(lines, (step) => step.from > now.from)] ?? now;
-  const progress = viewer.stage === stage ? viewer.progress : 0;
+  const progress = viewer.pane === pane ? viewer.progress : 0;
   const moment = place(now.from) + progress * (place(next.from) - place(now.from));
   const share = viewer.predicts ? 0.9 : 0.68;
   const shift = Math.min(top + 18 - place(chapter.first), top + (bottom - top) * share - moment);
@@ -43,9 +43,9 @@ export function layOut(stage, top, bottom) {
   return { y, now: moment + shift, lines: visible, first, last };
 }
 
-function byTime(stage) {
-  const { steps, first, last } = stage.chapter;
-  const scale = pixelsPerTime(stage);
+function byTime(pane) {
+  const { steps, first, last } = pane.chapter;
+  const scale = pixelsPerTime(pane);
   return (step) => steps[Math.max(first, Math.min(last, step)) - first].time * scale;
 }
 

@@ -1,16 +1,16 @@
-// Ring.js: draws a scene of a film: members in a ring, their links, the messages between them, and the client.
+// Ring.js: draws a scene of an animation: members in a ring, their links, the messages between them, and the client.
 //
 // It is called for every frame. Elements stay as long as what they show, so CSS can animate their changes, and the
 // keyboard's focus is not lost. With `choose`, members, links and messages are buttons.
 //
 // READ NEXT  RingLayout.js
 
-import { element, fill, keyed, set, shape } from "Elements.js";
+import { element, fill, reconcileChildren, set, svgElement } from "Elements.js";
 import { detour, pointBetween, ringLayout } from "RingLayout.js";
-import { createMember, emblems, hue, shortened, updateMember } from "RingMember.js";
+import { createMember, icons, termColorClass, truncate, updateMember } from "RingMember.js";
 
 export class Ring {
-  /** Called with `{ member }`, `{ link }` or `{ flight }`, and the element. */
+  /** Called with `{ member }`, `{ link }` or `{ packet }`, and the element. */
   choose = null;
   /** Whether only the leader and the messages can be chosen. */
   isReadOnly = false;
@@ -19,14 +19,21 @@ export class Ring {
   /**
    * A story can hide "roles", "terms", "timers", "logs" and "client", and turn messages with certain words into dots.
    */
-  look = { hides: [], mutes: [], showsRevisions: false };
+  display = { hides: [], mutes: [], showsRevisions: false };
 
   constructor(root) {
     this.layers = Object.fromEntries(
-      ["wires", "client", "dots", "members", "flights"].map((name) => [name, shape("g", { class: `ring-${name}` })]),
+      ["wires", "client", "dots", "members", "packets"].map((
+        name,
+      ) => [name, svgElement("g", { class: `ring-${name}` })]),
     );
-    this.inset = shape("foreignObject", {});
-    this.svg = shape("svg", { role: "group", "aria-label": "The cluster" }, this.inset, Object.values(this.layers));
+    this.inset = svgElement("foreignObject", {});
+    this.svg = svgElement(
+      "svg",
+      { role: "group", "aria-label": "The cluster" },
+      this.inset,
+      Object.values(this.layers),
+    );
     this.layers.dots.setAttribute("aria-hidden", true);
     for (const event of ["pointerup", "pointercancel"]) {
       addEventListener(event, () => {
@@ -66,28 +73,28 @@ export class Ring {
     }
     this.drawWires(scene);
     this.drawClient(scene);
-    keyed(
+    reconcileChildren(
       this.layers.members,
       scene.members,
       ({ name }) => name,
       ({ name }) => this.createMember(name),
       (node, member) => {
-        set(node.firstChild, this.roleOf(!this.isReadOnly || this.look.asksForMember || member.role === "leader"));
-        updateMember(node, member, this.places.get(member.name), layout, this.look);
+        set(node.firstChild, this.roleOf(!this.isReadOnly || this.display.asksForMember || member.role === "leader"));
+        updateMember(node, member, this.places.get(member.name), layout, this.display);
       },
     );
     // Of the messages that wait for a disk, only votes are shown. Acknowledgements would pile up.
-    const flights = scene.flights.filter(({ from, to, start, type }) =>
+    const packets = scene.packets.filter(({ from, to, start, type }) =>
       this.places.has(from) && this.places.has(to) && (start <= scene.time || type === "voteResp")
     )
-      .map((flight) => (this.look.mutes?.includes(flight.word) ? { ...flight, kind: "dot" } : flight));
-    for (const [layer, isDot] of [[this.layers.dots, true], [this.layers.flights, false]]) {
-      keyed(
+      .map((packet) => (this.display.mutes?.includes(packet.word) ? { ...packet, kind: "dot" } : packet));
+    for (const [layer, isDot] of [[this.layers.dots, true], [this.layers.packets, false]]) {
+      reconcileChildren(
         layer,
-        flights.filter(({ kind }) => (kind === "dot") === isDot),
+        packets.filter(({ kind }) => (kind === "dot") === isDot),
         ({ key }) => key,
-        (flight) => this.createFlight(flight),
-        (node, flight) => this.move(Object.assign(node, { flight }), flight, scene),
+        (packet) => this.createPacket(packet),
+        (node, packet) => this.move(Object.assign(node, { packet }), packet, scene),
       );
     }
   }
@@ -102,7 +109,7 @@ export class Ring {
     return this.choose && canBeChosen ? { role: "button", tabindex: 0 } : { role: "img", tabindex: -1 };
   }
 
-  /** `what` is a function, because a new film can know another fate of the same message. */
+  /** `what` is a function, because a new animation can know another fate of the same message. */
   listen(node, what) {
     const choose = (event) => {
       if (node.getAttribute("role") !== "button") return;
@@ -139,16 +146,16 @@ export class Ring {
     const links = members.flatMap(({ name }, number) => members.slice(number + 1).map((other) => [name, other.name]));
     const create = (link) =>
       this.listen(
-        shape(
+        svgElement(
           "g",
           { "data-link": link.join(" ") },
-          shape("path", { class: "reach" }),
-          shape("path", { class: "cable" }),
-          shape("path", { class: "break", d: "M-7-7l14 14m0-14l-14 14" }),
+          svgElement("path", { class: "reach" }),
+          svgElement("path", { class: "cable" }),
+          svgElement("path", { class: "break", d: "M-7-7l14 14m0-14l-14 14" }),
         ),
         () => ({ link }),
       );
-    keyed(this.layers.wires, links, (link) => link.join(" "), create, (node, link) => {
+    reconcileChildren(this.layers.wires, links, (link) => link.join(" "), create, (node, link) => {
       const [at, isCut] = [(fraction) => this.between(...link, fraction), this.isCut(...link)];
       const [reach, cable, cross] = node.children;
       set(node, {
@@ -177,14 +184,14 @@ export class Ring {
     const open = shown.filter(({ text, member }) =>
       !text.startsWith("watch") || members.find(({ name }) => name === member)?.role !== "down"
     );
-    const state = JSON.stringify([shown, open.length, this.layout, this.look]);
+    const state = JSON.stringify([shown, open.length, this.layout, this.display]);
     if (this.layers.client.state === state) return;
     this.layers.client.state = state;
-    if (this.look.hides.includes("client")) return fill(this.layers.client);
+    if (this.display.hides.includes("client")) return fill(this.layers.client);
     const isCompared = shown.length === 2 &&
       shown.every(({ text }) => text.startsWith(shown[0].text.split(" ")[0]) && text.includes("--endpoints"));
     const row = (number, classes, text) =>
-      shape(
+      svgElement(
         "text",
         { class: classes, x: textX, y: textY + 19 + 23 * (number - shown.length), "text-anchor": anchor },
         text,
@@ -197,13 +204,13 @@ export class Ring {
     const way = (member) => Array.from({ length: 21 }, (_, number) => this.between("", member, number / 20));
     fill(
       this.layers.client,
-      [...wired].map((member) => shape("path", { class: "line-to-client", d: `M${way(member).join("L")}` })),
-      shape(
+      [...wired].map((member) => svgElement("path", { class: "line-to-client", d: `M${way(member).join("L")}` })),
+      svgElement(
         "g",
         { class: "client", transform: `translate(${x} ${y})` },
-        shape("rect", { x: -25, y: -24, width: 50, height: 34, rx: 5 }),
-        shape("path", { d: "M-32 17h64M-15-13l7 6-7 6m12 0h9" }),
-        shape("text", { y: 40 }, "client"),
+        svgElement("rect", { x: -25, y: -24, width: 50, height: 34, rx: 5 }),
+        svgElement("path", { d: "M-32 17h64M-15-13l7 6-7 6m12 0h9" }),
+        svgElement("text", { y: 40 }, "client"),
       ),
       shown.map((call, number) => {
         const output = call.outputs.at(-1);
@@ -213,38 +220,41 @@ export class Ring {
           row(
             2 * number,
             "asked",
-            shortened(call.text.replace(/ --endpoints[= ](\S+)/, isCompared ? " at $1" : ""), letters),
+            truncate(call.text.replace(/ --endpoints[= ](\S+)/, isCompared ? " at $1" : ""), letters),
           ),
-          row(2 * number + 1, `result ${outcome(output)}`, shortened(result, letters)),
+          row(2 * number + 1, `result ${outcome(output)}`, truncate(result, letters)),
         ];
       }),
     );
   }
 
-  createFlight(flight) {
-    const word = shortened(flight.word, 13);
-    const width = Math.max(flight.kind === "entry" ? 44 : 0, 22 + 8.6 * word.length);
-    const body = flight.kind === "dot"
-      ? [shape("circle", { class: "reach", r: 16 }), shape("circle", { r: flight.type === "heartbeat" ? 5.5 : 3.5 })]
+  createPacket(packet) {
+    const word = truncate(packet.word, 13);
+    const width = Math.max(packet.kind === "entry" ? 44 : 0, 22 + 8.6 * word.length);
+    const body = packet.kind === "dot"
+      ? [
+        svgElement("circle", { class: "reach", r: 16 }),
+        svgElement("circle", { r: packet.type === "heartbeat" ? 5.5 : 3.5 }),
+      ]
       : [
-        shape("rect", { x: -width / 2, y: -15, width, height: 30, rx: flight.kind === "entry" ? 7 : 15 }),
+        svgElement("rect", { x: -width / 2, y: -15, width, height: 30, rx: packet.kind === "entry" ? 7 : 15 }),
         word
-          ? shape("text", { y: 5.5 }, word)
-          : shape("path", { d: emblems.leader, transform: "translate(0 2) scale(.8)" }),
+          ? svgElement("text", { y: 5.5 }, word)
+          : svgElement("path", { d: icons.leader, transform: "translate(0 2) scale(.8)" }),
       ];
-    const node = shape(
+    const node = svgElement(
       "g",
-      { class: `flight is-${flight.kind} ${hue(flight.term)}`, "data-word": flight.word },
-      shape("title", {}, flight.title),
+      { class: `packet is-${packet.kind} ${termColorClass(packet.term)}`, "data-word": packet.word },
+      svgElement("title", {}, packet.title),
       body,
     );
-    node.span = flight.kind === "dot" ? 0 : width;
+    node.span = packet.kind === "dot" ? 0 : width;
     // Tab does not stop at heartbeats.
-    set(node, { ...this.roleOf(flight.message), ...(flight.kind === "dot" && { tabindex: -1 }) });
+    set(node, { ...this.roleOf(packet.message), ...(packet.kind === "dot" && { tabindex: -1 }) });
     node.addEventListener("pointerdown", ({ button }) => {
       this.isHeld = button === 0;
     });
-    return this.listen(node, () => ({ flight: node.flight }));
+    return this.listen(node, () => ({ packet: node.packet }));
   }
 
   /** A message that is lost fades at the cut, or on its way. One for a member that is down fades there. */
@@ -283,7 +293,7 @@ export function summary({ text, isError }) {
 }
 
 /** Shows what happens and why. Both come from the same source as the lines of the event list. */
-export function tell(node, step, otherwise) {
+export function showCaption(node, step, otherwise) {
   const [words, why] = step ? [`${step.words}.`, step.reason && `${step.opening} ${step.reason}.`] : [otherwise, ""];
   if (node.state === words + why) return;
   node.state = words + why;

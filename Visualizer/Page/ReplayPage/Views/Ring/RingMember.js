@@ -5,47 +5,47 @@
 //
 // This is the last file of the page.
 
-import { fill, keyed, set, shape } from "Elements.js";
+import { fill, reconcileChildren, set, svgElement } from "Elements.js";
 
-export function hue(term) {
+export function termColorClass(term) {
   return term > 1 ? `hue${(term - 2) % 4}` : "hue-none";
 }
 
-export function shortened(text, letters) {
+export function truncate(text, letters) {
   const all = [...text];
   return all.length > letters ? `${all.slice(0, letters - 1).join("")}…` : text;
 }
 
 export function createMember() {
-  return shape(
+  return svgElement(
     "g",
     {},
-    shape(
+    svgElement(
       "g",
       { class: "badge" },
-      shape("circle", { class: "track" }),
-      shape("circle", { class: "timer", pathLength: 1, transform: "rotate(-90)" }),
-      shape("circle", { class: "body" }),
-      shape("path", { class: "emblem" }),
-      shape("text", { class: "called" }),
+      svgElement("circle", { class: "track" }),
+      svgElement("circle", { class: "timer", pathLength: 1, transform: "rotate(-90)" }),
+      svgElement("circle", { class: "body" }),
+      svgElement("path", { class: "emblem" }),
+      svgElement("text", { class: "called" }),
     ),
-    shape(
+    svgElement(
       "g",
       { class: "card" },
-      shape("text", { class: "status", y: 14, "aria-hidden": true }),
-      shape(
+      svgElement("text", { class: "status", y: 14, "aria-hidden": true }),
+      svgElement(
         "g",
         { class: "disk" },
-        shape("path", { d: "M0 4c0-5.3 18-5.3 18 0v16c0 5.3-18 5.3-18 0z" }),
-        shape("path", { d: "M0 4c0 5.3 18 5.3 18 0M0 12c0 5.3 18 5.3 18 0" }),
+        svgElement("path", { d: "M0 4c0-5.3 18-5.3 18 0v16c0 5.3-18 5.3-18 0z" }),
+        svgElement("path", { d: "M0 4c0 5.3 18 5.3 18 0M0 12c0 5.3 18 5.3 18 0" }),
       ),
-      shape("g", { class: "cells", role: "group" }),
-      shape("text", { class: "data", y: 102, "aria-hidden": true }),
+      svgElement("g", { class: "cells", role: "group" }),
+      svgElement("text", { class: "data", y: 102, "aria-hidden": true }),
     ),
   );
 }
 
-export const emblems = {
+export const icons = {
   leader: "M-10 5l-2-11 7 5 5-8 5 8 7-5-2 11z",
   down: "M-5-6l10 10m0-10l-10 10",
   paused: "M-4-7v11m8-11v11",
@@ -56,11 +56,11 @@ export const emblems = {
 /** It is down because an operator wants that, and not by a fault. */
 const isWaiting = ({ condition }) => ["not started", "restored", "removed"].includes(condition);
 
-export function updateMember(node, member, place, layout, look) {
+export function updateMember(node, member, place, layout, display) {
   const { radius } = layout;
   const [badge, card] = node.children;
   const [track, timer, body, emblem, name] = badge.children;
-  const hasTimer = member.timer !== null && !look.hides.includes("timers");
+  const hasTimer = member.timer !== null && !display.hides.includes("timers");
   set(timer, {
     r: radius + 8,
     "stroke-dasharray": `${hasTimer ? member.timer.toFixed(3) : 0} 1`,
@@ -72,14 +72,14 @@ export function updateMember(node, member, place, layout, look) {
     { ...member, timer: 0, countdown: 0, lease: member.lease && Math.ceil(member.lease / 100) },
     place,
     layout.cardWidth,
-    look,
+    display,
   ]);
   if (node.state === state) return;
   node.state = state;
-  const role = look.hides.includes("roles") && member.role !== "down" ? "alone" : member.role;
+  const role = display.hides.includes("roles") && member.role !== "down" ? "alone" : member.role;
   const classes = [
     role,
-    hue(member.term),
+    termColorClass(member.term),
     member.isWriting && "writing",
     member.disk && "faulty",
     member.isUnrecorded && "unrecorded",
@@ -92,18 +92,18 @@ export function updateMember(node, member, place, layout, look) {
   set(badge, { transform: `translate(${place.x} ${place.y})`, "aria-label": spoken(member) });
   set(body, { r: radius });
   set(emblem, {
-    d: (!isWaiting(member) && emblems[role]) || "",
+    d: (!isWaiting(member) && icons[role]) || "",
     transform: `translate(0 ${-radius * 0.42}) scale(${radius / 46})`,
   });
   set(name, {
-    y: radius * (emblems[role] && !isWaiting(member) ? 0.36 : 0.2),
+    y: radius * (icons[role] && !isWaiting(member) ? 0.36 : 0.2),
     "font-size": radius * Math.min(0.58, 2.6 / Math.min(9, member.name.length)),
-  }, shortened(member.name, 9));
-  updateCard(card, member, place, layout, look);
+  }, truncate(member.name, 9));
+  updateCard(card, member, place, layout, display);
 }
 
-function updateCard(card, member, place, layout, look) {
-  const { hides, showsRevisions } = look;
+function updateCard(card, member, place, layout, display) {
+  const { hides, showsRevisions } = display;
   const { cardWidth } = layout;
   const [status, disk, cells, data] = card.children;
   const hasLog = !hides.includes("logs");
@@ -120,7 +120,7 @@ function updateCard(card, member, place, layout, look) {
   set(status, edge);
   fill(
     status,
-    !hides.includes("roles") && shape("tspan", { class: "part" }, member.condition || member.role),
+    !hides.includes("roles") && svgElement("tspan", { class: "part" }, member.condition || member.role),
     remarks(member, hides, cardWidth < 300),
   );
   set(disk, {
@@ -131,12 +131,12 @@ function updateCard(card, member, place, layout, look) {
   updateCells(cells, hasLog ? boxes(member, showsRevisions) : [], place, layout);
   if (hasVote) {
     set(data, { ...edge, x: edge.x + (place.isLeft ? -28 : 28), y: 53, class: "data" });
-    return fill(data, shape("tspan", { class: "aside" }, member.vote ? `voted for ${member.vote}` : "no vote"));
+    return fill(data, svgElement("tspan", { class: "aside" }, member.vote ? `voted for ${member.vote}` : "no vote"));
   }
   const note = member.lease !== false
     ? `lease ${(Math.ceil(member.lease / 100) / 10).toFixed(1)} s`
-    : remark(member, look);
-  const keys = shortened(
+    : remark(member, display);
+  const keys = truncate(
     member.keys.map(({ key, value }) => `${key}=${value}`).join(" "),
     Math.max(7, Math.floor((cardWidth - (hasLog ? 7.5 * note.length : 0)) / 11)),
   );
@@ -144,14 +144,14 @@ function updateCard(card, member, place, layout, look) {
   set(data, { ...edge, y: hasLog ? 104 : 46, class: hasLog ? "data" : "data large" });
   fill(
     data,
-    shape("tspan", { class: "pairs" }, keys),
-    note && shape("tspan", { class: "aside", ...(keys && afterKeys) }, note),
+    svgElement("tspan", { class: "pairs" }, keys),
+    note && svgElement("tspan", { class: "aside", ...(keys && afterKeys) }, note),
   );
 }
 
 /** A member names its cluster if that could be another one than its neighbour's. */
-function remark({ home, isAmongStrangers, revision }, { showsClusters, showsRevisions }) {
-  if (home && (isAmongStrangers || showsClusters)) return `cluster ${home}`;
+function remark({ clusterLabel, hasMultipleClusters, revision }, { showsClusters, showsRevisions }) {
+  if (clusterLabel && (hasMultipleClusters || showsClusters)) return `cluster ${clusterLabel}`;
   return showsRevisions && revision > 0 ? `revision ${revision}` : "";
 }
 
@@ -168,7 +168,7 @@ function boxes({ entries, lastIndex, isPartial, snapshot, history, keys }, shows
     label,
     state,
     below: `${term}/${index}`,
-    colour: hue(term),
+    colour: termColorClass(term),
     words: `Entry ${index} of term ${term}: ${label || "empty"}, ${states[state]}`,
   });
   const base = {
@@ -223,41 +223,47 @@ function updateCells(cells, all, { isLeft }, { cardWidth, cellWidth: width }) {
   const shown = all.slice(-Math.floor((cardWidth - 24) / (width + 4)));
   const left = isLeft ? cardWidth - 24 - shown.length * (width + 4) : 28;
   const create = ({ below }) =>
-    shape(
+    svgElement(
       "g",
       {},
-      shape("rect", { height: 36, rx: 7 }),
-      shape("path", {}),
-      shape("text", {}),
-      shape("text", { class: "index", y: 52 }, below),
+      svgElement("rect", { height: 36, rx: 7 }),
+      svgElement("path", {}),
+      svgElement("text", {}),
+      svgElement("text", { class: "index", y: 52 }, below),
     );
-  keyed(cells, shown, ({ key, below }) => key ?? below, create, (node, { label, state, colour, words }, number) => {
-    const [box, crown, text, below] = node.children;
-    // A long label has the key above the value.
-    const lines = (label.length > 5 ? label.split(/(?<=^[^= ]+)(?:(?==)| )/) : [label]).map((line) =>
-      shortened(line, 7)
-    );
-    const size = Math.min(
-      lines.length > 1 ? 14 : 17,
-      (1.62 * width) / Math.max(1, ...lines.map((line) => line.length)),
-    );
-    node.style.translate = `${left + number * (width + 4)}px 28px`;
-    set(node, { class: `cell is-${state} ${colour}`, role: "img", "aria-label": words });
-    if (state !== "gap") set(node, { "data-label": label, "data-index": /\d+$/.exec(below.textContent)[0] });
-    set(box, { width });
-    set(crown, {
-      d: label === "" ? emblems[state] ?? emblems.leader : "",
-      transform: `translate(${width / 2} 20) scale(.8)`,
-    });
-    set(text, { "font-size": size });
-    fill(
-      text,
-      lines.map((line, row) =>
-        shape("tspan", { x: width / 2, y: 18 + 0.34 * size + 14 * (row - (lines.length - 1) / 2) }, line)
-      ),
-    );
-    set(below, { x: width / 2 });
-  });
+  reconcileChildren(
+    cells,
+    shown,
+    ({ key, below }) => key ?? below,
+    create,
+    (node, { label, state, colour, words }, number) => {
+      const [box, crown, text, below] = node.children;
+      // A long label has the key above the value.
+      const lines = (label.length > 5 ? label.split(/(?<=^[^= ]+)(?:(?==)| )/) : [label]).map((line) =>
+        truncate(line, 7)
+      );
+      const size = Math.min(
+        lines.length > 1 ? 14 : 17,
+        (1.62 * width) / Math.max(1, ...lines.map((line) => line.length)),
+      );
+      node.style.translate = `${left + number * (width + 4)}px 28px`;
+      set(node, { class: `cell is-${state} ${colour}`, role: "img", "aria-label": words });
+      if (state !== "gap") set(node, { "data-label": label, "data-index": /\d+$/.exec(below.textContent)[0] });
+      set(box, { width });
+      set(crown, {
+        d: label === "" ? icons[state] ?? icons.leader : "",
+        transform: `translate(${width / 2} 20) scale(.8)`,
+      });
+      set(text, { "font-size": size });
+      fill(
+        text,
+        lines.map((line, row) =>
+          svgElement("tspan", { x: width / 2, y: 18 + 0.34 * size + 14 * (row - (lines.length - 1) / 2) }, line)
+        ),
+      );
+      set(below, { x: width / 2 });
+    },
+  );
 }
 
 function remarks(member, hides, isTight) {
@@ -268,8 +274,8 @@ function remarks(member, hides, isTight) {
     ? "not recorded"
     : fault || (isElecting && !hides.includes("logs") && `voted ${member.vote}`);
   const term = !hides.includes("terms") && member.term >= 0 && !(isTight && extra) &&
-    shape("tspan", { class: "term", dx: 8 }, `term ${member.term}`);
-  return [term, extra && shape("tspan", { class: fault ? "alarm" : "aside", dx: 8 }, extra)];
+    svgElement("tspan", { class: "term", dx: 8 }, `term ${member.term}`);
+  return [term, extra && svgElement("tspan", { class: fault ? "alarm" : "aside", dx: 8 }, extra)];
 }
 
 function spoken({ name, role, term, entries, keys, disk, condition }) {
