@@ -45,9 +45,9 @@ final class Session {
         }
     }
 
-    func say(_ text: String) {
+    func say(_ text: String, isTable: Bool = false) {
         if text.isEmpty { return }
-        if page == nil { StandardStream.output.write(text + "\n") } else { page?.say(text) }
+        if page == nil { StandardStream.output.write(text + "\n") } else { page?.say(text, isTable: isTable) }
     }
 
     @discardableResult

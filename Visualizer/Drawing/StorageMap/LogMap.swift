@@ -66,11 +66,13 @@ package struct LogMap {
 
 extension LogMap.Record {
     package var isEntry: Bool { type == .entry }
+    /// Whether this is a checksum record other than the one that starts the segment.
+    package var isSyncMark: Bool { type == .crc && range.lowerBound != 0 }
 
     /// What the record says, and what it is: `put x` and `entry 5`.
     package var words: (title: String, kind: String) {
         switch type {
-        case .crc: return ("", range.lowerBound == 0 ? "start" : "sync mark")
+        case .crc: return ("", isSyncMark ? "sync mark" : "start")
         case .metadata: return ("", "owner")
         case .snapshot: return ((try? SnapshotRecord(decoding: data)).map { "at \($0.index)" } ?? "?", "snapshot")
         case .state: return ((try? HardState(decoding: data)).map { "commit \($0.commit)" } ?? "?", "state")

@@ -12,13 +12,24 @@ import BoltFile
 package import Bytes
 import Diagrams
 import EtcdAPI
+import Identifiers
 import MVCC
 import Protobuf
 import RaftMessages
 import WriteAheadLog
 
 package struct NamedBytes {
-    package typealias Field = (range: Range<Int>, name: String, value: String)
+    package struct Field {
+        /// What a field is in the structure of a B+tree node. The browser groups a leaf's fields by this.
+        package enum Role: String { case other, elementHeader, bucket, revision, tombstone }
+
+        package let range: Range<Int>
+        package let name: String
+        package let value: String
+        package let role: Role
+        /// The main revision of a revision or a tombstone, and otherwise 0.
+        package let revision: Int
+    }
 
     private let whole: ByteView
     private var found: [Field] = []
@@ -26,9 +37,14 @@ package struct NamedBytes {
     /// In the order of their bytes.
     package var all: [Field] { found.sorted { $0.range.lowerBound < $1.range.lowerBound } }
 
-    private mutating func add(_ part: ByteView, _ name: String, _ value: String) {
+    private mutating func add(
+        _ part: ByteView, _ name: String, _ value: String, role: Field.Role = .other, revision: Int = 0
+    ) {
         let start = part.offset(in: whole)
-        if !part.isEmpty { found.append((start..<start + part.count, name, value)) }
+        if !part.isEmpty {
+            found.append(
+                Field(range: start..<start + part.count, name: name, value: value, role: role, revision: revision))
+        }
     }
 
     private static func text(_ bytes: ByteView) -> String {
@@ -120,12 +136,15 @@ package struct NamedBytes {
             let (child, element) = (node.child(index), node.element(index))
             guard let key = child?.firstKey ?? element?.key else { return }
             let location = child.map { "page \($0.page)" } ?? "at byte \(key.offset(in: whole))"
-            add(node.bytes[16 * (index + 1)..<16 * (index + 2)], "element \(index)", location)
+            add(node.bytes[16 * (index + 1)..<16 * (index + 2)], "element \(index)", location, role: .elementHeader)
             if let stored = StoredKey(key) {
-                add(key, stored.isTombstone ? "tombstone" : "revision", stored.revision.description)
+                let role: Field.Role = stored.isTombstone ? .tombstone : .revision
+                add(
+                    key, role.rawValue, stored.revision.description, role: role,
+                    revision: Int(clamping: stored.revision.main.rawValue))
                 if let element { addMessage("mvccpb.KeyValue", element.value) }
             } else if let element, element.isBucket, !isInline {
-                add(key, "bucket", Self.text(key))
+                add(key, "bucket", Self.text(key), role: .bucket)
                 addNumbers([("root page", 8), ("sequence", 8)], element.value)
                 if case .inline(let inner) = RawNode.BucketRoot(element.value) { addNode(inner, isInline: true) }
             } else {

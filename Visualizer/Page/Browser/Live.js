@@ -19,6 +19,7 @@ import { formatSeconds, intervalsOf } from "Timeline.js";
 
 /** In milliseconds: how often we poll, how far behind we play, and how long the fastest message stays on screen. */
 const [interval, lag, minTransitTime] = [400, 700, 350];
+const voteTypes = ["preVote", "preVoteResp", "vote", "voteResp"];
 const token = encodeURIComponent(new URLSearchParams(location.search).get("token") ?? "");
 const sleep = (time) => new Promise((done) => setTimeout(done, time));
 
@@ -37,19 +38,19 @@ class LiveAnimation extends ClusterAnimation {
     if (data.deletedUntil > 0) intervals.push({ kind: "omitted", start: 0, end: data.deletedUntil });
     // A trace has the times at the member, so the request leaves the client earlier and the reply arrives later.
     const calls = ({ latency }) =>
-      intervals.filter(({ kind }) => kind === "call").map(({ start, end, member, texts, style }) => ({
+      intervals.filter(({ kind }) => kind === "call").map(({ start, end, member, texts, style, reply }) => ({
         text: texts[0],
         member: member || undefined,
         time: start - latency,
         outputs: style === "open"
           ? []
-          : [{ time: end + latency, text: texts[1].replace(/^failed \((.*)\)$/, "$1"), isError: style === "failed" }],
+          : [{ ...reply, time: end + latency, text: reply.detail, isError: style === "failed" }],
       }));
     super(new ChapterFacts(chapter), recording.members, null, calls);
     Object.assign(this, data, { intervals, arrived: performance.now() });
     // Slow motion would never get through a load if it stopped for every append.
     this.notablePackets = this.notablePackets.filter(({ start, type }) =>
-      /vote/i.test(type) || !this.during("load", start)
+      voteTypes.includes(type) || !this.during("load", start)
     );
   }
 
@@ -89,7 +90,7 @@ class LiveAnimation extends ClusterAnimation {
       const role = this.during("role", time, member.name);
       const forgotten = time < this.deletedUntil && { entries: [], lastIndex: 0, timer: null, isWriting: false };
       const keys = member.keys.filter(({ revision }) => revision >= oldest);
-      return role ? { ...member, keys, ...forgotten, isUnrecorded: role.texts[0] === "unknown" } : [];
+      return role ? { ...member, keys, ...forgotten, isUnrecorded: Boolean(role.isUnknown) } : [];
     });
     const isBlocked = ({ from, to, message }) =>
       message?.arrives < 0 && scene.cuts.some((cut) => cut.includes(from) && cut.includes(to));
@@ -116,9 +117,9 @@ class LiveAnimation extends ClusterAnimation {
     const [leader] = this.names.map((name) => this.during("role", time, name)).filter((role) =>
       role?.style === "leader"
     ).sort((one, other) => other.number - one.number);
-    const isObvious = call || this.during("outage", time) || note?.texts[0].includes(" term ");
+    const isObvious = call || this.during("outage", time) || note?.namesLeader;
     const context = [
-      call?.style === "ok" && call.member && !note.texts[0].endsWith(call.texts[2]) &&
+      call?.style === "ok" && call.member && !note.endsWithLatency &&
       `${call.member} replied in ${call.texts[2]}`,
       !call && before && before !== note && note.start - before.start < 15_000 &&
       `Earlier, at ${formatSeconds(before.start)}: ${before.texts[0]}`,
@@ -243,9 +244,10 @@ class Live extends ClusterView {
     set(byID("open-diagram"), {}, `Diagram ${this.episode?.number ?? ""}`);
     // An overloaded machine can't keep up, and the page must not pass off an old state as the present.
     const behind = Math.round((performance.now() - present.asked + present.now - time) / 1000);
-    const state = behind < 4 ? "Live" : `${behind} s behind`;
+    const isCurrent = behind < 4;
+    const state = isCurrent ? "Live" : `${behind} s behind`;
     set(byID("now"), { "aria-pressed": this.isFollowing }, this.isFollowing ? state : "Go live");
-    byID("now").classList.toggle("is-current", this.isFollowing && state === "Live");
+    byID("now").classList.toggle("is-current", this.isFollowing && isCurrent);
     byID("speed").disabled = this.isFollowing;
     document.body.classList.toggle("is-loaded", Boolean(present.during("load", time)));
   }

@@ -28,6 +28,8 @@ package struct Call {
     package let label: String
     /// What etcdctl prints for a response.
     package let printout: (ByteSlice) throws(WireError) -> String
+    /// For a call about one lease, the part of the output that follows the lease ID.
+    package private(set) var leaseStatus: ((ByteSlice) throws(WireError) -> String)?
 
     package init(
         path: String, request: ByteSlice, label: String = "",
@@ -81,6 +83,19 @@ extension Call {
         }
     }
 
+    /// A call that prints a lease's ID followed by its status.
+    private static func leaseCall(
+        path: String, request: ByteSlice, label: String = "",
+        describe: @escaping (ByteSlice) throws(WireError) -> (id: LeaseID, status: String)
+    ) -> Call {
+        var call = Call(path: path, request: request, label: label) { bytes throws(WireError) in
+            let lease = try describe(bytes)
+            return "lease \(lease.id.padded) \(lease.status)"
+        }
+        call.leaseStatus = { bytes throws(WireError) in try describe(bytes).status }
+        return call
+    }
+
     private static func lease(_ command: TypedCommand, _ last: LeaseID) throws(Mistake) -> Call {
         let (word, wantsKeys) = (command.words.dropFirst().joined(), command.flags["--keys"] != nil)
         guard word.isEmpty == (command.words[0] == "list") else {
@@ -89,8 +104,11 @@ extension Call {
         switch command.words[0] {
         case "grant":
             let ttl = try Grammar.number(word, in: 1...100_000)
-            return Call(LeaseGrantRequest(ttl: ttl), "lease") { (reply: LeaseGrantResponse) in
-                ["lease \(reply.id.padded) granted with TTL(\(reply.ttl)s)"]
+            let request = LeaseGrantRequest(ttl: ttl).encoded()
+            return leaseCall(path: LeaseGrantRequest.path, request: request, label: "lease") {
+                bytes throws(WireError) in
+                let reply = try LeaseGrantResponse(decoding: bytes)
+                return (reply.id, "granted with TTL(\(reply.ttl)s)")
             }
         case "list":
             return Call(LeaseLeasesRequest(), "") { (reply: LeaseLeasesResponse) in
@@ -98,24 +116,23 @@ extension Call {
             }
         case "keep-alive":
             let id = try LeaseID(word, last: last)
-            return Call(path: keepAlivePath, request: LeaseKeepAliveRequest(id: id).encoded()) {
+            return leaseCall(path: keepAlivePath, request: LeaseKeepAliveRequest(id: id).encoded()) {
                 bytes throws(WireError) in
                 let ttl = try LeaseKeepAliveResponse(decoding: bytes).ttl
-                return "lease \(id.padded) " + (ttl > 0 ? "keepalived with TTL(\(ttl))" : "expired or revoked.")
+                return (id, ttl > 0 ? "keepalived with TTL(\(ttl))" : "expired or revoked.")
             }
         case "timetolive":
             let request = LeaseTimeToLiveRequest(id: try LeaseID(word, last: last), keys: wantsKeys)
-            return Call(request, "") { (reply: LeaseTimeToLiveResponse) in
-                guard reply.ttl >= 0 else { return ["lease \(reply.id.padded) already expired"] }
+            return leaseCall(path: LeaseTimeToLiveRequest.path, request: request.encoded()) { bytes throws(WireError) in
+                let reply = try LeaseTimeToLiveResponse(decoding: bytes)
+                guard reply.ttl >= 0 else { return (reply.id, "already expired") }
                 let keys = wantsKeys ? ", attached keys([\(reply.keys.map(\.shown).joined(separator: " "))])" : ""
-                return [
-                    "lease \(reply.id.padded) granted with TTL(\(reply.grantedTTL)s), remaining(\(reply.ttl)s)\(keys)"
-                ]
+                return (reply.id, "granted with TTL(\(reply.grantedTTL)s), remaining(\(reply.ttl)s)\(keys)")
             }
         default:
             let id = try LeaseID(word, last: last)
-            return Call(LeaseRevokeRequest(id: id), "revoke") { (_: LeaseRevokeResponse) in
-                ["lease \(id.padded) revoked"]
+            let request = LeaseRevokeRequest(id: id).encoded()
+            return leaseCall(path: LeaseRevokeRequest.path, request: request, label: "revoke") { _ in (id, "revoked")
             }
         }
     }

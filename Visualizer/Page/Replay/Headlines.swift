@@ -7,10 +7,12 @@
 // READ NEXT  StoreFacts.swift
 
 import Diagrams
+import Identifiers
+import Trace
 import TraceModel
 
 struct Headlines: Sendable {
-    private var chosen: [(step: Int, time: Int64, rank: Int, words: String)] = []
+    private var chosen: [(step: Int, time: Int64, rank: Int, words: String, grantsVote: Bool)] = []
 
     /// The most important milestones come first.
     private static let ranking: [[Milestone]] = [
@@ -21,7 +23,11 @@ struct Headlines: Sendable {
 
     var facts: Facts {
         var facts = Facts()
-        for (step, _, _, words) in chosen { facts.add(from: step, until: step + 1, ["words": .text(words)]) }
+        for headline in chosen {
+            facts.add(
+                from: headline.step, until: headline.step + 1,
+                ["words": .text(headline.words), "grantsVote": Cell(headline.grantsVote)])
+        }
         return facts
     }
 
@@ -39,6 +45,8 @@ struct Headlines: Sendable {
             guard rank <= last.rank else { return }
             chosen.removeLast()
         }
-        chosen.append((step.number, time, rank, words))
+        let vote = VoteDecided.payload(of: step.record.event)
+        let grantsVote = vote?.granted == true && vote?.candidate != step.record.member
+        chosen.append((step.number, time, rank, words, grantsVote))
     }
 }

@@ -12,6 +12,9 @@ import TraceModel
 
 /// The facts for the views of the members and of the logs.
 struct MemberFacts: Sendable {
+    private enum EntryType: String { case request, empty, confChange }
+    private enum FaultKind: String { case cutLinks, slowDisk, hungDisk }
+
     private let contents: LogStates
     private let isRingOnly: Bool
     private var (roles, faults, unrecorded) = (Facts(), Facts(), Facts())
@@ -57,7 +60,10 @@ struct MemberFacts: Sendable {
         let role = replica.activity == .running ? running : "\(replica.activity)"
         roles.set(
             Facts.Subject(member: step.member), at: step.number,
-            ["member": Cell(step.member), "role": .text(role), "term": isKnown ? Cell(replica.term) : Cell(nil)])
+            [
+                "member": Cell(step.member), "role": .text(role), "term": isKnown ? Cell(replica.term) : Cell(nil),
+                "isRemoved": Cell(replica.activity == .down && replica.isRemoved),
+            ])
     }
 
     private mutating func addEntries(_ step: Step, _ replica: Replica, _ script: Script) {
@@ -78,11 +84,17 @@ struct MemberFacts: Sendable {
                 Facts.Subject(member: step.member, first: Int(clamping: index.rawValue)), at: step.number,
                 [
                     "member": Cell(step.member), "index": Cell(index), "term": Cell(entry.term),
+                    "type": .text(entryType(of: entry, at: index).rawValue),
                     "command": .text(script.narrator.command(entry, at: index, in: contents)),
                     "label": .text(script.narrator.label(at: index, in: replica, contents)),
                     "beginsTerm": Cell(replica.term(at: LogIndex(rawValue: index.rawValue &- 1)) != entry.term),
                 ])
         }
+    }
+
+    private func entryType(of entry: TraceEntry, at index: LogIndex) -> EntryType {
+        guard entry.kind == .normal else { return .confChange }
+        return entry.sizeBytes == 0 && contents.arrival(of: index, entry.term) == nil ? .empty : .request
     }
 
     /// The entries that differ from the leader's. They depend on two logs, so a step of one member can change all.
@@ -103,12 +115,12 @@ struct MemberFacts: Sendable {
     /// A member can have one fault of its links and one of its disk.
     private mutating func addFaults(_ step: Step, _ script: Script) {
         let own = script.history.ownFaults(after: step.event)
-        let links = own.contains(where: \.isOfLink) ? "links cut" : nil
-        let disk = own.last(where: \.target.isDisk).map { $0.target == .hangingDisk ? "disk hangs" : "slow disk" }
-        for (part, word) in [links, disk].enumerated() {
+        let links = own.contains(where: \.isOfLink) ? FaultKind.cutLinks : nil
+        let disk = own.last(where: \.target.isDisk).map { $0.target == .hangingDisk ? FaultKind.hungDisk : .slowDisk }
+        for (part, kind) in [links, disk].enumerated() {
             let subject = Facts.Subject(member: step.member, first: part)
-            if let word {
-                faults.set(subject, at: step.number, ["member": Cell(step.member), "fault": .text(word)])
+            if let kind {
+                faults.set(subject, at: step.number, ["member": Cell(step.member), "kind": .text(kind.rawValue)])
             } else {
                 faults.end(subject, at: step.number)
             }

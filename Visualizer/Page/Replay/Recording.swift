@@ -207,6 +207,16 @@ struct Recording: Sendable {
             json.field("texts", texts: item.texts)
             json.field("style", item.style)
             json.field("number", item.number)
+            if item.isUnknown { json.field("isUnknown", 1) }
+            if item.namesLeader { json.field("namesLeader", 1) }
+            if item.endsWithLatency { json.field("endsWithLatency", 1) }
+            if let reply = item.reply {
+                json.key("reply")
+                json.beginObject()
+                json.field("kind", reply.kind.rawValue)
+                json.field("detail", reply.detail)
+                json.endObject()
+            }
         }
     }
 

@@ -48,12 +48,13 @@ struct StoreFacts: Sendable {
         case nil: return
         }
         guard let keyspace = keyspaces[step.member] else { return }
-        let untraced = keyspace.untraced.map { "\($0.lowerBound) to \($0.upperBound)" }
         stores.set(
             Facts.Subject(member: step.member), at: step.number,
             [
                 "member": Cell(step.member), "revision": Cell(keyspace.revision), "compacted": Cell(keyspace.compacted),
-                "unknownKeys": Cell(keyspace.unknownKeys), "untraced": .text(untraced.joined(separator: ", ")),
+                "unknownKeys": Cell(keyspace.unknownKeys),
+                "untracedFirst": .list(keyspace.untraced.map { Int(clamping: $0.lowerBound.rawValue) }),
+                "untracedLast": .list(keyspace.untraced.map { Int(clamping: $0.upperBound.rawValue) }),
             ])
     }
 

@@ -98,7 +98,7 @@ extension Sandbox {
                     if output == nil { failed += 1 }
                     guard answered == entries.count else { return }
                     let text = failed == 0 ? summary : "\(failed) of \(answered) writes were not acknowledged"
-                    print(text, isError: failed > 0, for: line)
+                    print(text, as: failed > 0 ? .error : .text, for: line)
                 }
             }
         }

@@ -44,7 +44,7 @@ extension Sandbox {
         send(call, to: usualEndpoint) { done($0.isError ? nil : $0.text) }
     }
 
-    func send(_ call: Call, to id: MemberID, done: @escaping (Line.Output) -> Void = { _ in }) {
+    func send(_ call: Call, to id: MemberID, done: @escaping (CommandOutput) -> Void = { _ in }) {
         let line = lines.count - 1
         (lines[line].member, lines[line].label) = (id, call.label)
         let end: (VisitorReply) -> Void = { [unowned self] reply in
@@ -59,20 +59,24 @@ extension Sandbox {
             requests[request.rawValue] = line
         }
         guard setup.style != .manual || lines[line].isAutomatic else { return }
-        cluster.plan(after: Self.commandTimeout) { end(.error("context deadline exceeded")) }
+        cluster.plan(after: Self.commandTimeout) { end(.error(Self.timeoutMessage)) }
     }
 
     private func receive(_ reply: VisitorReply, to call: Call, for line: Int) {
         switch reply {
         case .error(let why):
             let rule = why == APIError.unhealthy.text ? "\n" + Self.healthRule : ""
-            printFailure(why + rule, for: line)
+            printError(why + rule, as: why == Self.timeoutMessage ? .timeout : .error, for: line)
         case .response(let bytes):
             notePromise(for: line)
             defer { survey() }
             lastLease = call.grantedLease(in: bytes) ?? lastLease
-            do { print(try call.printout(bytes), for: line) } catch {
-                printFailure("\(error)", for: line)
+            do {
+                print(
+                    try call.printout(bytes), as: call.outputKind(for: bytes), detail: try call.leaseStatus?(bytes),
+                    for: line)
+            } catch {
+                printError("\(error)", for: line)
             }
         }
     }
@@ -109,14 +113,30 @@ extension Sandbox {
     private func receive(events bytes: ByteSlice, for line: Int) {
         guard let response = try? WatchResponse(decoding: bytes) else { return }
         if response.canceled {
-            let why = response.compactRevision > .zero ? APIError.compacted.text : response.cancelReason
-            print("watch was canceled (\(why))", isError: true, for: line)
+            let isCompacted = response.compactRevision > .zero
+            let why = isCompacted ? APIError.compacted.text : response.cancelReason
+            print(
+                "watch was canceled (\(why))", as: isCompacted ? .watchCompacted : .error, detail: "canceled: \(why)",
+                for: line)
         }
-        if !response.events.isEmpty { print(response.printout, for: line) }
+        if let first = response.events.first {
+            print(response.printout, as: first.type == .put ? .putEvent : .text, for: line)
+        }
     }
 }
 
 extension Call {
+    fileprivate func outputKind(for response: ByteSlice) -> CommandOutput.Kind {
+        switch method {
+        case .compact: .compacted
+        case .memberAdd: .memberAdded
+        case .memberPromote: .memberPromoted
+        case .memberRemove: .memberRemoved
+        case .snapshot: Backup(response) == nil ? .text : .snapshotSaved
+        default: leaseStatus == nil ? .text : .lease
+        }
+    }
+
     /// A simulated member has no gRPC server to route its requests.
     fileprivate var method: Member.Method {
         let methods: [String: Member.Method] = [

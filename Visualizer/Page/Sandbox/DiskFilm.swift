@@ -136,6 +136,8 @@ struct DiskFilm {
                     json.numbers("range", [field.range.lowerBound, field.range.upperBound])
                     json.field("name", field.name)
                     json.field("value", field.value)
+                    json.field("role", field.role.rawValue)
+                    json.field("revision", field.revision)
                 }
             }
             piece = Piece(pieceCount, ByteSlice(copying: bytes), json: json)
@@ -151,6 +153,7 @@ struct DiskFilm {
             piece(record.isEntry ? "entry" : "record", record.range, of: file) { json in
                 json.field("title", record.words.title)
                 json.field("kind", record.words.kind)
+                json.field("isSyncMark", record.isSyncMark ? 1 : 0)
                 return NamedBytes(record: file.bytes.view[record.range])
             }
         }

@@ -50,7 +50,10 @@ extension Sandbox {
             json.field("isAutomatic", line.isAutomatic ? 1 : 0)
             json.list("outputs", line.outputs) { json, output in
                 json.field("time", output.time)
+                json.field("kind", output.kind.rawValue)
                 json.field("text", output.text)
+                json.field("detail", output.detail)
+                json.field("isTable", output.isTable ? 1 : 0)
                 json.field("isError", output.isError ? 1 : 0)
             }
         }

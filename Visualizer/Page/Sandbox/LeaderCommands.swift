@@ -36,7 +36,7 @@ extension Sandbox {
         let line = lines.count - 1
         askLeader(method, request) { [unowned self] reply in
             guard case .error(let why) = reply else { return print(success, for: line) }
-            printFailure(why, for: line)
+            printError(why, for: line)
         }
     }
 
@@ -50,7 +50,7 @@ extension Sandbox {
             done(reply)
         }
         _ = cluster.call(method, request, at: leader) { [unowned self] reply in cluster.plan(after: 0) { end(reply) } }
-        cluster.plan(after: Self.commandTimeout) { end(.error("context deadline exceeded")) }
+        cluster.plan(after: Self.commandTimeout) { end(.error(Self.timeoutMessage)) }
     }
 
     // MARK: Adding a member
@@ -69,7 +69,7 @@ extension Sandbox {
     private func addLearner(for line: Int, attempt: Int) {
         guard present.count < Setup.sizes.upperBound, let name = nextName else {
             let limit = "this page supports up to seven members at a time, named n1 to n9"
-            return print(limit, isError: true, for: line)
+            return print(limit, as: .invalidCommand, for: line)
         }
         // An earlier request may have been committed after its timeout.
         let learners = cluster.leader.flatMap { cluster.member($0).raft?.configuration.learners.members } ?? []
@@ -85,7 +85,7 @@ extension Sandbox {
                 let words = "\(why). \(Self.healthRule) Trying again for \(Self.additionSeconds) s."
                 if attempt == 0 { print(words, for: line) }
                 cluster.plan(after: 1000) { [unowned self] in addLearner(for: line, attempt: attempt + 1) }
-            case .error(let why): printFailure(why, for: line)
+            case .error(let why): printError(why, for: line)
             }
         }
     }
@@ -93,7 +93,7 @@ extension Sandbox {
     private func startLearner(_ id: MemberID, for line: Int) {
         provideMachines()
         guard cluster.members[id]?.wasRemoved == false else {
-            return print("the learner was added, but not started; try `add` again", isError: true, for: line)
+            return print("the learner was added, but not started; try `add` again", as: .error, for: line)
         }
         start(id)
         cluster.reportConnections()
@@ -111,7 +111,7 @@ extension Sandbox {
                     return print("\(name) has caught up and is now a voter.", for: line)
                 }
                 guard attempts > 1, why != APIError.memberNotFound.text else {
-                    return printFailure("\(name) was not promoted: \(why)", for: line)
+                    return printError("\(name) was not promoted: \(why)", for: line)
                 }
                 promote(id, for: line, attempts: attempts - 1)
             }

@@ -47,7 +47,7 @@ extension Sandbox {
         lines.filter { $0.member != nil && !$0.isAutomatic }.compactMap { line in
             let output = line.outputs.first
             let reply: ClientReply? = output.map {
-                $0.isError ? .failure($0.failure ?? $0.text) : .success
+                $0.isError ? .failure($0.detail) : .success
             }
             let end = Int64(output?.time ?? cluster.now) * 1_000_000
             return TypedRequest(

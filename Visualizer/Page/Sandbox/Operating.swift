@@ -81,7 +81,7 @@ extension Sandbox {
         let isWiped = !member.hasData && !surveyor.unstarted.contains(id)
         cluster.startUnlessDataIsLost(id)
         diskFilm.refresh()
-        guard member.isUp else { return print("\(name) cannot start: \(member.failure ?? "")", isError: true) }
+        guard member.isUp else { return print("\(name) cannot start: \(member.failure ?? "")", as: .error) }
         if isWiped { surveyor.reusesIndexes = true }
         if let repair = member.repair { print("\(name): \(repair)") }
         cluster.noteTimeout(of: id)

@@ -28,14 +28,6 @@ import Watch
 package final class Sandbox {
     /// A line that was entered, and its output so far. Times are in milliseconds.
     struct Line {
-        struct Output {
-            let time: Int
-            let text: String
-            let isError: Bool
-            /// Why the command failed, if this output comes from `printFailure`.
-            var failure: String?
-        }
-
         let text: String
         let time: Int
         /// If the line is a request, the member it was sent to and a short label for its Raft log entry.
@@ -45,7 +37,7 @@ package final class Sandbox {
         var isAutomatic = false
         /// If the output is a table, its first row.
         var titles = ""
-        var outputs: [Output] = []
+        var outputs: [CommandOutput] = []
     }
 
     /// One-way network latency in milliseconds, both between members and between the client and a member.
@@ -53,6 +45,7 @@ package final class Sandbox {
     static let syncTime = 60
     /// The default of etcdctl's `--command-timeout`.
     static let commandTimeout = 5000
+    static let timeoutMessage = "context deadline exceeded"
     /// What to suggest when someone types a real command that the sandbox doesn't have.
     private static let missingCommands = [
         "etcd": "use `start n1`, or `start n1 --force-new-cluster`",
@@ -117,7 +110,7 @@ package final class Sandbox {
             lines[lines.count - 1].titles = command.titles
             try operate(command)
             if let words = command.confirmation { print(words) }
-        } catch { printFailure(error.description) }
+        } catch { printError(error.description, as: .invalidCommand) }
         cluster.noteLinks()
         cluster.reportConnections()
         cluster.run(for: 0)
@@ -134,16 +127,17 @@ package final class Sandbox {
     }
 
     /// Adds to the output of a line, by default of the last one.
-    func print(_ text: String, isError: Bool = false, for line: Int? = nil) {
+    func print(_ text: String, as kind: CommandOutput.Kind = .text, detail: String? = nil, for line: Int? = nil) {
         let line = line ?? lines.count - 1
-        let text = isError ? text : table(of: text, titles: lines[line].titles)
-        lines[line].outputs.append(Line.Output(time: cluster.now, text: text, isError: isError))
+        let isTable = !kind.isError && !text.isEmpty && !lines[line].titles.isEmpty
+        let text = isTable ? table(of: text, titles: lines[line].titles) : text
+        lines[line].outputs.append(
+            CommandOutput(time: cluster.now, kind: kind, text: text, detail: detail ?? text, isTable: isTable))
     }
 
-    /// Reports why a command failed, the way etcdctl does.
-    func printFailure(_ reason: String, for line: Int? = nil) {
-        let output = Line.Output(time: cluster.now, text: "Error: \(reason)", isError: true, failure: reason)
-        lines[line ?? lines.count - 1].outputs.append(output)
+    /// Prints an error in etcdctl's format.
+    func printError(_ message: String, as kind: CommandOutput.Kind = .error, for line: Int? = nil) {
+        print("Error: \(message)", as: kind, detail: message, for: line)
     }
 
     /// The members that have not learned of their removal, sorted by name.

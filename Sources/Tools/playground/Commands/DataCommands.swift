@@ -31,7 +31,9 @@ extension Session {
     @discardableResult
     func perform(_ call: Call, for command: TypedCommand) throws(Problem) -> ByteSlice {
         let response = try send(call.request, as: call.path) { () throws(Problem) in try endpoint(for: command) }
-        do { say(table(of: try call.printout(response), titles: command.titles)) } catch { throw Problem("\(error)") }
+        do {
+            say(table(of: try call.printout(response), titles: command.titles), isTable: !command.titles.isEmpty)
+        } catch { throw Problem("\(error)") }
         return response
     }
 
@@ -62,7 +64,7 @@ extension Session {
             } catch { (text, isError) = (String("\(error)".prefix { $0 != "\n" }), true) }
             report.add(text, isError: isError, from: member.name, after: SystemClock.wallNanoseconds - start)
         }
-        say(table(of: report.rows.joined(separator: "\n"), titles: command.titles))
+        say(table(of: report.rows.joined(separator: "\n"), titles: command.titles), isTable: !command.titles.isEmpty)
         if !report.errors.isEmpty { throw Problem(report.errors.joined(separator: "\n")) }
     }
 

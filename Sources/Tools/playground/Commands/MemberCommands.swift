@@ -18,7 +18,8 @@ import Protobuf
 
 extension Session {
     func status(_ words: [String]) throws(Problem) {
-        say(MemberStatus.table(client.health(of: cluster.members), isColored: isColored).joined(separator: "\n"))
+        let rows = MemberStatus.table(client.health(of: cluster.members), isColored: isColored)
+        say(rows.joined(separator: "\n"), isTable: true)
         if let load { say(load.report.line) }
         for (member, effect) in faults() { say("\(member.name): \(effect)") }
     }

@@ -180,6 +180,7 @@ final class LivePage: HTTPService {
                 json.field("text", row.text)
                 json.field("isTyped", row.style == .typed ? 1 : 0)
                 json.field("isError", row.style == .error ? 1 : 0)
+                json.field("isTable", row.style == .table ? 1 : 0)
             }
         }
     }

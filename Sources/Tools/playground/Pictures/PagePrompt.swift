@@ -30,16 +30,17 @@ struct PageCommand: Sendable {
     var output: [String] = []
     var hasFailed = false
 
-    mutating func say(_ text: String) {
+    mutating func say(_ text: String, isTable: Bool = false) {
         output.append(text)
-        prompt.print(text, as: hasFailed ? .error : .output)
+        let style: PagePrompt.Style = isTable ? .table : .output
+        prompt.print(text, as: hasFailed ? .error : style)
     }
 }
 
 final class PagePrompt: Sendable {
     static let threadCount = 12
 
-    enum Style { case typed, output, error }
+    enum Style { case typed, output, table, error }
 
     /// The latest output. The server keeps it, so it survives a reload and every open tab shows the same.
     let transcript = Mutex<[(text: String, style: Style)]>([])

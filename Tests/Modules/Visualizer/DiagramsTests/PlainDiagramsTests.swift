@@ -153,7 +153,8 @@ struct PlainDiagramsTests {
     @Test("a term has the same colour in the pictures as on the stage, whose colours the replay uses")
     func colors() throws {
         let style = try String(
-            contentsOf: checkout.appendingPathComponent("Visualizer/Page/ReplayPage/Views/Ring/Ring.css"), encoding: .utf8)
+            contentsOf: checkout.appendingPathComponent("Visualizer/Page/ReplayPage/Views/Ring/Ring.css"),
+            encoding: .utf8)
         for (name, term) in [("soft", 1), ("hue0", 2), ("hue1", 3), ("hue2", 4), ("hue3", 5), ("hue0", 6)]
             as [(String, UInt64)]
         {

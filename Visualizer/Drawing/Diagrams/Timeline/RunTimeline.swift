@@ -208,8 +208,9 @@ extension Timeline {
                 interval.start, interval.end, Bar(labels: labels, look: look, color: request.color, number: number)))
         let texts = [command, result + (request.missed == nil ? "" : " (stale)"), Self.duration(interval.length)]
         let style = request.hasFailed ? "failed" : request.outcome == .success ? "ok" : "open"
-        calls.append(
-            TimelineStrip.Item(.call, interval, member: endpoint ?? "", texts, style: style, number: number ?? 0))
+        var call = TimelineStrip.Item(.call, interval, member: endpoint ?? "", texts, style: style, number: number ?? 0)
+        call.reply = TimelineStrip.Reply(kind: request.replyKind, detail: request.failureReason ?? texts[1])
+        calls.append(call)
 
         let ink: TextInk = request.hasFailed ? .failure : request.missed == nil ? .plain : .vote
         let numbers = number.map { [$0] } ?? []
@@ -227,7 +228,10 @@ extension Timeline {
         let bracket = [notes.count]
         notes.append(
             Note(time: max(interval.start, range.lowerBound), text: command + via, numbers: numbers, brackets: bracket))
-        notes.append(Note(time: interval.end, text: "\(command): \(outcome)", ink: ink, brackets: bracket))
+        notes.append(
+            Note(
+                time: interval.end, text: "\(command): \(outcome)", ink: ink, brackets: bracket,
+                endsWithLatency: effect(of: request).isEmpty))
     }
 
     /// What became of a write that wasn't acknowledged, or what a stale read missed.
@@ -410,13 +414,28 @@ extension RunRequest {
         return RequestWords.spelled(received, limit: 32) + (received.serializable ? " --consistency=s" : "")
     }
 
+    fileprivate var replyKind: TimelineStrip.Reply.Kind {
+        switch outcome {
+        // The outcome has no status code, so we recognize a timeout by gRPC's standard message.
+        case .failure(let message): message?.contains("deadline exceeded") == true ? .timeout : .error
+        case .cancelled, .memberEnded: .noReply
+        case .success, .pending, .notRecorded: .text
+        }
+    }
+
+    /// Why the request failed, abbreviated. Nil if it didn't end with an error, or we don't know which one.
+    fileprivate var failureReason: String? {
+        guard case .failure(let message) = outcome else { return nil }
+        guard let message else { return arrival == nil ? "no member recorded it" : nil }
+        let prefix = "etcdserver: "
+        let reason = Lettering.printable(message.dropFirst(message.hasPrefix(prefix) ? prefix.count : 0))
+        return PlainWords.beginning(of: reason, limit: 48)
+    }
+
     /// What the client was told.
     fileprivate func result(_ data: RunData, at moment: Int64) -> String {
         switch outcome {
-        case .failure(nil) where arrival == nil: return "failed (no member recorded it)"
-        case .failure(let message):
-            let reason = message.map { Lettering.printable($0.dropFirst($0.hasPrefix("etcdserver: ") ? 12 : 0)) }
-            return reason.map { "failed (\(PlainWords.beginning(of: $0, limit: 48)))" } ?? "failed"
+        case .failure: return failureReason.map { "failed (\($0))" } ?? "failed"
         case .cancelled: return "client gave up"
         case .memberEnded: return "no reply before the member went down"
         case .pending: return "still waiting"

@@ -27,6 +27,10 @@ package struct Timeline {
         var numbers: [Int] = []
         /// The text joins notes that share an ID with a bracket, such as the start and end of a slow request.
         var brackets: [Int] = []
+        /// Whether the text says who leads which term.
+        var namesLeader = false
+        /// Whether the text ends with how long a request took.
+        var endsWithLatency = false
     }
 
     struct Bar: Equatable {

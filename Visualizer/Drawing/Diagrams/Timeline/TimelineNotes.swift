@@ -15,7 +15,9 @@ extension Timeline {
             var note = Note(time: change.moment, text: text, ink: change.isFault ? .failure : .plain)
             note.members = change.member == .none ? names.members : [change.member]
             switch change.kind {
-            case .won, .leads: note.ink = .success
+            case .won, .leads:
+                note.ink = .success
+                note.namesLeader = true
             case .becameKnown, .becameUnknown: note.ink = .quiet
             case .steppedDown: break
             default: note.rank = .flag

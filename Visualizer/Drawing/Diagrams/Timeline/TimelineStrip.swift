@@ -21,6 +21,15 @@ package struct TimelineStrip: Sendable {
         case call
     }
 
+    /// How a request ended, from the client's point of view.
+    package struct Reply: Sendable {
+        package enum Kind: String, Sendable { case text, error, timeout, noReply }
+
+        package let kind: Kind
+        /// The result, or the reason for a failure.
+        package let detail: String
+    }
+
     package struct Item: Sendable {
         package let kind: Kind
         package let start: Int64
@@ -29,6 +38,13 @@ package struct TimelineStrip: Sendable {
         package let texts: [String]
         package let style: String
         package let number: Int
+        /// For a role: whether the traces don't show the member's state.
+        package var isUnknown = false
+        /// For a note: what its text already says, so that the page's caption doesn't repeat it.
+        package var namesLeader = false
+        package var endsWithLatency = false
+        /// For a call: its result.
+        package var reply: Reply?
 
         init<Value>(
             _ kind: Kind, _ time: Interval<Value>, member: String = "", _ texts: [String] = [], style: String = "",
@@ -57,7 +73,10 @@ package struct TimelineStrip: Sendable {
         for note in timeline.notes.sorted(by: { $0.time < $1.time })
         where note.ink != .entry && !(note.ink == .quiet && note.rank == .minor) {
             let moment = Interval(note.time, note.time, ())
-            items.append(Item(.note, moment, [note.text], style: note.rank == .flag ? "flag" : ""))
+            var item = Item(.note, moment, [note.text], style: note.rank == .flag ? "flag" : "")
+            item.namesLeader = note.namesLeader
+            item.endsWithLatency = note.endsWithLatency
+            items.append(item)
             items += note.numbers.map { Item(.episode, moment, [note.text], number: $0) }
         }
     }
@@ -67,6 +86,7 @@ package struct TimelineStrip: Sendable {
             let labels: [String]
             let style: String
             let term: Term
+            let isUnknown: Bool
         }
         let roles = timeline.phases.joined { phase -> Role? in
             guard let state = phase.members[member], let labels = timeline.names.bar(of: member, in: phase)?.labels
@@ -76,13 +96,15 @@ package struct TimelineStrip: Sendable {
             let style =
                 state.presence != .running || state.impairment == .stalled
                 ? "away" : state.leads ? "leader" : state.leader == .none ? "leaderless" : "follower"
-            return Role(labels: labels, style: style, term: state.term)
+            return Role(labels: labels, style: style, term: state.term, isUnknown: state.presence == .unknown)
         }
         let name = timeline.names[member]
         items += roles.map {
-            Item(
+            var item = Item(
                 .role, $0, member: name, $0.value.labels, style: $0.value.style,
                 number: Int(clamping: $0.value.term.rawValue))
+            item.isUnknown = $0.value.isUnknown
+            return item
         }
         items += timeline.phases.joined { timeline.names.fault(of: member, in: $0) }.map {
             Item(.fault, $0, member: name, [$0.value])

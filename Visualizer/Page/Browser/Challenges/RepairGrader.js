@@ -136,12 +136,14 @@ function account({ values = {} }, inventories) {
     const { id } = machineOf(inventories.at(-1), name);
     const isRestored = ({ machines }) =>
       machines.some((machine) => machine.id === id && machine.condition === "restored");
-    if (inventories.some(isRestored)) return "started from a snapshot file";
-    return machineOf(first, name)?.id === id ? "kept the data" : "joined and got a copy";
+    if (inventories.some(isRestored)) return "restored";
+    return machineOf(first, name)?.id === id ? "kept" : "joined";
   };
   const names = namesIn(inventories.at(-1));
-  const clauses = ["kept the data", "started from a snapshot file", "joined and got a copy"]
-    .map((origin) => [names.filter((name) => originOf(name) === origin), origin]);
+  const verbs = { kept: "kept the data", restored: "started from a snapshot file", joined: "joined and got a copy" };
+  const clauses = Object.entries(verbs).map((
+    [origin, verb],
+  ) => [names.filter((name) => originOf(name) === origin), verb]);
   clauses.push([namesIn(first).filter((name) => !names.includes(name)), "left"]);
   const back = Object.keys(values).filter((key) =>
     first.machines.every((machine) => valueOf(machine, key) !== values[key])

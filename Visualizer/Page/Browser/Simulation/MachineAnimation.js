@@ -37,7 +37,7 @@ export class MachineAnimation extends DiskAnimation {
 
   /** After a restore, or a start with a wiped disk, a term and an index no longer name one entry. */
   label(entry) {
-    return this.sandbox.reusesIndexes && !["empty", "conf"].includes(entry.command) ? "entry" : super.label(entry);
+    return this.sandbox.reusesIndexes && entry.type === "request" ? "entry" : super.label(entry);
   }
 
   /** An operator often has to wait for seconds. */
@@ -66,14 +66,14 @@ export class MachineAnimation extends DiskAnimation {
     const inventory = this.inventories.findLast((each) => each.time <= time);
     if (!inventory) return scene;
     const hasMultipleClusters =
-      new Set(inventory.machines.filter(({ condition }) => condition !== "disk lost").map(({ cluster }) => cluster))
+      new Set(inventory.machines.filter(({ condition }) => condition !== "diskLost").map(({ cluster }) => cluster))
         .size >
         1;
     const members = this.ringOrder(inventory).map((machine) => ({
       ...((machine.id && ["", "removed"].includes(machine.condition) &&
         scene.members.find(({ id }) => id === machine.id)) || blank),
       ...machine,
-      clusterLabel: machine.id && machine.condition !== "disk lost" && shortID(machine.cluster),
+      clusterLabel: machine.id && machine.condition !== "diskLost" && shortID(machine.cluster),
       hasMultipleClusters,
     }));
     const typed = this.sandbox.lines.filter((line) => line.time <= time);

@@ -2,7 +2,7 @@
 //
 // READ NEXT  CustomStory.js
 
-import { both, count, is, not, printed, quiet, revision, stores, waits } from "Claims.js";
+import { both, count, is, noAnswer, not, printed, quiet, revision, stores, waits } from "Claims.js";
 import {
   clusters,
   hangs,
@@ -15,7 +15,6 @@ import {
   votes,
 } from "OperationsClaims.js";
 
-const noAnswer = printed("deadline exceeded");
 const done = (words) => both(printed(words), quiet);
 
 const members = [
@@ -36,25 +35,25 @@ const members = [
   {
     enter: ["member add n4"],
     until: done("added"),
-    claim: both(hasCondition("n4", "not started"), votes(2, 4)),
+    claim: both(hasCondition("n4", "notStarted"), votes(2, 4)),
     say: "The operator adds a fourth member. It isn't running yet, but it counts right away, " +
       "[raising the quorum to *three*|count].",
   },
   {
     ask: {
       say: "n1 and n2 are as healthy as ever. Will the next write succeed?",
-      choices: { Yes: printed("OK"), No: noAnswer },
+      choices: { Yes: printed("OK"), No: noAnswer() },
     },
     enter: ["put x 3"],
-    until: noAnswer,
-    claim: both(noAnswer, votes(2, 4), not(stores("any", "x=3"))),
+    until: noAnswer(),
+    claim: both(noAnswer(), votes(2, 4), not(stores("any", "x=3"))),
     say: "Two members are working, but [we need three|count]. The command that was supposed to help has " +
       "[taken the cluster down|reply].",
   },
   {
     enter: ["member remove n4"],
-    until: noAnswer,
-    claim: both(noAnswer, votes(2, 4)),
+    until: noAnswer(),
+    claim: both(noAnswer(), votes(2, 4)),
     say: "We [can't even undo it|reply], because a membership change is also a write and needs the same quorum. " +
       "Writes are blocked until n4 starts.",
   },
@@ -70,7 +69,7 @@ const members = [
   {
     enter: ["put x 2"],
     until: done("OK"),
-    claim: both(printed("OK"), hasCondition("n4", "not started"), votes(2, 3)),
+    claim: both(printed("OK"), hasCondition("n4", "notStarted"), votes(2, 3)),
     say: "[Writes keep working|reply], no matter how long the new machine takes to set up.",
   },
   {
@@ -97,7 +96,7 @@ const members = [
     display,
     enter: ["member add n4 --learner"],
     until: printed("unhealthy cluster"),
-    claim: both(printed("unhealthy cluster"), hasCondition("n3", "disk lost"), votes(2, 3)),
+    claim: both(printed("unhealthy cluster"), hasCondition("n3", "diskLost"), votes(2, 3)),
     say: "What if n3 is completely dead? The leader can detect that kind of failure, and [it refuses|reply] " +
       "to add a member.",
   },
@@ -157,7 +156,7 @@ const backup = [
   {
     enter: all.map((name) => `wipe ${name}`),
     after: 300,
-    claim: both(saved(2), ...all.map((name) => hasCondition(name, "disk lost"))),
+    claim: both(saved(2), ...all.map((name) => hasCondition(name, "diskLost"))),
     say: "Then we lose all three disks, leaving only [the backup|backup].",
   },
   {
@@ -233,7 +232,7 @@ const backup = [
     setup: withoutN3(newToken),
     display: withClusters,
     enter: ["start n3", 2000, "get x --endpoints=n3", "get x --endpoints=n1"],
-    until: printed("deadline exceeded", "get x --endpoints=n3"),
+    until: noAnswer("get x --endpoints=n3"),
     claim: both(clusters(2), printed("x\n1", "get x --endpoints=n1"), is("n1", "leader")),
     say: "With a new token, n1 and n2 get [a new cluster ID|n1 n2 note]. n3 still has [the old one|n3 note], so they " +
       "ignore it. Without a quorum, n3 times out instead of returning the wrong value.",
@@ -252,8 +251,8 @@ const forced = [
   },
   {
     enter: ["wipe n1", "wipe n2", "heal", "put c 3"],
-    until: noAnswer,
-    claim: both(noAnswer, votes(1, 3)),
+    until: noAnswer(),
+    claim: both(noAnswer(), votes(1, 3)),
     say: "But then we lose both of those disks. [One out of three|count] isn't a quorum, so n3 can't acknowledge " +
       "writes, and waiting won't help.",
   },
@@ -298,8 +297,8 @@ const forced = [
     setup: operatorSetup("put x 1"),
     display,
     enter: ["isolate n3", "put x 2 --endpoints=n3"],
-    until: noAnswer,
-    claim: both(noAnswer, votes(2, 3), is("n1", "leader")),
+    until: noAnswer(),
+    claim: both(noAnswer(), votes(2, 3), is("n1", "leader")),
     say: "Let's start over. This time the other two are still running [behind a partition|cut]. From n3's side, it " +
       "looks exactly the same.",
   },

@@ -2,8 +2,9 @@
 //
 // READ NEXT  MachineAnimation.js
 
-import { both, is, not, printed, stores, waits } from "Claims.js";
+import { both, is, noAnswer, not, printed, stores, waits } from "Claims.js";
 import {
+  failedToStart,
   field,
   fileSize,
   has,
@@ -12,7 +13,7 @@ import {
   meta,
   pages,
   pagesSynced,
-  says,
+  repairedWAL,
   spans,
   synced,
   treeSize,
@@ -107,8 +108,8 @@ const log = [
   },
   {
     enter: ["start n1", "timeout n1"],
-    until: printed("deadline exceeded"),
-    claim: both(says("repaired WAL"), not(has("torn")), indexed("photo", "")),
+    until: noAnswer(),
+    claim: both(repairedWAL, not(has("torn")), indexed("photo", "")),
     say: "Whole sectors are still zero, so the write can't have finished. The member [drops the record|complaint] " +
       "and starts up. That's safe, because the write was [never acknowledged|reply].",
   },
@@ -125,14 +126,14 @@ const log = [
       say: "What will the member do on startup?",
       choices: {
         "It serves x=0": stores("any", "x=0 y=2"),
-        "It repairs the WAL": says("repaired WAL"),
+        "It repairs the WAL": repairedWAL,
         "It won't start": isDown,
       },
     },
     display: { opens: null, parts: ["memory", "log"] },
     enter: ["start n1"],
     after: 50,
-    claim: both(isDown, says("the checksum of the entry record"), says("has changed since")),
+    claim: both(isDown, failedToStart, has("damaged")),
     say: "This time it [refuses to start|complaint]. No sector is missing, so this isn't a torn write, and it may " +
       "have been acknowledged. In a cluster, you'd replace the member.",
   },

@@ -21,7 +21,7 @@ export class CaptionPacer {
     const leads = ({ from, member }) => animation.chapter.at(from, "roles", member)[0].role === "leader";
     const isEcho = (step) =>
       ["leader-known", "entries-appended"].includes(step.event) ||
-      (step.event === "vote-decided" && step.words.includes(" grants ")) ||
+      step.grantsVote ||
       (step.event === "commit-advanced" && !leads(step));
     this.steps = animation.headlines.filter((step) => step.time / 1000 >= begin && !isEcho(step));
   }

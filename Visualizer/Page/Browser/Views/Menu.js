@@ -22,7 +22,7 @@ export class Menu {
   /** Pairs of words and a command. */
   items(name) {
     const { scene, nextWrite, player } = this.view;
-    const { role, disk, delay } = scene.members.find((member) => member.name === name);
+    const { role, diskFault, delay } = scene.members.find((member) => member.name === name);
     const others = scene.members.map((member) => member.name).filter((other) => other !== name);
     const isIsolated = others.length > 0 && others.every((other) => player.ring.isCut(name, other));
     const runs = role !== "down" && role !== "paused";
@@ -34,8 +34,8 @@ export class Menu {
       delay
         ? ["Remove its delay", `delay ${name} 0`]
         : runs && others.length > 0 && ["Delay its messages", `delay ${name} 200`],
-      disk ? ["Heal all its faults", `heal ${name}`] : runs && ["Slow its disk down", `slow-disk ${name} 500`],
-      runs && disk !== "disk hangs" && ["Hang its disk", `hang-disk ${name}`],
+      diskFault ? ["Heal all its faults", `heal ${name}`] : runs && ["Slow its disk down", `slow-disk ${name} 500`],
+      runs && diskFault !== "hungDisk" && ["Hang its disk", `hang-disk ${name}`],
       runs && ["Write here", `${nextWrite} --endpoints=${name}`],
       runs && ["Read here", `get x --endpoints=${name}`],
       ["Open its disk", `disk ${name}`],

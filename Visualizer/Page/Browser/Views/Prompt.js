@@ -5,10 +5,10 @@
 import { element, fill, set } from "Elements.js";
 import { byID } from "Player.js";
 
-function classOf({ isTyped, isError, text }) {
+function classOf({ isTyped, isError, isTable, text }) {
   if (isTyped) return "is-typed";
   if (isError) return "is-error";
-  if (/^(\+-|MEMBER )/.test(text)) return "is-long is-table";
+  if (isTable) return "is-long is-table";
   return text.split("\n").length > 8 ? "is-long" : "";
 }
 

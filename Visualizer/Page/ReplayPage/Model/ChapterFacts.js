@@ -5,6 +5,8 @@
 //
 // READ NEXT  Viewer.js
 
+/** @import { StoreFact } from "Types/ReplayData.js" */
+
 export class ChapterFacts {
   constructor({ tables, texts }) {
     this.tables = {};
@@ -45,6 +47,15 @@ function objects({ columns, textColumns, rows }, texts) {
     }
     return fact;
   });
+}
+
+/**
+ * The ranges of revisions that a store contains but no trace event describes. Both ends are inclusive.
+ * @param {StoreFact | undefined} store
+ */
+export function untracedRanges(store) {
+  if (!store) return [];
+  return store.untracedFirst.map((first, index) => ({ first, last: store.untracedLast[index] }));
 }
 
 /** Binary search: the number of elements before the first one for which `isAfter` is true. */

@@ -12,7 +12,7 @@
 //
 // READ NEXT  Packets.js
 
-import { countBefore } from "ChapterFacts.js";
+import { countBefore, untracedRanges } from "ChapterFacts.js";
 import { callsOf, packetsOf, typicalLatency } from "Packets.js";
 
 /** How long a reader needs to follow one message, in seconds; and the milliseconds per second if there is none. */
@@ -27,7 +27,7 @@ export class ClusterAnimation {
     this.calls = findCalls(this);
     this.packets = packetsOf(this);
     this.notablePackets = this.packets.filter((packet) => !packet.isRoutine);
-    this.headlines = chapter.tables.headlines.map(({ from, words }) => ({ ...this.step(from), words }));
+    this.headlines = chapter.tables.headlines.map((headline) => ({ ...this.step(headline.from), ...headline }));
     this.tick = this.measureTick();
   }
 
@@ -108,7 +108,7 @@ export class ClusterAnimation {
       own.revisions = [...received(own, facts.revisions), ...own.revisions].sort((one, other) =>
         one.revision - other.revision
       );
-      return own.roles.length === 0 || this.wasRemoved(own.roles[0]) ? [] : [this.member(name, own, step)];
+      return own.roles.length === 0 || own.roles[0].isRemoved ? [] : [this.member(name, own, step)];
     });
     const cuts = this.chapter.at(step, "cuts").map((cut) => [this.names[cut.member], this.names[cut.peer]]);
     const progress = this.chapter.at(step, "progress").map((row) => ({
@@ -119,14 +119,10 @@ export class ClusterAnimation {
     return { step, members, cuts, progress };
   }
 
-  wasRemoved(role) {
-    return role.role === "down" && this.step(role.from)?.words?.endsWith("removed from the cluster");
-  }
-
   member(name, own, step) {
     const [{ role, term, from, member: column }, log] = [own.roles[0], own.logs[0]];
     // The first entries of every log name the founding members, and would only distract.
-    const entries = own.entries.filter((entry) => entry.term > 1 || entry.command !== "conf").sort((one, other) =>
+    const entries = own.entries.filter((entry) => entry.term > 1 || entry.type !== "confChange").sort((one, other) =>
       one.index - other.index
     )
       .filter((entry) => role !== "down" || entry.index <= log.durable || log.durable < 0)
@@ -148,7 +144,7 @@ export class ClusterAnimation {
         other,
       ) => (one.key < other.key ? -1 : 1)),
       history: own.revisions,
-      disk: own.faults.find(({ fault }) => fault !== "links cut")?.fault,
+      diskFault: own.faults.find(({ kind }) => kind !== "cutLinks")?.kind,
       delay: own.delays[0]?.milliseconds,
       isUnrecorded: !this.sandbox && own.unrecorded.length > 0,
       isWriting: role !== "down" && log.durable >= 0 && log.durable < log.last,
@@ -161,9 +157,9 @@ export class ClusterAnimation {
    * An empty label is drawn as a crown. A leader also appends an empty entry in place of a membership change that it
    * rejects.
    */
-  label({ term, index, command, label, beginsTerm }) {
-    const words = { empty: beginsTerm ? "" : "empty", conf: "members" };
-    return this.labels.get(`${term}/${index}`) ?? (label || (words[command] ?? "…"));
+  label({ term, index, type, label, beginsTerm }) {
+    const words = { empty: beginsTerm ? "" : "empty", confChange: "members", request: "…" };
+    return this.labels.get(`${term}/${index}`) ?? (label || words[type]);
   }
 
   /**
@@ -214,9 +210,9 @@ export class ClusterAnimation {
  * numbers.
  */
 function received({ stores, logs }, revisions) {
-  const ranges = logs[0]?.first > 1 ? [...(stores[0]?.untraced ?? "").matchAll(/(\d+) to (\d+)/g)] : [];
+  const ranges = logs[0]?.first > 1 ? untracedRanges(stores[0]) : [];
   const missed = revisions.filter(({ revision }) =>
-    ranges.some(([, first, last]) => first <= revision && revision <= last)
+    ranges.some(({ first, last }) => first <= revision && revision <= last)
   );
   return [...new Map(missed.map((version) => [`${version.revision} ${version.key}`, version])).values()];
 }

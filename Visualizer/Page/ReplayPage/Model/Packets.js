@@ -31,8 +31,10 @@ export function callsOf(animation) {
   if (animation.sandbox) return animation.sandbox.lines.filter((line) => line.member);
   return animation.chapter.tables.requests.map(({ command, member, from, reply }) => {
     const isError = animation.step(reply)?.landmark === "error";
+    const text = isError ? "Error" : "OK";
+    const time = animation.timeOf(reply) + animation.latency;
     const outputs = animation.step(reply)
-      ? [{ time: animation.timeOf(reply) + animation.latency, text: isError ? "Error" : "OK", isError }]
+      ? [{ time, kind: isError ? "error" : "text", text, detail: text, isError }]
       : [];
     return {
       text: command,
@@ -142,7 +144,7 @@ function ofClient({ latency }, { text, member, time, outputs }) {
     title: word,
   });
   // The client has made up this error itself, because nothing came.
-  const replies = outputs.filter((output) => !/deadline exceeded|^client gave up|^no reply/.test(output.text));
+  const replies = outputs.filter(({ kind }) => kind !== "timeout" && kind !== "noReply");
   return [
     packet("", member, time, "call", text.replace(/^etcdctl /, "").split(" ")[0]),
     ...replies.map((output) =>
@@ -151,15 +153,28 @@ function ofClient({ latency }, { text, member, time, outputs }) {
         "",
         output.time - latency,
         output.isError ? "no" : "call",
-        output.isError ? "error" : gist(output.text),
+        replyLabel(output),
       )
     ),
   ];
 }
 
-function gist(text) {
+/** The label on a reply as it travels to the client. */
+function replyLabel({ kind, text, isError }) {
+  if (isError) return "error";
   const lines = text.split("\n");
-  if (/^(lease|compacted|Member|Snapshot) /.test(text)) return "OK";
-  if (lines.length === 2) return lines.join("=");
-  return lines[0] === "PUT" ? `${lines[1]}=${lines[2]}` : lines[0] || "nothing";
+  switch (kind) {
+    case "lease":
+    case "compacted":
+    case "memberAdded":
+    case "memberPromoted":
+    case "memberRemoved":
+    case "snapshotSaved":
+      return "OK";
+    case "putEvent":
+      return `${lines[1]}=${lines[2]}`;
+    default:
+      // A key and its value take one line each.
+      return lines.length === 2 ? lines.join("=") : lines[0] || "nothing";
+  }
 }

@@ -47,12 +47,12 @@ extension Sandbox {
             let name = cluster.name(of: id)
             lines.append(Line(text: "endpoint \(command.words[0])", time: cluster.now, isAutomatic: true))
             send(report.call, to: id) { [unowned self] output in
-                let text = output.failure ?? output.text
                 report.add(
-                    text, isError: output.isError, from: name, after: Int64(cluster.now - lines[line].time) * 1_000_000)
+                    output.detail, isError: output.isError, from: name,
+                    after: Int64(cluster.now - lines[line].time) * 1_000_000)
                 guard report.rows.count + report.errors.count == asked.count else { return }
                 if !report.rows.isEmpty { print(report.rows.joined(separator: "\n"), for: line) }
-                if !report.errors.isEmpty { print(report.errors.joined(separator: "\n"), isError: true, for: line) }
+                if !report.errors.isEmpty { print(report.errors.joined(separator: "\n"), as: .error, for: line) }
             }
         }
     }
@@ -81,7 +81,7 @@ extension Sandbox {
         guard let objection = cluster.objection(toContact: link) else { return false }
         cluster.stop(link.to)
         cluster.reportConnections()
-        print("\(cluster.name(of: link.to)) has stopped: \(objection)", isError: true)
+        print("\(cluster.name(of: link.to)) has stopped: \(objection)", as: .error)
         return true
     }
 

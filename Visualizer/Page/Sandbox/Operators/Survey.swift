@@ -21,12 +21,14 @@ struct Survey: Equatable {
         var writes: [StoredWrite] = []
     }
 
+    /// Why a member is down, if it hasn't merely stopped or crashed.
+    enum Condition: String { case notStarted, restored, diskLost, removed }
+
     struct Machine: Equatable {
         let name: String
         let id: MemberID
         let cluster: ClusterID
-        /// Why it is down, if it is more than stopped or crashed.
-        let condition: String
+        let condition: Condition?
         let store: Store
     }
 
@@ -99,10 +101,11 @@ struct Surveyor {
         if survey != surveys.last?.survey { surveys.append((cluster.now, survey)) }
     }
 
-    private func condition(of member: SimulatedMember, isRemoved: Bool) -> String {
-        if member.isUp { return "" }
-        if unstarted.contains(member.id) { return member.hasData ? "restored" : "not started" }
-        return !member.hasData ? "disk lost" : isRemoved ? "removed" : ""
+    private func condition(of member: SimulatedMember, isRemoved: Bool) -> Survey.Condition? {
+        if member.isUp { return nil }
+        if unstarted.contains(member.id) { return member.hasData ? .restored : .notStarted }
+        if !member.hasData { return .diskLost }
+        return isRemoved ? .removed : nil
     }
 
     private static func tally(_ known: Membership, in cluster: Cluster) -> Survey.Tally {
@@ -139,7 +142,7 @@ struct Surveyor {
                 json.field("name", machine.name)
                 json.field("id", "\(machine.id)")
                 json.field("cluster", "\(machine.cluster)")
-                json.field("condition", machine.condition)
+                json.field("condition", machine.condition?.rawValue ?? "")
                 add(machine.store, to: &json)
             }
             json.list("clusters", row.survey.tallies) { json, tally in

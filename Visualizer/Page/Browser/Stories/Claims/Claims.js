@@ -74,4 +74,5 @@ export const printed = (text, command = "") => ({ calls }) => {
 };
 export const waits = (command = "") => ({ calls }) =>
   calls.findLast((call) => call.text.startsWith(command))?.outputs.length === 0;
-export const noAnswer = (command) => printed("deadline exceeded", command);
+export const noAnswer = (command = "") => ({ calls }) =>
+  calls.findLast((call) => call.text.startsWith(command))?.outputs.at(-1)?.kind === "timeout";

@@ -21,8 +21,9 @@ export const field = (name, key, value) =>
   about((disk) =>
     named(disk, name)?.fields.some((each) => each.name === key && (value === undefined || each.value === value))
   );
-/** The member has said this about its files. */
-export const says = (words) => about(({ failure, repair }) => (failure || repair).includes(words));
+/** The member dropped a torn write from its WAL when it started. */
+export const repairedWAL = about(({ repair }) => repair);
+export const failedToStart = about(({ failure }) => failure);
 
 /** The pages with a role are exactly of these types, as in "branch buckets leaf". */
 export const pages = (role, types) =>

@@ -13,9 +13,9 @@ export const hasMembership = (text) => ({ clusters }) =>
   clusters.map(({ members }) => members.map(({ name, isLearner }) => (isLearner ? `(${name})` : name)).join(" ")).join(
     " | ",
   ) === text;
-/** The condition is "not started", "restored", "disk lost" or "removed". */
+/** The condition is "notStarted", "restored", "diskLost" or "removed". */
 export const hasCondition = (name, condition) => machine(name, (member) => member.condition === condition);
-export const hangs = (name) => machine(name, ({ disk }) => disk === "disk hangs");
+export const hangs = (name) => machine(name, ({ diskFault }) => diskFault === "hungDisk");
 export const clusters = (number) => ({ members }) => new Set(members.map(({ cluster }) => cluster)).size === number;
 export const saved = (number) => ({ files }) => files[0]?.revision === number;
 

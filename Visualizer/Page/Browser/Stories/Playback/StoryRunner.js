@@ -88,8 +88,7 @@ export class StoryRunner {
 
 /** The prompt has rejected the line. A member that refuses to start can be the point of a story. */
 function isMistake({ time, outputs: [first] }) {
-  return first?.isError && first.time === time &&
-    !/^(Error: etcdserver|n\d cannot start|n\d has stopped):/.test(first.text);
+  return first?.kind === "invalidCommand" && first.time === time;
 }
 
 /** The end of a step: `linger` milliseconds after `until` has become true. */

@@ -10,15 +10,14 @@ import { truncate } from "RingMember.js";
 
 const byteAt = ({ hex }, place) => hex.slice(2 * place, 2 * place + 2) || "00";
 const valueIn = (fields, name) => fields.find((field) => field.name === name)?.value ?? "";
-const isRevision = ([{ name }]) => name === "revision" || name === "tombstone";
+const isRevision = ([{ role }]) => role === "revision" || role === "tombstone";
 /** An element that has only moved within its page has the same content. */
-const contentOf = (fields) =>
-  fields.filter(({ name }) => !name.startsWith("element ")).map(({ value }) => value).join();
+const contentOf = (fields) => fields.filter(({ role }) => role !== "elementHeader").map(({ value }) => value).join();
 
 function groupsOf({ fields }) {
   const groups = [];
   for (const field of fields) {
-    if (groups.length === 0 || field.name === "bucket" || isRevision([field])) groups.push([]);
+    if (groups.length === 0 || field.role === "bucket" || isRevision([field])) groups.push([]);
     groups.at(-1).push(field);
   }
   return groups;
@@ -26,15 +25,15 @@ function groupsOf({ fields }) {
 
 /** The bytes of the elements can be in any order. */
 function newest(groups) {
-  return groups.filter(isRevision).sort(([one], [other]) => parseInt(other.value) - parseInt(one.value))[0];
+  return groups.filter(isRevision).sort(([one], [other]) => other.revision - one.revision)[0];
 }
 
 function titleOf(group) {
-  const [{ name, value }] = group;
-  if (name === "bucket") return `bucket ${value}`;
+  const [{ role, value, revision }] = group;
+  if (role === "bucket") return `bucket ${value}`;
   if (!isRevision(group)) return "header and element offsets";
-  const action = name === "tombstone" ? " is deleted" : `=${valueIn(group, "value")}`;
-  return `revision ${parseInt(value)}: ${valueIn(group, "key")}${action}`;
+  const action = role === "tombstone" ? " is deleted" : `=${valueIn(group, "value")}`;
+  return `revision ${revision}: ${valueIn(group, "key")}${action}`;
 }
 
 /** The place of the only byte that differs from what was there before, if there is just one. */
@@ -126,7 +125,7 @@ export function valuesPart({ pages, index }) {
   const groups = pages.filter(({ role }) => role === "current").flatMap(groupsOf).filter(isRevision);
   const keys = [...index.values()].map((rows) => rows.at(-1)).filter(({ isTombstone }) => !isTombstone).map(
     ({ key, revision }) => {
-      const group = groups.find((each) => parseInt(each[0].value) === revision && valueIn(each, "key") === key);
+      const group = groups.find((each) => each[0].revision === revision && valueIn(each, "key") === key);
       return { key, value: valueIn(group ?? [], "value") };
     },
   );

@@ -16,7 +16,7 @@ function pageNames(pages) {
 
 /** A sync mark comes with most appends, and is named only if it is alone. */
 function recordNames(all) {
-  const records = all.filter(({ kind }) => kind !== "sync mark");
+  const records = all.filter(({ isSyncMark }) => !isSyncMark);
   if (records.length === 0) return "a sync mark";
   if (records.length > 3) return `${records.length} records`;
   const name = ({ type, kind, title }) => (type === "entry" ? kind : `a ${kind} record`) + (title && ` (${title})`);
@@ -56,7 +56,7 @@ function writes(pieces) {
   const records = pieces.filter(({ kind }) => kind);
   const nodes = pieces.filter(isNode);
   const metas = pieces.filter(isMeta);
-  const risk = records.some(({ kind, isSynced }) => kind !== "sync mark" && !isSynced) &&
+  const risk = records.some(({ isSyncMark, isSynced }) => !isSyncMark && !isSynced) &&
     "Until the fsync, a power failure can undo this";
   return [
     records.length > 0 && [`appends ${recordNames(records)} to the WAL`, risk],

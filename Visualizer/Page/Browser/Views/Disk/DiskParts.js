@@ -11,6 +11,9 @@ import { counted, element, svgElement } from "Elements.js";
 
 export const sectorBytes = 512;
 
+/** Labels for the types of records and pages whose own names would be unclear. */
+const typeLabels = { unread: "not read", damaged: "corrupt", buckets: "root" };
+
 export function nameOf(piece) {
   if ("page" in piece) return `page ${piece.page}`;
   if (piece.type === "entry") return piece.title;
@@ -42,7 +45,7 @@ export function logPart({ log, records }, marks, count) {
       const [from, to] = [Math.max(first, record.start), Math.min(last, record.end)];
       const isZero = to - from > 8 &&
         !/[^0]/.test(record.hex.slice(2 * (from - record.start), 2 * (to - record.start)));
-      const title = record.title ?? record.type.replace("unread", "not read").replace("damaged", "corrupt");
+      const title = record.title ?? typeLabels[record.type] ?? record.type;
       const words = isZero ? ["only zeros", ""] : [title, record.kind];
       return element(
         "button",
@@ -212,7 +215,7 @@ function nodeWords({ type, page, role, transaction, rows, fields }, { index }) {
       element("b", {}, role === "damaged" ? "corrupt" : `transaction ${transaction}`),
     ];
   }
-  const kind = role === "damaged" ? "corrupt" : type.replace("buckets", "root");
+  const kind = role === "damaged" ? "corrupt" : typeLabels[type] ?? type;
   const words = element(
     "span",
     { class: "place" },
@@ -221,9 +224,11 @@ function nodeWords({ type, page, role, transaction, rows, fields }, { index }) {
     element("small", {}, element("span", {}, "page "), page),
   );
   // A branch has the first revision of each child.
-  const bounds = type === "branch" ? fields.filter(({ name }) => ["revision", "tombstone"].includes(name)) : [];
+  const bounds = type === "branch"
+    ? fields.filter((field) => field.role === "revision" || field.role === "tombstone")
+    : [];
   if (bounds.length > 0 && bounds.length <= 5) {
-    const revisions = bounds.map(({ value }) => parseInt(value)).sort((one, other) => one - other);
+    const revisions = bounds.map(({ revision }) => revision).sort((one, other) => one - other);
     const bound = (revision) => element("i", { class: "bound", "data-revision": revision }, `≥${revision}`);
     return [words, element("span", { class: "rows" }, revisions.map(bound))];
   }

@@ -5,6 +5,7 @@
 //
 // READ NEXT  RequestView.js
 
+import { untracedRanges } from "ChapterFacts.js";
 import { counted, element, heading, note } from "Elements.js";
 
 /** How many keys, leases or watchers are listed. */
@@ -20,6 +21,7 @@ export function keysView(pane) {
   const store = stores.find(({ member }) => member === pane.settings.store) ??
     stores.reduce((best, each) => (rank(each) > rank(best) ? each : best), stores[0]);
   if (!store) return [heading("Keys"), note("No store has been recorded up to this moment.")];
+  const untraced = untracedRanges(store).map(({ first, last }) => `${first} to ${last}`).join(", ");
   const compacted = store.compacted > 0 ? `, compacted at ${store.compacted}` : "";
   return [
     heading(
@@ -36,8 +38,8 @@ export function keysView(pane) {
     some(pane.at("watchers", store.member), "watcher", watcher),
     store.unknownKeys > 0 &&
     note(`The store started with ${counted(store.unknownKeys, "key")} that no event describes.`),
-    store.untraced &&
-    note(`Revisions ${store.untraced} were not recorded on this member, so a key may have a newer value.`),
+    untraced &&
+    note(`Revisions ${untraced} were not recorded on this member, so a key may have a newer value.`),
   ];
 }
 

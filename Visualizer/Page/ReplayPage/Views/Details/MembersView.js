@@ -13,7 +13,7 @@
 
 import { layOut } from "TimeAxis.js";
 import { fill, rem, svgElement } from "Elements.js";
-import { termColorClass } from "RingMember.js";
+import { faultLabels, termColorClass } from "RingMember.js";
 
 const barWidths = { leader: 20, candidate: 15, "pre-candidate": 13, down: 5 };
 const top = 74;
@@ -50,7 +50,7 @@ export function drawMembers(pane, section) {
 
 function headWords(pane, member) {
   const [state] = pane.at("roles", member);
-  const remarks = pane.at("faults", member).map(({ fault }) => fault);
+  const remarks = pane.at("faults", member).map(({ kind }) => faultLabels[kind]);
   if (pane.recording.inferred.includes(member)) remarks.push("inferred");
   else if (state && pane.at("unrecorded", member).length > 0) remarks.push("last known");
   return [

@@ -279,17 +279,32 @@ export function outcome(output) {
 }
 
 /** The output of etcdctl in one line. */
-export function summary({ text, isError }) {
-  if (isError && text.includes("deadline exceeded")) return "no answer";
-  if (text.startsWith("watch was canceled")) return `canceled: ${text.split(" ").at(-1).slice(0, -1)}`;
-  if (/^(Member|Snapshot) /.test(text)) return /\w+ed(?= (to|in|from|at) )/.exec(text)[0];
-  if (isError) {
-    return text.split("\n")[0].replace(/^Error: (etcdserver: )?(mvcc: )?(required )?/, "").replace("has been ", "");
+export function summary({ kind, detail, isError }) {
+  const lines = detail.split("\n");
+  switch (kind) {
+    case "timeout":
+      return "no answer";
+    case "watchCompacted":
+      return "canceled: compacted";
+    case "memberAdded":
+      return "added";
+    case "memberPromoted":
+      return "promoted";
+    case "memberRemoved":
+      return "removed";
+    case "snapshotSaved":
+      return "saved";
+    case "putEvent":
+      return `PUT ${lines.slice(-2).join("=")}`;
   }
-  const lines = text.replace(/^lease [0-9a-f]{16} /, "").split("\n");
-  if (lines[0] === "PUT") return `PUT ${lines.slice(-2).join("=")}`;
-  if (text === "") return "no such key";
-  return lines.length === 2 && lines[0] !== "DELETE" ? lines.join("=") : lines.join(" ");
+  if (isError) return abbreviateAPIError(lines[0]);
+  if (detail === "") return "no such key";
+  return lines.join(lines.length === 2 ? "=" : " ");
+}
+
+/** Shortens an error message so it fits beside the client. These messages are part of etcd's API, so they're stable. */
+function abbreviateAPIError(message) {
+  return message.replace(/^etcdserver: (mvcc: )?(required )?/, "").replace("has been ", "");
 }
 
 /** Shows what happens and why. Both come from the same source as the lines of the event list. */

@@ -45,6 +45,10 @@ export function createMember() {
   );
 }
 
+export const faultLabels = { cutLinks: "links cut", slowDisk: "slow disk", hungDisk: "disk hangs" };
+
+const conditionLabels = { notStarted: "not started", restored: "restored", diskLost: "disk lost", removed: "removed" };
+
 export const icons = {
   leader: "M-10 5l-2-11 7 5 5-8 5 8 7-5-2 11z",
   down: "M-5-6l10 10m0-10l-10 10",
@@ -54,7 +58,7 @@ export const icons = {
 };
 
 /** It is down because an operator wants that, and not by a fault. */
-const isWaiting = ({ condition }) => ["not started", "restored", "removed"].includes(condition);
+const isWaiting = ({ condition }) => ["notStarted", "restored", "removed"].includes(condition);
 
 export function updateMember(node, member, place, layout, display) {
   const { radius } = layout;
@@ -81,7 +85,7 @@ export function updateMember(node, member, place, layout, display) {
     role,
     termColorClass(member.term),
     member.isWriting && "writing",
-    member.disk && "faulty",
+    member.diskFault && "faulty",
     member.isUnrecorded && "unrecorded",
     isWaiting(member) && "waiting",
   ];
@@ -120,7 +124,8 @@ function updateCard(card, member, place, layout, display) {
   set(status, edge);
   fill(
     status,
-    !hides.includes("roles") && svgElement("tspan", { class: "part" }, member.condition || member.role),
+    !hides.includes("roles") &&
+      svgElement("tspan", { class: "part" }, member.condition ? conditionLabels[member.condition] : member.role),
     remarks(member, hides, cardWidth < 300),
   );
   set(disk, {
@@ -184,6 +189,7 @@ function boxes({ entries, lastIndex, isPartial, snapshot, history, keys }, shows
     return withGaps([...(snapshot > 0 ? [base] : []), ...entries.map(box)], lastIndex);
   }
   return history.map((version) => ({
+    index: version.revision,
     label: `${version.key}=${version.value}`,
     below: `rev ${version.revision}`,
     colour: "hue2",
@@ -236,7 +242,7 @@ function updateCells(cells, all, { isLeft }, { cardWidth, cellWidth: width }) {
     shown,
     ({ key, below }) => key ?? below,
     create,
-    (node, { label, state, colour, words }, number) => {
+    (node, { index, label, state, colour, words }, number) => {
       const [box, crown, text, below] = node.children;
       // A long label has the key above the value.
       const lines = (label.length > 5 ? label.split(/(?<=^[^= ]+)(?:(?==)| )/) : [label]).map((line) =>
@@ -248,7 +254,7 @@ function updateCells(cells, all, { isLeft }, { cardWidth, cellWidth: width }) {
       );
       node.style.translate = `${left + number * (width + 4)}px 28px`;
       set(node, { class: `cell is-${state} ${colour}`, role: "img", "aria-label": words });
-      if (state !== "gap") set(node, { "data-label": label, "data-index": /\d+$/.exec(below.textContent)[0] });
+      if (state !== "gap") set(node, { "data-label": label, "data-index": index });
       set(box, { width });
       set(crown, {
         d: label === "" ? icons[state] ?? icons.leader : "",
@@ -269,7 +275,9 @@ function updateCells(cells, all, { isLeft }, { cardWidth, cellWidth: width }) {
 function remarks(member, hides, isTight) {
   const isElecting = member.role === "follower" && member.vote &&
     (member.entries.length > 0 ? member.entries.at(-1).term !== member.term : !member.snapshot);
-  const fault = [member.disk, member.delay && `+${member.delay} ms`].filter(Boolean).join(", ");
+  const fault = [member.diskFault && faultLabels[member.diskFault], member.delay && `+${member.delay} ms`].filter(
+    Boolean,
+  ).join(", ");
   const extra = member.isUnrecorded
     ? "not recorded"
     : fault || (isElecting && !hides.includes("logs") && `voted ${member.vote}`);
@@ -278,11 +286,11 @@ function remarks(member, hides, isTight) {
   return [term, extra && svgElement("tspan", { class: fault ? "alarm" : "aside", dx: 8 }, extra)];
 }
 
-function spoken({ name, role, term, entries, keys, disk, condition }) {
-  if (condition) return `${name}: ${condition}`;
+function spoken({ name, role, term, entries, keys, diskFault, condition }) {
+  if (condition) return `${name}: ${conditionLabels[condition]}`;
   const committed = entries.filter((entry) => entry.state === "committed").length;
   const data = keys.slice(0, 5).map(({ key, value }) => `, ${key} is ${value}`).join("");
   return `${name}: ${role} in term ${term}, ${committed} of ${entries.length} entries committed${data}${
-    disk ? `, ${disk}` : ""
+    diskFault ? `, ${faultLabels[diskFault]}` : ""
   }`;
 }
