@@ -23,7 +23,7 @@ extension Story {
             <style>\(ReplayPage.style)\(embeddedFile("Steps.css"))</style>
             <template id="picture">\(diagram)</template>
             <script id="steps" type="application/json">\(data.view.lossyText.replacing("<", with: "\\u003c"))</script>
-            <script type="module">\(ReplayPage.elements)\(embeddedFile("Steps.js"))</script>
+            \(ReplayPage.scripts(["Steps.js", "Elements.js"]))
 
             """
     }

@@ -10,9 +10,9 @@
 
 import { ChapterFacts } from "ChapterFacts.js";
 import { ClusterView } from "ClusterView.js";
-import { set } from "Elements.js";
+import { byID, set } from "Elements.js";
 import { ClusterAnimation } from "ClusterAnimation.js";
-import { byID, Player } from "Player.js";
+import { Player } from "Player.js";
 import { OverlayPrompt } from "Prompt.js";
 import { Ring, showCaption } from "Ring.js";
 import { formatSeconds, intervalsOf } from "Timeline.js";

@@ -1,22 +1,21 @@
 // Site.js: reads the address, and shows the part of the page that it names. START HERE.
 //
-//     Site.js --> StoryPlayer.js   plays Stories.js, or a teacher's CustomStory.js
-//             --> Slides.js        prints them
-//             --> Sandbox.js, with CaptionPacer.js and Challenge.js. It shares ClusterView.js with the live page (Live.js)
-//                     |
-//                     v
-//                 Player.js --> Simulator.js --> the members, compiled from Swift (Embedded/Entrance.swift)
-//                           --> ClusterAnimation.js and Ring.js, which are those of a replay
-//                           --> DiskAnimation.js and DiskView.js, which add the open disk to them
+//     Stories/      the stories, the claims they make about the cluster, and the code that plays and prints them
+//     Challenges/   the challenges and their grading
+//     Simulation/   runs the members, which are compiled from Swift (Embedded/), and turns their data into scenes
+//     Views/        draws scenes and handles input. The playground's live page (Live.js) uses some of these too
+//
+// The simulation and the views extend the replay page's ClusterAnimation.js and Ring.js. Modules import each other by
+// file name alone, so a new one needs a line in the import map in .deno.json.
 //
 // READ NEXT  Links.js
 
 import { challenges, withSeed } from "Challenge.js";
 import { ruleChallenges } from "RuleChallenges.js";
-import { element, fill } from "Elements.js";
+import { byID, element, fill } from "Elements.js";
 import { currentFields, link } from "Links.js";
 import { example, parseCustomStory } from "CustomStory.js";
-import { byID, Player } from "Player.js";
+import { Player } from "Player.js";
 import { RingWithHighlights } from "Highlights.js";
 import { repairChallenges } from "RepairChallenges.js";
 import { Sandbox } from "Sandbox.js";

@@ -3,19 +3,14 @@
 // The JavaScript is not translated or bundled. Each file is a module, and an import map gives the browser its text as a
 // `data:` address, so the modules import each other by their file names although there is only one file.
 //
-//     Start.js --> Viewer.js: the moment and the settings <-- Controls.js, Search.js, URLState.js
-//                     |
-//                     v
-//                  HistoryPane.js: one history, read with ChapterFacts.js
-//                     |
-//                     v
-//                  CaptionView.js, MembersView.js (with TimeAxis.js), LogsView.js, KeysView.js, RequestView.js
+//     Start.js         reads the data and connects the parts
+//     Model/           decodes the facts (ChapterFacts.js) and computes the scene at any time (ClusterAnimation.js)
+//     Controls/        the current step and the settings (Viewer.js), and everything that changes them
+//     Views/           the overview that a replay opens with, and the timeline below it
+//     Views/Ring/      the members in a ring, which the sandbox and the live page also use
+//     Views/Details/   the detailed views of messages, logs, keys and requests (HistoryPane.js)
 //
-// Those views are the DETAILS. A replay opens with a simpler one, which the cluster in a browser tab uses, too:
-//
-//     Overview.js --> ClusterAnimation.js (with Packets.js): the scene at any time --> Ring.js (with RingLayout.js, RingMember.js)
-//
-// Timeline.js runs along the bottom of both. The playground's live page is assembled here too, from the sandbox's files.
+// The playground's live page is assembled here too, from the sandbox's files.
 //
 // READ NEXT  Start.js
 
@@ -23,15 +18,14 @@ import EmbeddedFiles
 
 package enum ReplayPage {
     private static let modules = [
-        "Start.js", "ChapterFacts.js", "Viewer.js", "HistoryPane.js", "Elements.js", "TimeAxis.js", "MembersView.js", "LogsView.js",
+        "Start.js", "ChapterFacts.js", "Viewer.js", "HistoryPane.js", "Elements.js", "TimeAxis.js", "MembersView.js",
+        "LogsView.js",
         "KeysView.js", "RequestView.js", "CaptionView.js", "Controls.js", "Search.js", "URLState.js", "Timeline.js",
         "Overview.js", "ClusterAnimation.js", "Packets.js", "Ring.js", "RingLayout.js", "RingMember.js",
     ]
 
     /// For other pages with the same look.
     package static let style = embeddedFile("Page.css")
-    package static let elements = embeddedFile("Elements.js")
-
     private static let frame = frame("Page.html", styles: ["Page.css", "Ring.css", "Timeline.css"])
 
     /// The page with these JSON texts, which must not contain `<`.
@@ -50,7 +44,7 @@ package enum ReplayPage {
     }
 
     /// The page starts with the first module.
-    private static func scripts(_ modules: [String]) -> String {
+    package static func scripts(_ modules: [String]) -> String {
         """
         <script type="importmap">{"imports": {
         \(modules.map { "\"\($0)\": \"data:text/javascript;charset=utf-8,\(escaped(embeddedFile($0)))\"" }.joined(separator: ",\n"))

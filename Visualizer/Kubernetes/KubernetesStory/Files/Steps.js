@@ -1,12 +1,14 @@
-// Steps.js: stepping through a story of Kubernetes. It follows Elements.js in the same script, and uses its functions.
+// Steps.js: stepping through a story of Kubernetes.
+
+import { byID, element, fill, heading, note, svgElement } from "Elements.js";
 
 const steps = JSON.parse(document.getElementById("steps").textContent);
-const part = (id) => document.getElementById(id);
+
 let current = 0, player = null;
 
 function go(number) {
   current = Math.max(0, Math.min(steps.length - 1, number));
-  part("position").value = current;
+  byID("position").value = current;
   if (current === steps.length - 1) play(false);
   showSentence(steps[current]);
   showChange(steps[current]);
@@ -17,7 +19,7 @@ function go(number) {
 function play(isPlaying) {
   clearInterval(player);
   player = isPlaying ? setInterval(() => go(current + 1), 1800) : null;
-  part("play").textContent = isPlaying ? "Pause" : "Play";
+  byID("play").textContent = isPlaying ? "Pause" : "Play";
 }
 
 function showSentence(step) {
@@ -61,7 +63,7 @@ function showChange(step) {
       ),
     );
   fill(
-    part("change"),
+    byID("change"),
     heading("What changed"),
     note(step.key),
     note(version),
@@ -73,7 +75,7 @@ function showObject(step) {
   const lines = (step.yaml ?? "This value cannot be read.").split("\n");
   const line = (text) => [text.startsWith("  resourceVersion:") ? element("mark", {}, text) : text, "\n"];
   fill(
-    part("object"),
+    byID("object"),
     heading(step.isDeletion ? "The object before its deletion" : "The object in etcd"),
     element("pre", {}, lines.map(line)),
   );
@@ -81,14 +83,14 @@ function showObject(step) {
 
 /** An element of the picture has the class `step-N` of its step, or `to-N` for each step that it leads to. */
 function showLanes() {
-  for (const node of part("lanes").querySelectorAll("g.node, g.edge")) {
+  for (const node of byID("lanes").querySelectorAll("g.node, g.edge")) {
     const numbers = stepsOf(node);
     node.classList.toggle("later", numbers.length > 0 && Math.min(...numbers) > current);
     node.classList.toggle("current", numbers.includes(current));
   }
-  const row = part("lanes").querySelector(".row.current").getBoundingClientRect(),
-    frame = part("lanes").getBoundingClientRect();
-  part("lanes").scrollTop += row.top - frame.top - frame.height * 0.7;
+  const row = byID("lanes").querySelector(".row.current").getBoundingClientRect(),
+    frame = byID("lanes").getBoundingClientRect();
+  byID("lanes").scrollTop += row.top - frame.top - frame.height * 0.7;
 }
 
 /** Cuts the picture below the names of the lanes. The upper part stays in place while the lower one scrolls. */
@@ -108,10 +110,10 @@ function stepsOf(node) {
   return [...node.classList].flatMap((name) => name.match(/^(?:step|to)-(\d+)$/)?.[1] ?? []).map(Number);
 }
 
-part("lanes").append(part("picture").content);
-for (const text of part("lanes").querySelectorAll("text")) text.style.fill = text.getAttribute("fill") ?? "black";
-keepHeadsVisible(part("lanes").querySelector("svg"));
-for (const node of part("lanes").querySelectorAll("g.node")) {
+byID("lanes").append(byID("picture").content);
+for (const text of byID("lanes").querySelectorAll("text")) text.style.fill = text.getAttribute("fill") ?? "black";
+keepHeadsVisible(byID("lanes").querySelector("svg"));
+for (const node of byID("lanes").querySelectorAll("g.node")) {
   if (stepsOf(node).length) node.addEventListener("click", () => go(stepsOf(node)[0]));
 }
 const moves = {
@@ -121,9 +123,9 @@ const moves = {
   last: () => go(steps.length),
   play: () => play(!player),
 };
-for (const [id, move] of Object.entries(moves)) part(id).addEventListener("click", move);
-part("position").max = steps.length - 1;
-part("position").addEventListener("input", ({ target }) => go(Number(target.value)));
+for (const [id, move] of Object.entries(moves)) byID(id).addEventListener("click", move);
+byID("position").max = steps.length - 1;
+byID("position").addEventListener("input", ({ target }) => go(Number(target.value)));
 addEventListener("keydown", (event) => {
   const button = [...document.querySelectorAll("[data-key]")].find((each) => each.dataset.key === event.key);
   if (!button || event.altKey || event.ctrlKey || event.metaKey) return;

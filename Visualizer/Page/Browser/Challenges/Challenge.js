@@ -4,10 +4,9 @@
 // READ NEXT  RuleChallenges.js
 
 import { ruleChallenges } from "RuleChallenges.js";
-import { element, fill, set } from "Elements.js";
+import { byID, element, fill, set } from "Elements.js";
 import { gradeRepair } from "RepairGrader.js";
 import { concealMembers } from "MachineAnimation.js";
-import { byID } from "Player.js";
 import { renderCaption } from "Highlights.js";
 import { repairChallenges } from "RepairChallenges.js";
 

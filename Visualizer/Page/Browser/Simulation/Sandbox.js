@@ -7,10 +7,10 @@
 
 import { Challenge } from "Challenge.js";
 import { ClusterView } from "ClusterView.js";
+import { byID } from "Elements.js";
 import { limits, link, linkOfRun, readActions, readSetup, readTime } from "Links.js";
 import { CaptionPacer } from "CaptionPacer.js";
 import { operatorDisplay } from "OperationsClaims.js";
-import { byID } from "Player.js";
 import { withLeader } from "Setups.js";
 import { intervalsOf } from "Timeline.js";
 

@@ -7,7 +7,7 @@
 // READ NEXT  Prompt.js
 
 import { countBefore } from "ChapterFacts.js";
-import { byID } from "Player.js";
+import { byID } from "Elements.js";
 import { showCaption } from "Ring.js";
 
 const [secondsToNotice, secondsPerWord] = [1, 0.2];

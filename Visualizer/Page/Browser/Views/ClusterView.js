@@ -9,9 +9,8 @@
 //
 // READ NEXT  Sandbox.js
 
-import { set } from "Elements.js";
+import { byID, set } from "Elements.js";
 import { Menu } from "Menu.js";
-import { byID } from "Player.js";
 import { Prompt } from "Prompt.js";
 import { formatSeconds, Timeline } from "Timeline.js";
 

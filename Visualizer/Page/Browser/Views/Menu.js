@@ -3,9 +3,8 @@
 //
 // READ NEXT  Inspector.js
 
-import { element, fill } from "Elements.js";
+import { byID, element, fill } from "Elements.js";
 import { leaderInspector, messageInspector } from "Inspector.js";
-import { byID } from "Player.js";
 
 export class Menu {
   constructor(view) {

@@ -3,9 +3,7 @@
 //
 // READ NEXT  StoryPlayer.js
 
-import { element, fill } from "Elements.js";
-
-export const byID = (id) => document.getElementById(id);
+import { byID, element, fill } from "Elements.js";
 
 /** The members have stopped at a check of their own, or at a bug. */
 export class WasmTrap extends Error {}

@@ -2,8 +2,7 @@
 //
 // READ NEXT  Menu.js
 
-import { element, fill, set } from "Elements.js";
-import { byID } from "Player.js";
+import { byID, element, fill, set } from "Elements.js";
 
 function classOf({ isTyped, isError, isTable, text }) {
   if (isTyped) return "is-typed";

@@ -5,13 +5,12 @@
 //
 // READ NEXT  Search.js
 
-import { element, fill } from "Elements.js";
+import { byID, element, fill } from "Elements.js";
 import { currentRequest } from "RequestView.js";
 
 const kinds = ["vote", "append", "heartbeat", "snapshot", "read", "other"];
 const landmarks = ["election", "crash", "commit", "error"];
 const keyNames = { " ": "Space", ArrowLeft: "←", ArrowRight: "→" };
-const byID = (id) => document.getElementById(id);
 
 export function connectControls(viewer) {
   for (const [id, action] of Object.entries({ ...moves(viewer), ...switches(viewer) })) {

@@ -7,10 +7,9 @@
 
 import { countBefore } from "ChapterFacts.js";
 import { ClusterAnimation } from "ClusterAnimation.js";
+import { byID } from "Elements.js";
 import { Ring, showCaption } from "Ring.js";
 import { intervalsOf, Timeline } from "Timeline.js";
-
-const byID = (id) => document.getElementById(id);
 
 export function connectOverview(viewer) {
   const overview = (viewer.overview = new Overview(viewer));

@@ -3,8 +3,7 @@
 //
 // READ NEXT  Stories.js
 
-import { element, fill } from "Elements.js";
-import { byID } from "Player.js";
+import { byID, element, fill } from "Elements.js";
 import { renderCaption, RingWithHighlights } from "Highlights.js";
 import { choicesOf } from "Question.js";
 import { citation } from "StoryPlayer.js";

@@ -5,10 +5,9 @@
 //
 // READ NEXT  StoryRunner.js
 
-import { element, fill } from "Elements.js";
+import { byID, element, fill } from "Elements.js";
 import { link, linkOfRun } from "Links.js";
 import { showMenu } from "Menu.js";
-import { byID } from "Player.js";
 import { renderCaption } from "Highlights.js";
 import { actionControls, choiceButtons, feedback } from "Question.js";
 import { stories } from "Stories.js";

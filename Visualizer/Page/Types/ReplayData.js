@@ -1,0 +1,316 @@
+// ReplayData.js: the types of the JSON that Replay.swift writes.
+//
+// A replay is a table of contents followed by chapters. A chapter holds tables of facts, and each fact is true for a
+// range of steps. A step is one trace event. Times are microseconds since the first step.
+//
+// The files in this directory only contain types, so no page includes them. test_page_types.py checks real output
+// against the types of everything that Swift sends.
+
+/**
+ * A boolean, as Swift sends it.
+ * @typedef {0 | 1} Flag
+ */
+
+/**
+ * An index into a recording's `members`, or -1 for none.
+ * @typedef {number} MemberIndex
+ */
+
+/**
+ * The position of a step in its recording, or -1 for none.
+ * @typedef {number} StepNumber
+ */
+
+/**
+ * A whole replay. The chapters of the first recording come first.
+ * @typedef {[Contents, ...EncodedChapter[]]} ReplayData
+ */
+
+/**
+ * The table of contents.
+ * @typedef {object} Contents
+ * @property {string} title
+ * @property {Flag} predicts Whether the user has to predict votes and commits before seeing them.
+ * @property {number} chapterLength The maximum number of steps in a chapter.
+ * @property {StepNumber} [difference] The first step at which two recordings differ. Absent if there's only one.
+ * @property {Recording[]} recordings One run, or two that are shown side by side.
+ */
+
+/**
+ * The summary of one run.
+ * @typedef {object} Recording
+ * @property {string} title
+ * @property {number} count The number of steps.
+ * @property {number} end The time of the last step.
+ * @property {Flag} hasTimes Whether the trace has timestamps. If not, all times are logical.
+ * @property {string[]} members The members' names.
+ * @property {MemberIndex[]} inferred The members whose state was inferred rather than recorded.
+ * @property {string[]} remarks Caveats to show with the run.
+ * @property {TimelineItem[]} timeline
+ * @property {number[]} chapterTimes The start time of each chapter.
+ */
+
+/**
+ * An interval on the timeline. TimelineStrip.swift describes each kind.
+ * @typedef {object} TimelineItem
+ * @property {"role" | "fault" | "outage" | "load" | "omitted" | "note" | "episode" | "call"} kind
+ * @property {number} start
+ * @property {number} end
+ * @property {string} member A member's name, or empty.
+ * @property {string[]} texts Labels, longest first. For a call: the command, the result and the latency.
+ * @property {"" | "leader" | "follower" | "leaderless" | "away" | "flag" | "ok" | "failed" | "open"} style
+ * @property {number} number The term of a role, or the episode number of an episode or a call.
+ * @property {1} [isUnknown] Set on a role if the traces don't show the member's state.
+ * @property {1} [namesLeader] Set on a note that says who leads which term.
+ * @property {1} [endsWithLatency] Set on a note that ends with its request's latency.
+ * @property {{ kind: "text" | "error" | "timeout" | "noReply", detail: string }} [reply] A call's result.
+ */
+
+/**
+ * A chapter in its compact form, which ChapterFacts.js decodes.
+ * @typedef {object} EncodedChapter
+ * @property {Record<string, EncodedTable>} tables
+ * @property {string[]} texts Each distinct string, listed once.
+ */
+
+/**
+ * @typedef {object} EncodedTable
+ * @property {string[]} columns
+ * @property {string[]} textColumns The columns whose values are indexes into the chapter's `texts`.
+ * @property {(number | number[])[][]} rows
+ */
+
+/**
+ * The decoded tables of a replay that was made for the ring alone, as the live page usually requests.
+ * @typedef {object} RingTables
+ * @property {BriefStep[]} steps
+ * @property {MessageFact[]} messages
+ * @property {QuestionFact[]} questions
+ * @property {RoleFact[]} roles
+ * @property {MemberFact<{ kind: FaultKind }>[]} faults
+ * @property {Fact<{ member: MemberIndex }>[]} unrecorded The members whose traces don't cover these steps.
+ * @property {LogFact[]} logs
+ * @property {EntryFact[]} entries
+ * @property {MemberFact<{ first: number, last: number }>[]} conflicts Entries that differ from the leader's.
+ * @property {TimerFact[]} timers
+ * @property {MemberFact<{ candidate: MemberIndex }>[]} votes
+ * @property {MemberFact<{ peer: MemberIndex }>[]} cuts Cut links.
+ * @property {MemberFact<{ milliseconds: number }>[]} delays Injected network delays.
+ * @property {ProgressFact[]} progress
+ * @property {HeadlineFact[]} headlines
+ * @property {StoreFact[]} stores
+ * @property {RevisionFact[]} revisions
+ * @property {LeaseFact[]} leases
+ * @property {WatcherFact[]} watchers
+ */
+
+/**
+ * The decoded tables of a full replay.
+ * @typedef {Omit<RingTables, "steps"> & { steps: Step[], requests: RequestFact[], parts: LatencyFact[] }} Tables
+ */
+
+/**
+ * A row that holds from step `from` up to, but not including, step `until`.
+ * @template Columns
+ * @typedef {{ from: StepNumber, until: StepNumber } & Columns} Fact
+ */
+
+/**
+ * A fact about one member.
+ * @template Columns
+ * @typedef {Fact<{ member: MemberIndex } & Columns>} MemberFact
+ */
+
+/**
+ * A step without its description. `from` is its number, and `event` is the name of its trace event.
+ * @typedef {MemberFact<{ time: number, event: string }>} BriefStep
+ */
+
+/** @typedef {BriefStep & StepDetails} Step */
+
+/**
+ * @typedef {object} StepDetails
+ * @property {number} epoch Identifies the trace record, together with `member` and `sequence`.
+ * @property {number} sequence
+ * @property {string} words The sentence that describes the event.
+ * @property {string} sign Its symbol.
+ * @property {string} ink The CSS class for its color.
+ * @property {Flag} isMajor Whether it's shown by default.
+ * @property {StepNumber} cause
+ * @property {string} opening The words that introduce `reason`.
+ * @property {string} reason A description of the cause, or empty.
+ * @property {Flag} isInferred Whether the cause was inferred from the order of events.
+ * @property {"" | "election" | "crash" | "commit" | "error"} landmark The jump button that stops here.
+ * @property {number} term The term that the event mentions, or 0.
+ * @property {string} key The key that it mentions, or empty.
+ * @property {MessageKind | ""} kind Empty unless the event is about a message.
+ * @property {MemberIndex} peer The other end of that message.
+ */
+
+/** @typedef {"vote" | "append" | "heartbeat" | "snapshot" | "read" | "other"} MessageKind */
+
+/**
+ * @typedef {"app" | "appResp" | "vote" | "voteResp" | "preVote" | "preVoteResp" | "heartbeat" | "heartbeatResp" |
+ *   "snap" | "prop" | "transferLeader" | "timeoutNow" | "readIndex" | "readIndexResp" | "other"} MessageType
+ */
+
+/**
+ * A Raft message that `member` sent.
+ * @typedef {MemberFact<MessageColumns>} MessageFact
+ */
+
+/**
+ * @typedef {object} MessageColumns
+ * @property {MemberIndex} receiver
+ * @property {StepNumber} leaves When it leaves the sender, which may first have to wait for an fsync.
+ * @property {Flag} hasLeft Whether it ever leaves.
+ * @property {StepNumber} arrives
+ * @property {"received" | "lost" | "neverSent" | "notRecorded"} fate
+ * @property {MessageKind} kind
+ * @property {MessageType} type
+ * @property {string} label
+ * @property {Flag} isRejection
+ * @property {Flag} isResponse
+ * @property {Flag} isForRead Whether it's part of a ReadIndex round.
+ * @property {number} term
+ * @property {number} index
+ * @property {number} logTerm
+ * @property {number} entries How many entries it carries.
+ * @property {number} commit
+ * @property {number} hint In a rejected append, the last index at which the logs might match.
+ * @property {number} snapshotIndex
+ */
+
+/**
+ * @typedef {"leader" | "follower" | "candidate" | "pre-candidate" | "learner" | "paused" | "down" | "unknown"} Role
+ */
+
+/** @typedef {MemberFact<RoleColumns>} RoleFact */
+
+/**
+ * @typedef {object} RoleColumns
+ * @property {Role} role
+ * @property {number} term Set to -1 if unknown.
+ * @property {Flag} isRemoved Whether the member has stopped because it was removed from the cluster.
+ */
+
+/** @typedef {"cutLinks" | "slowDisk" | "hungDisk"} FaultKind */
+
+/**
+ * The indexes of a member's Raft log. `commit`, `durable` and `applied` are -1 if unknown.
+ * @typedef {MemberFact<LogColumns>} LogFact
+ */
+
+/**
+ * @typedef {object} LogColumns
+ * @property {number} first
+ * @property {number} last
+ * @property {Flag} isWhole Whether the trace shows the entire log.
+ * @property {number} commit
+ * @property {number} durable
+ * @property {number} applied
+ */
+
+/**
+ * An entry in a member's Raft log.
+ * @typedef {MemberFact<EntryColumns>} EntryFact
+ */
+
+/**
+ * @typedef {object} EntryColumns
+ * @property {number} index
+ * @property {number} term
+ * @property {"request" | "empty" | "confChange"} type
+ * @property {string} command Its label in the detailed view.
+ * @property {string} label Its label in the ring, such as "x=1". Empty if its content is unknown.
+ * @property {Flag} beginsTerm
+ */
+
+/**
+ * An election timer, with its full length.
+ * @typedef {MemberFact<{ ticks: number }>} TimerFact
+ */
+
+/**
+ * What a leader knows about a follower's log.
+ * @typedef {MemberFact<{ peer: MemberIndex, match: number, next: number }>} ProgressFact
+ */
+
+/**
+ * The ring's caption for an important step.
+ * @typedef {Fact<{ words: string, grantsVote: Flag }>} HeadlineFact
+ */
+
+/**
+ * A decision for the user to predict.
+ * @typedef {Fact<{ words: string, isYes: Flag, explanation: string }>} QuestionFact
+ */
+
+/**
+ * A member's MVCC store.
+ * @typedef {MemberFact<StoreColumns>} StoreFact
+ */
+
+/**
+ * @typedef {object} StoreColumns
+ * @property {number} revision
+ * @property {number} compacted
+ * @property {number} unknownKeys How many keys it started with that no event describes.
+ * @property {number[]} untracedFirst The first revision of each range that no event describes.
+ * @property {number[]} untracedLast The last revision of each of those ranges.
+ */
+
+/**
+ * One revision of a key.
+ * @typedef {MemberFact<RevisionColumns>} RevisionFact
+ */
+
+/**
+ * @typedef {object} RevisionColumns
+ * @property {string} key
+ * @property {string} value
+ * @property {number} revision
+ * @property {number} version
+ * @property {Flag} isDeletion
+ * @property {string} lease The lease ID in hexadecimal, or empty.
+ */
+
+/**
+ * A lease, with its TTL in seconds.
+ * @typedef {MemberFact<{ lease: string, ttl: number }>} LeaseFact
+ */
+
+/** @typedef {MemberFact<WatcherColumns>} WatcherFact */
+
+/**
+ * @typedef {object} WatcherColumns
+ * @property {string} name
+ * @property {string} keys A description of the watched range.
+ * @property {number} changes How many events it has been sent.
+ * @property {number} revision
+ * @property {Flag} isSynced
+ */
+
+/**
+ * A client request that `member` received.
+ * @typedef {MemberFact<RequestColumns>} RequestFact
+ */
+
+/**
+ * @typedef {object} RequestColumns
+ * @property {number} number The value of `--request` that selects it.
+ * @property {string} command
+ * @property {string} key
+ * @property {"read" | "write"} picture The diagram that can draw it.
+ * @property {Flag} isFollowed Whether `steps` has its whole path, and not just the arrival and the reply.
+ * @property {StepNumber[]} steps
+ * @property {StepNumber} reply
+ * @property {string} total Its formatted latency, or empty.
+ */
+
+/**
+ * One phase of the request that has the same `from`.
+ * @typedef {Fact<{ name: string, nanoseconds: number, duration: string, ink: string }>} LatencyFact
+ */
+
+export {};

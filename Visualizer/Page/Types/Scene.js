@@ -1,0 +1,174 @@
+// Scene.js: the types that describe a cluster at one moment.
+//
+// Animations produce scenes, views draw them, and a story's claims test them. Times are in milliseconds.
+
+/** @import * as Replay from "Types/ReplayData.js" */
+/** @import * as Sandbox from "Types/SandboxData.js" */
+
+/**
+ * @typedef {object} Scene
+ * @property {number} time
+ * @property {SceneMember[]} members
+ * @property {Packet[]} packets
+ * @property {Call[]} calls The client's recent requests, with their output so far.
+ * @property {Link[]} cuts
+ * @property {(Replay.ProgressFact & { leader: string, follower: string })[]} progress
+ * @property {SceneDisk} [disk] The open disk (DiskAnimation.js).
+ * @property {ClusterHealth[]} [clusters] Present once there's an inventory (MachineAnimation.js).
+ * @property {Store[]} [files] The saved snapshots.
+ * @property {string | false} [recoveryCommand] A restore or a forced start that was just typed.
+ * @property {boolean} [isConcealed] Whether a repair challenge is hiding the members' state.
+ * @property {string[]} [targets] What to highlight (Highlights.js).
+ * @property {string[]} [changes] What to underline.
+ */
+
+/**
+ * The names of two members.
+ * @typedef {[string, string]} Link
+ */
+
+/**
+ * A member without a trace only has the required fields, plus those from its machine.
+ * @typedef {object} SceneMember
+ * @property {string} name
+ * @property {Replay.Role} role
+ * @property {number} term Set to -1 if unknown.
+ * @property {SceneEntry[]} entries
+ * @property {Sandbox.StoredWrite[]} keys The latest revision of each live key, sorted by key.
+ * @property {Replay.RevisionFact[]} history
+ * @property {number | null} timer The fraction of its election timeout that remains.
+ * @property {number | false} lease The time until the lease expires, if a leader has exactly one.
+ * @property {boolean} isWriting Whether it's waiting for an fsync.
+ * @property {number} [lastIndex]
+ * @property {boolean} [isPartial] Whether the trace only shows part of its log.
+ * @property {number} [snapshot] The last index that a snapshot has replaced, or 0.
+ * @property {string} [vote]
+ * @property {number} [revision]
+ * @property {Replay.FaultKind} [diskFault]
+ * @property {number} [delay]
+ * @property {boolean} [isUnrecorded]
+ * @property {Replay.TimerFact & { pausedAt: number }} [countdown] What `timer` is computed from.
+ * @property {number | false} [leaseEnd] What `lease` is computed from.
+ * @property {string} [id]
+ * @property {string} [cluster]
+ * @property {Sandbox.Condition} [condition]
+ * @property {string | false} [clusterLabel] The abbreviated cluster ID.
+ * @property {boolean} [hasMultipleClusters] Whether the machines belong to different clusters.
+ */
+
+/** @typedef {{ index: number, term: number, label: string, state: EntryState }} SceneEntry */
+
+/**
+ * In order: only in memory, on disk, committed, and committed but not yet on this member's disk.
+ * @typedef {"fresh" | "stored" | "committed" | "unsaved"} EntryState
+ */
+
+/**
+ * A Raft message, client request or reply that moves across the ring.
+ * @typedef {object} Packet
+ * @property {string} key Identifies it from frame to frame.
+ * @property {string} from A member's name, or empty for the client.
+ * @property {string} to
+ * @property {number} ready When it's created. It may wait for an fsync until `start`.
+ * @property {number} start
+ * @property {number} end
+ * @property {"dot" | "ask" | "answer" | "no" | "entry" | "call"} kind How it's drawn.
+ * @property {string} word Its label, which is also how stories refer to it.
+ * @property {string} title Its tooltip.
+ * @property {Replay.MessageFact & { snapshotTerm?: number }} [message] Only Raft messages have this and the rest.
+ * @property {Replay.MessageType} [type]
+ * @property {number} [term]
+ * @property {boolean} [isLost]
+ * @property {boolean} [isRoutine] Whether it carries no news, like a heartbeat.
+ */
+
+/**
+ * A client request.
+ * @typedef {{ text: string, time: number, member?: string, outputs: Output[] }} Call
+ */
+
+/**
+ * A request's result, from a recording, a live cluster or the sandbox.
+ * @typedef {object} Output
+ * @property {number} time
+ * @property {Sandbox.OutputKind | "noReply"} kind
+ * @property {string} text
+ * @property {string} detail
+ * @property {boolean | Replay.Flag} isError
+ */
+
+/**
+ * A database or snapshot file, with its history and its live keys.
+ * @typedef {{ name: string, revision: number, writes: Sandbox.StoredWrite[], keys: Sandbox.StoredWrite[] }} Store
+ */
+
+/** @typedef {Store & Omit<Sandbox.MachineData, "writes">} Machine */
+
+/**
+ * A cluster's members, with the number of voters it has, that work, and that a quorum needs.
+ * @typedef {Sandbox.ClusterHealthData & { voters: number, working: number, needed: number, hasMajority: boolean }}
+ *   ClusterHealth
+ */
+
+/** @typedef {{ time: number, machines: Machine[], clusters: ClusterHealth[], files: Store[] }} Inventory */
+
+/**
+ * `former` is the piece that this one overwrote.
+ * @typedef {{ isSynced: boolean, former?: Sandbox.PieceData }} PieceState
+ */
+
+/** @typedef {"current" | "older" | "new" | "replaced" | "free" | "damaged"} PageRole */
+
+/** @typedef {Sandbox.RecordData & PieceState} DiskRecord */
+
+/**
+ * `shade` picks the color. It lags behind `role` until the meta page is fsynced.
+ * @typedef {Sandbox.PageData & PieceState & { role: PageRole, shade: PageRole }} DiskPage
+ */
+
+/** @typedef {DiskRecord | DiskPage} Piece */
+
+/** @typedef {Omit<Sandbox.DiskData, "records" | "pages"> & DiskContents} Disk */
+
+/**
+ * `index` has the revisions of each key.
+ * @typedef {{ records: DiskRecord[], pages: DiskPage[], index: Map<string, Sandbox.PageRow[]> }} DiskContents
+ */
+
+/** @typedef {Disk & DiskHistory} SceneDisk */
+
+/**
+ * @typedef {object} DiskHistory
+ * @property {{ words: string, why?: string }} change The caption for the latest change.
+ * @property {number} [before] The time of the previous frame.
+ * @property {number} [next] The time of the next frame.
+ * @property {number} since The time of the oldest frame.
+ */
+
+/**
+ * How a scene is drawn.
+ * @typedef {object} DisplayOptions
+ * @property {("roles" | "terms" | "timers" | "logs" | "client")[]} hides
+ * @property {string[]} [mutes] Packets with these labels are drawn as dots.
+ * @property {boolean} [showsRevisions] Show revisions in place of log entries.
+ * @property {boolean} [showsClusters]
+ * @property {boolean} [asksForMember] Whether clicking a member answers a question.
+ * @property {number[]} [indexes] The columns of the log table (LogTable.js).
+ * @property {string | null} [matches] The leader whose match indexes that table shows.
+ * @property {DiskPart[]} [parts]
+ * @property {string | null} [opens] The name of the piece whose bytes are shown.
+ */
+
+/** @typedef {"log" | "database" | "copies" | "index" | "lookup" | "memory" | "values"} DiskPart */
+
+/**
+ * What the user clicked. Exactly one field is set.
+ * @typedef {{ member?: string, link?: Link, packet?: Packet, command?: string, time?: number }} Selection
+ */
+
+/**
+ * What happened, and why.
+ * @typedef {{ words: string, opening?: string, reason?: string }} Caption
+ */
+
+export {};
