@@ -1,12 +1,13 @@
 """test_style.py: the rules for the text of the code. Tests/Modules/Architecture has those that are our own."""
 
-import os
+import re
 import subprocess
 from pathlib import Path
 
 import pytest
 
 from harness.servers import CHECKOUT
+from harness.ui.deno import check_types, deno
 
 FOLDERS = ["Sources", "Tests", "Tutorials", "Visualizer"]
 
@@ -37,6 +38,38 @@ def test_the_labs_package_passes_mypy():
 
 @pytest.mark.programs
 @pytest.mark.parametrize("command", [["fmt", "--check"], ["lint"]], ids=["fmt", "lint"])
-def test_the_javascript_passes_deno(command, tmp_path):
-    environment = {**os.environ, "DENO_DIR": str(tmp_path), "DENO_NO_UPDATE_CHECK": "1", "LD_PRELOAD": ""}
-    subprocess.run(["deno", *command, "-c", ".deno.json"], cwd=CHECKOUT, env=environment, check=True)
+def test_the_javascript_passes_deno(command):
+    deno(*command)
+
+
+def javascript_files():
+    files = [file for folder in FOLDERS for file in Path(CHECKOUT, folder).rglob("*.js") if ".build" not in file.parts]
+    assert files, "found no JavaScript"
+    return files
+
+
+def jsdoc_types(source):
+    """Yields the type in each JSDoc tag, without its string literals or the asterisks that begin comment lines."""
+    source = re.sub(r"(?m)^ *\*", "", source)
+    for tag in re.finditer(r"@(?!import)\w+\s*\{", source):
+        depth = 1
+        end = tag.end()
+        while depth > 0:
+            depth += {"{": 1, "}": -1}.get(source[end], 0)
+            end += 1
+        yield re.sub(r'"[^"]*"', "", source[tag.end() : end - 1])
+
+
+@pytest.mark.programs
+def test_the_javascript_passes_the_type_checker():
+    check_types(*javascript_files())
+
+
+@pytest.mark.debug_build
+def test_no_javascript_opts_out_of_type_checking():
+    unchecked_type = re.compile(r"\b(any|Function|Object)\b|\*|^\?$")
+    for file in javascript_files():
+        source = file.read_text()
+        assert not re.search(r"@ts-(ignore|nocheck|expect-error)", source), f"{file} suppresses type errors"
+        for annotation in jsdoc_types(source):
+            assert not unchecked_type.search(annotation), f"{file} needs a more precise type than `{annotation}`"

@@ -15,6 +15,16 @@ DATA = re.compile(r'(?m)^<script type="application/json">(.*)</script>$')
 NO_DIGITS = str.maketrans("", "", "0123456789")
 
 
+def decode_table(chapter, name):
+    """Returns a table's rows as dictionaries, as ChapterFacts.js does."""
+    table = chapter["tables"][name]
+    rows = [dict(zip(table["columns"], row)) for row in table["rows"]]
+    for row in rows:
+        for column in table["textColumns"]:
+            row[column] = chapter["texts"][row[column]]
+    return rows
+
+
 class Facts:
     """The first chapter of a replay, from its page or from the JSON of a live page. A row has the name of its member."""
 
@@ -24,16 +34,7 @@ class Facts:
         self.members = contents["recordings"][0]["members"]
 
     def __getitem__(self, name):
-        table, texts = self.chapter["tables"][name], self.chapter["texts"]
-        rows = [dict(zip(table["columns"], row)) for row in table["rows"]]
-        return [
-            {
-                **row,
-                **{column: texts[row[column]] for column in table["textColumns"]},
-                "member": self.members[row.get("member", 0)],
-            }
-            for row in rows
-        ]
+        return [{**row, "member": self.members[row.get("member", 0)]} for row in decode_table(self.chapter, name)]
 
 
 def poor_sentences(steps):
