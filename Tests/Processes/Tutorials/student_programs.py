@@ -12,7 +12,8 @@ def storing_members(after_write, after_snapshot):
         "    def members(self, index=None):\n",
         "    def members(self, index=None):\n        if index is None:\n            return self.stored\n",
         '        self.emit("write", index=index, entries=entries)\n',
-        '        self.emit("write", index=index, entries=entries)\n        changes = [entry["command"]["members"] for entry in entries '
+        '        self.emit("write", index=index, entries=entries)\n'
+        '        changes = [entry["command"]["members"] for entry in entries '
         f'if "members" in (entry["command"] or ())]\n        {after_write}\n',
         "        self.snapshot = snapshot\n",
         f"        self.snapshot = snapshot\n        {after_snapshot}\n",
@@ -337,7 +338,8 @@ MISTAKES = {
         7,
         "Simulation-C5",
         *storing_members(
-            'self.stored = changes[-1] if changes else self.snapshot["members"] if self.stored != self.members(self.last()) else self.stored',
+            'self.stored = changes[-1] if changes else self.snapshot["members"] '
+            "if self.stored != self.members(self.last()) else self.stored",
             FROM_THE_LOG,
         ),
     ),
@@ -437,10 +439,12 @@ PRE_VOTE = """
     def on_timeout(self, _):
         self.role, self.asked = "follower", {self.id}
         for member in self.others():
-            self.emit("preVote", to=member, term=self.term + 1, lastIndex=self.last(), lastTerm=self.term_at(self.last()))
+            self.emit("preVote", to=member, term=self.term + 1, \
+lastIndex=self.last(), lastTerm=self.term_at(self.last()))
 
     def on_preVote(self, request):
-        granted = request["term"] > self.term and (request["lastTerm"], request["lastIndex"]) >= (self.term_at(self.last()), self.last())
+        granted = request["term"] > self.term and \
+(request["lastTerm"], request["lastIndex"]) >= (self.term_at(self.last()), self.last())
         self.emit("preVoteReply", to=request["from"], term=request["term"] if granted else self.term, granted=granted)
 
     def on_preVoteReply(self, reply):
@@ -497,7 +501,8 @@ DESIGNS = {
         "        self.votes, self.asked = set(), set()\n",
     ),
     "sends before it writes": (
-        '        self.write(self.last() + 1, [{"term": self.term, "command": command}])\n        self.on_heartbeat(None)\n',
+        '        self.write(self.last() + 1, [{"term": self.term, "command": command}])\n'
+        "        self.on_heartbeat(None)\n",
         '        self.entries.append({"term": self.term, "command": command})\n        self.on_heartbeat(None)\n'
         '        self.emit("write", index=self.last(), entries=self.entries[-1:])\n',
     ),

@@ -101,7 +101,9 @@ QUESTIONS = {
     "what are the steps for switching our prod cluster from http to https": "how-to/http-to-https",
     "Question: what is the reason for the 8GB limit?": "tuning.html#database-size-limit",
     "cannot connect to my cluster": "troubleshooting.html#cant-connect",
-    "Jan 07 box7 etcd[4711]: member 9b3523b532ddb797 has already been bootstrapped": "error-messages.html#a-member-has-lost",
+    "Jan 07 box7 etcd[4711]: member 9b3523b532ddb797 has already been bootstrapped": (
+        "error-messages.html#a-member-has-lost"
+    ),
     "rpc error: code = ResourceExhausted desc = etcdserver: mvcc: database space exceeded": "how-to/full-database",
 }
 #: For the drawing that is open: the texts that are too small, cut off, or on top of each other. It is 345 pixels wide on a phone, and
@@ -110,7 +112,8 @@ ILLEGIBLE_TEXTS = """(() => {
     const { width, height } = document.documentElement.viewBox.baseVal;
     const texts = [...document.querySelectorAll("text")]
         .map((node) => ({ node, box: node.getBBox(), size: parseFloat(getComputedStyle(node).fontSize) }));
-    const overlap = (a, b) => a.x < b.x + b.width && b.x < a.x + a.width && a.y + 2 < b.y + b.height && b.y + 2 < a.y + a.height;
+    const overlap = (a, b) => a.x < b.x + b.width && b.x < a.x + a.width \
+&& a.y + 2 < b.y + b.height && b.y + 2 < a.y + a.height;
     return texts.filter(({ node, box, size }) => size * 345 / width < 11 || size * 720 / height < 24
         || box.x < 0 || box.y < 0 || box.x + box.width > width || box.y + box.height > height
         || texts.some((other) => other.node !== node && overlap(box, other.box))).map(({ node }) => node.textContent);
@@ -321,7 +324,8 @@ def test_the_site_can_be_read_from_the_disk(site):
             visit(browser, f"file://{site}/{page}.html")
             assert browser.evaluate("document.documentElement.matches('.navy')"), f"{page} is not dark"
             assert browser.evaluate(
-                "[document.body, document.querySelector('#mdbook-content')].every((node) => node.scrollWidth <= innerWidth)"
+                "[document.body, document.querySelector('#mdbook-content')]"
+                ".every((node) => node.scrollWidth <= innerWidth)"
             ), f"{page} is wider than a phone"
         for page, scrolls in ("05-tls-certificates", False), ("20-rolling-upgrade", True):
             visit(browser, f"file://{site}/tutorials/{page}.html")
@@ -340,7 +344,8 @@ def test_embedded_players_run_from_a_web_server_and_need_no_other_host(site):
         browser.wait_for(f"{frame}?.querySelectorAll('.member').length === 3")
         for part in ".first-screen iframe", ".entrances li":
             fits = browser.evaluate(
-                f"[...document.querySelectorAll('{part}')].map((node) => node.getBoundingClientRect().bottom <= innerHeight)"
+                f"[...document.querySelectorAll('{part}')]"
+                ".map((node) => node.getBoundingClientRect().bottom <= innerHeight)"
             )
             assert fits and all(fits), f"{part} is not on the first screen"
         visit(browser, f"{root}concepts/learn-raft.html")
@@ -376,7 +381,10 @@ def test_each_story_that_a_page_links_to_exists_in_the_published_page():
     with Browser(800, 600) as browser:
         visit(browser, f"file://{CHECKOUT}/Visualizer/Pictures/cluster.html#stories")
         browser.wait_for("document.body.dataset.state === 'ready'")
-        change = "new Promise((changed) => {{ addEventListener('hashchange', () => changed(), {{ once: true }}); location.hash = '{}'; }})"
+        change = (
+            "new Promise((changed) => {{ addEventListener('hashchange', () => changed(), {{ once: true }}); "
+            "location.hash = '{}'; }})"
+        )
         failed = []
         for address in [*addresses, "story=none"]:
             browser.evaluate(change.format(address))
@@ -392,7 +400,8 @@ def test_the_workflows_are_valid_and_each_step_is_one_tested_script():
     output(tool("actionlint"), "-shellcheck=", "-pyflakes=", *files)
     tested = (
         r"bash (\.ci/run|Tests/run\.sh|Tutorials/scripts/install\.sh|Tutorials/project/release\.sh)"
-        r"|python3 Tutorials/(scripts/book/build|reference/package/document)|swift test|apt-get update && apt-get install"
+        r"|python3 Tutorials/(scripts/book/build|reference/package/document)"
+        r"|swift test|apt-get update && apt-get install"
     )
     for file in files:
         for command in re.findall(r"(?m)^[ -]*run: (.*)", file.read_text()):

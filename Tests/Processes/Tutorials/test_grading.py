@@ -37,7 +37,8 @@ BEGUN = "file:///C:/Users/anna/cluster.html#challenge=majority&do=0:timeout+n1&d
 SOLVED = f"{BEGUN}&do=2500:timeout+n2&at=2500"
 FORGED_URLS = [
     f"{SOLVED}&rule=on&solved=true",
-    "#challenge=undo&do=0:timeout+n1&do=1500:put+pin+47&do=2000:put+n+2&do=6000:put+z+1&at=7000",  # without the deletion
+    # This one leaves out the deletion.
+    "#challenge=undo&do=0:timeout+n1&do=1500:put+pin+47&do=2000:put+n+2&do=6000:put+z+1&at=7000",
     "javascript:document.body.className='is-won'//challenge=majority",
     '#challenge=<img src=x onerror="for(;;);">\');for(;;);//',
 ]
@@ -529,7 +530,8 @@ def test_memory_and_output_are_limited():
     zipped(
         "memory",
         {
-            "run-raft": "for n in 1 2 3; do python3 -c 'import time; a = b\"a\" * 8 * 10**8; time.sleep(600)' & done; wait"
+            "run-raft": "for n in 1 2 3; do "
+            "python3 -c 'import time; a = b\"a\" * 8 * 10**8; time.sleep(600)' & done; wait"
         },
     )
     rows = grade("--jobs", 1)
@@ -637,7 +639,8 @@ def test_an_interrupted_grader_leaves_no_processes_files_or_grades(signal):
         top,
         f"""sed -i 's/^etcd/exec &/' run_autograder; bash run_autograder &
         until [ -e /tmp/started ]; do kill -0 $!; sleep 0.1; done
-        kill -{signal} $!; wait $! || echo failed; sleep 1; echo left: $(ps -eo uid= | sort -u) $(ls /tmp | grep labs-).""",
+        kill -{signal} $!; wait $! || echo failed; sleep 1; \
+echo left: $(ps -eo uid= | sort -u) $(ls /tmp | grep labs-).""",
     )
     assert "failed\nleft: 0 ." in printed and "Traceback" not in printed and not list(top.glob("results/results.*")), (
         printed

@@ -76,7 +76,8 @@ SMALL_PAGES = {
         None,
     ),
     "waiting for long": (
-        "```sh run\nsleep() { SECONDS=$((SECONDS + 4)); }\nrepeat_until 3 sh -c 'echo >>f; wc -l <f'\n```\n```output\n3\n```",
+        "```sh run\nsleep() { SECONDS=$((SECONDS + 4)); }\nrepeat_until 3 sh -c 'echo >>f; wc -l <f'\n```\n"
+        "```output\n3\n```",
         None,
     ),
     "no waiting": ("```sh run\n(sleep 60; echo a >f) &\ncat f\n```\n```output\na\n```", "No such file"),
@@ -169,7 +170,8 @@ def test_a_page_ends_the_servers_and_scripts_of_an_earlier_one_but_a_second_term
     page = [
         BEGINNING,
         fenced(
-            "etcd &> log &\nready log\necho 'while :; do etcdctl put old 1; sleep 0.1; done' > client\nbash client &> client.log &"
+            "etcd &> log &\nready log\necho 'while :; do etcdctl put old 1; sleep 0.1; done' > client\n"
+            "bash client &> client.log &"
         ),
         fenced("repeat_until OK head -1 client.log\nkill -STOP %2\n(setsid sleep 98764 &)", "OK"),
         fenced(f"bash -c '{BEGIN_AGAIN} --same-page; etcdctl get old --print-value-only'", "Resuming <text>\n1"),
