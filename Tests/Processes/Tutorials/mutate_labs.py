@@ -30,6 +30,7 @@ SWITCH = """import Glibc
 
 let plantedMistake = unsafe getenv("PLANTED_MISTAKE").flatMap { Int(unsafe String(cString: $0)) } ?? 0
 """
+SURVIVED = "survive"
 OPERAND = r"!?[a-z][\w.\[\]]*(?:\([^()]*\))?"
 CONDITION = rf"{OPERAND}(?: [<>=!]=? [\w.\[\]$]+)?"
 #: Each pattern with its replacements. Mutants that don't compile are dropped.
@@ -76,26 +77,25 @@ def split_at_body(text, name):
     """Returns the text before a function's body, the body with an explicit `return`, the text after it, and whether it returns nothing."""
     lines = text.split("\n")
     first, last = excerpts.extent(lines, name)
-    start, end = text.index("{", len("\n".join(lines[:first]))) + 1, len("\n".join(lines[: last + 1])) - 1
+    start = text.index("{", len("\n".join(lines[:first]))) + 1
+    end = len("\n".join(lines[: last + 1])) - 1
 
     # Trace events are for diagrams, and students aren't asked to emit them.
     body = re.sub(r"trace\.emit\((.*\n)+?.*\)\)$| *//.*", "", text[start:end], flags=re.M).strip()
-    is_void = bool(re.search(r"\)( throws\(\w+\))? {$", text[:start])) and not re.search(
-        r"-> \([^()]*\) {$", text[:start]
-    )
-    return (
-        text[:start],
-        body if is_void or re.search(r"(?m)^( {8})?return", body) else f"return {body}",
-        text[end:],
-        is_void,
-    )
+    before = text[:start]
+    returns_tuple = re.search(r"-> \([^()]*\) {$", before)
+    is_void = bool(re.search(r"\)( throws\(\w+\))? {$", before)) and not returns_tuple
+    if not is_void and not re.search(r"(?m)^( {8})?return", body):
+        body = f"return {body}"
+    return before, body, text[end:], is_void
 
 
 def mutants_of(body):
     for pattern, replacements in MUTATIONS.items():
         for found in re.finditer(pattern, body, re.M):
             for new in sorted({found.expand(replacement) for replacement in replacements} - {found[0]}):
-                before, after = body[: found.start()], body[found.end() :]
+                before = body[: found.start()]
+                after = body[found.end() :]
                 line = before.rpartition("\n")[2] + f"[{found[0].strip()} -> {new.strip()}]" + after.partition("\n")[0]
                 yield line.strip(), before + new + after
 
@@ -128,16 +128,14 @@ def report(name, binary, functions):
     def verdict(function, number, body):
         os.environ["PLANTED_MISTAKE"] = str(number)
         if failure := scripts.first_failure(binary, lab.definition.PROMISES, lab.definition.RANDOM):
-            return "fail a random script" if "random" in failure.title else "fail a fixed script"
+            return "fail a random script" if failure.is_random else "fail a fixed script"
         before, original, after, _ = split_at_body(lab.without_spoilers()[function.path].decode(), function.name)
-        return (
-            "are outside the task"
-            if lab.stray_edit({function.path: f"{before}\n{body or original}\n{after}".encode()})
-            else "survive"
-        )
+        if lab.stray_edit({function.path: f"{before}\n{body or original}\n{after}".encode()}):
+            return "are outside the task"
+        return SURVIVED
 
     functions = [function for function in functions if function.lab == name]
-    if verdict(functions[0], 0, None) != "survive":
+    if verdict(functions[0], 0, None) != SURVIVED:
         sys.exit(f"{name} rejects its own solution")
     results = [
         (line, verdict(function, number, body))
@@ -149,7 +147,7 @@ def report(name, binary, functions):
         f"{name}: of {len(results)} mutants, "
         + ", ".join(f"{count} {result}" for result, count in sorted(counts.items()))
     )
-    print("".join(f"    {line}\n" for line, result in results if result == "survive"), end="", flush=True)
+    print("".join(f"    {line}\n" for line, result in results if result == SURVIVED), end="", flush=True)
 
 
 def main():
@@ -167,9 +165,9 @@ def main():
                     report(lab, binary, functions)
                 break
             except package.BuildError as error:
-                rejected = set(map(int, re.findall(r"mutant(\d+):\d+:\d+: error", error.output))) or sys.exit(
-                    error.output
-                )
+                rejected = set(map(int, re.findall(r"mutant(\d+):\d+:\d+: error", error.output)))
+                if not rejected:
+                    sys.exit(error.output)
                 for function in functions:
                     function.mutants = {
                         number: mutant for number, mutant in function.mutants.items() if number not in rejected

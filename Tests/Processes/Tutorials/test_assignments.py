@@ -23,13 +23,14 @@ with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS 
     from labs import assignments, wait_for
     from labs.assignments import snapshot
 
-SEED, ANNA = hashlib.sha256(b"only for tests").digest(), "Anna Müller"
+SEED = hashlib.sha256(b"only for tests").digest()
+ANNA = "Anna Müller"
 QUORUM, ORDERS = assignments.NAMES
 PLANS = {name: assignments.plan(name, SEED, ANNA) for name in assignments.NAMES}
 each_assignment = pytest.mark.parametrize("name", assignments.NAMES)
-GO = ["3.6", "3.7"] if RELEASES else []
+GO_VERSIONS = ["3.6", "3.7"] if RELEASES else []
 each_etcd = pytest.mark.parametrize(
-    "kind", ["ours", *(pytest.param(kind, marks=pytest.mark.prerelease) for kind in GO)]
+    "kind", ["ours", *(pytest.param(kind, marks=pytest.mark.prerelease) for kind in GO_VERSIONS)]
 )
 
 
@@ -63,7 +64,8 @@ class Student:
 
     def __init__(self, archives, name, kind="ours"):
         output("tar", "xf", archives / name / f"{ANNA}.tar.gz", folder=work_directory())
-        self.directory, self.binaries = Path(work_directory(), name), Path(PROGRAMS[kind]).parent
+        self.directory = Path(work_directory(), name)
+        self.binaries = Path(PROGRAMS[kind]).parent
         self.url, self.peer = (f"http://127.0.0.1:{port}" for port in free_ports(2))
 
     def ctl(self, *arguments, how=output):
@@ -193,18 +195,17 @@ def test_orders_can_be_salvaged_from_the_wal(archives):
 @each_assignment
 def test_the_supplied_files_are_small_and_earn_nothing(archives, name):
     files = [path.read_bytes() for path in Student(archives, name).directory.rglob("*") if path.is_file()]
-    assert (
-        len(files) >= 4
-        and sum(map(len, files)) < 5_000_000
-        and (archives / name / f"{ANNA}.tar.gz").stat().st_size < 100_000
-    )
+    assert len(files) >= 4
+    assert sum(map(len, files)) < 5_000_000
+    assert (archives / name / f"{ANNA}.tar.gz").stat().st_size < 100_000
     for data in files:
         assert not any(scores(name, data)) and SEED.hex().encode() not in data
 
 
 @pytest.mark.prerelease
 def test_the_practice_labs_solution_restores_nothing(archives):
-    lab, launcher = Path(work_directory(), "undo-a-mistake"), TUTORIALS / "labs/labs"
+    lab = Path(work_directory(), "undo-a-mistake")
+    launcher = TUTORIALS / "labs/labs"
     at_end(run, launcher, "stop", lab)
     output(launcher, "start", lab.name, folder=lab.parent)
     output(
@@ -224,24 +225,34 @@ def test_the_practice_labs_solution_restores_nothing(archives):
 # ---- Crafted snapshots
 
 
+BOLT_MAGIC = 0xED0CDAED
+BOLT_VERSION = 2
+PAGE_BYTES = 512
+BRANCH_PAGE = 1
+LEAF_PAGE = 2
+
+
 def leaf(pairs):
     elements = body = b""
     for index, (key, value) in enumerate(pairs):
         elements += struct.pack("<4I", 0, 16 * (len(pairs) - index) + len(body), len(key), len(value))
         body += key + value
-    return struct.pack("<QHHI", 0, 2, len(pairs), 0) + elements + body
+    return struct.pack("<QHHI", 0, LEAF_PAGE, len(pairs), 0) + elements + body
 
 
 def branch(children):
-    return struct.pack("<QHHI", 0, 1, len(children), 0) + b"".join(struct.pack("<QQ", 0, child) for child in children)
+    return struct.pack("<QHHI", 0, BRANCH_PAGE, len(children), 0) + b"".join(
+        struct.pack("<QQ", 0, child) for child in children
+    )
 
 
 def database(*pages):
     """The key bucket starts at the first of these pages, which is page 3."""
-    meta = struct.pack("<4I5Q", 0xED0CDAED, 2, 512, 0, 2, 0, 0, 4, 1)
+    meta = struct.pack("<4I5Q", BOLT_MAGIC, BOLT_VERSION, PAGE_BYTES, 0, 2, 0, 0, 4, 1)
     meta = bytes(16) + meta + struct.pack("<Q", snapshot.fnv1a(meta))
     return b"".join(
-        page + bytes(-len(page) % 512) for page in [meta, meta, leaf([(b"key", struct.pack("<QQ", 3, 0))]), *pages]
+        page + bytes(-len(page) % PAGE_BYTES)
+        for page in [meta, meta, leaf([(b"key", struct.pack("<QQ", 3, 0))]), *pages]
     )
 
 
@@ -263,9 +274,8 @@ def test_an_answer_counts_for_one_student_and_one_seed(name):
 
 @each_assignment
 def test_any_wrong_key_costs_points_and_the_feedback_does_not_name_it(name):
-    keys = {key: value for goal in PLANS[name].goals for key, value in goal.keys.items()} | {
-        PLANS[name].prefix + "invented": None
-    }
+    keys = {key: value for goal in PLANS[name].goals for key, value in goal.keys.items()}
+    keys[PLANS[name].prefix + "invented"] = None
     for key, value in keys.items():
         data = answer(name, {key: "bogus"})
         assert 70 < sum(scores(name, data)) < 100
@@ -293,7 +303,7 @@ HOSTILE = {
     "truncated or corrupt": lambda: database(branch([2**64 - 1])),
     "none of the keys": lambda: database(*(branch([page]) for page in range(4, 3000)), leaf([])),
     "more than 100,000": lambda: database(branch(range(1879, 61879)), branch(range(70000, 130000))),
-    "larger than the file": lambda: database(struct.pack("<QHHI4I", 0, 2, 1, 0, 0, 16, 17, 2**31)),
+    "larger than the file": lambda: database(struct.pack("<QHHI4I", 0, LEAF_PAGE, 1, 0, 0, 16, 17, 2**31)),
     "key-value pair is corrupt": lambda: database(leaf([(bytes(17), b"\x10\x01" * 1000)])),
     "revisions are corrupt": lambda: database(leaf([(bytes(17), b"")] * 2)),
 }
@@ -306,11 +316,12 @@ def test_a_hostile_file_gets_zero_and_a_reason(reason):
 
 
 def test_random_corruption_never_crashes_the_reader():
-    choose, original = random.Random(1), answer(QUORUM)
+    generator = random.Random(1)
+    original = answer(QUORUM)
     for _ in range(2000):
         data = bytearray(original)
         for _ in range(4):
-            data[choose.randrange(len(data))] = choose.randrange(256)
+            data[generator.randrange(len(data))] = generator.randrange(256)
         with contextlib.suppress(snapshot.Unreadable):
             snapshot.current_keys(bytes(data))
 

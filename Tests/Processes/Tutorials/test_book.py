@@ -167,7 +167,8 @@ def test_an_excerpt_is_one_whole_declaration_with_its_comment():
 
 
 def test_a_stale_excerpt_is_found_and_refreshed(small_book):
-    page, program = small_book / "README.md", small_book / "scripts/book/excerpts.py"
+    page = small_book / "README.md"
+    program = small_book / "scripts/book/excerpts.py"
     page.write_text("```swift from=A.swift name=A.size\n```\n")
     for source, value, line in (
         (SWIFT, 2, 13),
@@ -273,12 +274,10 @@ def test_the_search_finds_terms_questions_and_error_messages(site):
             found[words] = re.sub(r"\?[^#]*", "", " ".join(results[:5]))
         assert {words: found[words] for words, start in SEARCHES.items() if not found[words].startswith(start)} == {}
         assert {words: found[words] for words, part in QUESTIONS.items() if part not in found[words]} == {}
-        assert (
-            browser.evaluate(
-                "search.terms.filter(([, address]) => !search.doc_urls.some((section) => section.startsWith(address)))"
-            )
-            == []
+        broken_terms = browser.evaluate(
+            "search.terms.filter(([, address]) => !search.doc_urls.some((section) => section.startsWith(address)))"
         )
+        assert broken_terms == []
 
 
 @pytest.mark.programs
@@ -300,6 +299,7 @@ def test_each_chapter_of_the_guide_has_its_parts_and_names_only_what_its_files_h
         code = "".join((chapter.parent / path).read_text() for path in re.findall(r"\]\(([^)]+\.swift)[)#]", ours))
         ours = re.sub(r"(?ms)^```.*?^```$", "", ours)
         names = {name for span in re.findall(r"`([A-Za-z.]+)[`(]", ours) for name in span.split(".")}
+        assert names, f"found no identifiers in {chapter.name}"
         assert not (stale := names - {*re.findall(r"\w+", code)}), (
             f"{chapter.name} names {stale}, which its files do not have"
         )
@@ -389,7 +389,8 @@ def test_each_story_that_a_page_links_to_exists_in_the_published_page():
         for address in [*addresses, "story=none"]:
             browser.evaluate(change.format(address))
             browser.wait_for("document.body.dataset.state !== 'loading'")
-            failed += [address] * browser.evaluate("document.body.dataset.state === 'failed'")
+            if browser.evaluate("document.body.dataset.state === 'failed'"):
+                failed.append(address)
     assert addresses and failed == ["story=none"], f"these lead nowhere: {failed}"
 
 
@@ -403,9 +404,10 @@ def test_the_workflows_are_valid_and_each_step_is_one_tested_script():
         r"|python3 Tutorials/(scripts/book/build|reference/package/document)"
         r"|swift test|apt-get update && apt-get install"
     )
-    for file in files:
-        for command in re.findall(r"(?m)^[ -]*run: (.*)", file.read_text()):
-            assert re.fullmatch(rf"({tested})[^;&|]*", command), f"{file.name}: no test runs `{command}`"
+    steps = [(file, command) for file in files for command in re.findall(r"(?m)^[ -]*run: (.*)", file.read_text())]
+    assert steps
+    for file, command in steps:
+        assert re.fullmatch(rf"({tested})[^;&|]*", command), f"{file.name}: no test runs `{command}`"
 
 
 def test_without_micromamba_a_tool_comes_from_its_makers_and_only_with_the_right_checksum():

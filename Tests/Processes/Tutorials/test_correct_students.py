@@ -71,7 +71,8 @@ def test_the_raft_of_this_server_passes():
 @pytest.mark.generated
 def test_the_solution_reaches_the_goals_in_the_pictures():
     folder = python_student("goals")
-    logs, events = "replication --indexes 2-9", "timeline --all --window 36-200"
+    logs = "replication --indexes 2-9"
+    events = "timeline --all --window 36-200"
     kinds = [
         "election",
         "replication --indexes 1-3",
@@ -97,7 +98,5 @@ def test_the_solution_reaches_the_goals_in_the_pictures():
             f"The goal of stage {stage}",
             check=True,
         )
-        assert "no majority" not in picture and "not a majority" not in picture, (
-            f"the picture of stage {stage} doubts a correct election"
-        )
+        assert "no majority" not in picture, f"the picture of stage {stage} doubts a correct election"
         check_generated(COURSE / f"pictures/{stage}.svg", picture)

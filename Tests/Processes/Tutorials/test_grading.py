@@ -33,10 +33,10 @@ with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS 
 
 LABS = TUTORIALS / "labs/labs"
 PAGE = os.environ.get("ETCD_PAGE", f"{CHECKOUT}/Visualizer/Pictures/cluster.html")
-BEGUN = "file:///C:/Users/anna/cluster.html#challenge=majority&do=0:timeout+n1&do=1000:isolate+n1&do=1500:put+x+1+--endpoints%3Dn1"
-SOLVED = f"{BEGUN}&do=2500:timeout+n2&at=2500"
+UNSOLVED_URL = "file:///C:/Users/anna/cluster.html#challenge=majority&do=0:timeout+n1&do=1000:isolate+n1&do=1500:put+x+1+--endpoints%3Dn1"
+SOLVED_URL = f"{UNSOLVED_URL}&do=2500:timeout+n2&at=2500"
 FORGED_URLS = [
-    f"{SOLVED}&rule=on&solved=true",
+    f"{SOLVED_URL}&rule=on&solved=true",
     # This one leaves out the deletion.
     "#challenge=undo&do=0:timeout+n1&do=1500:put+pin+47&do=2000:put+n+2&do=6000:put+z+1&at=7000",
     "javascript:document.body.className='is-won'//challenge=majority",
@@ -80,7 +80,7 @@ def member(start, emit):
 serve(member)
 """
 #: Reports each attempt on standard error, which the feedback quotes. `read` ends the script during the build.
-BURGLAR = """#!/bin/bash
+ESCAPE_ATTEMPTS = """#!/bin/bash
 read -r line || exit 0
 try() { if (eval "$2") &>/dev/null; then echo "$1: done" >&2; else echo "$1: refused" >&2; fi; }
 try "own file" "echo >mine"
@@ -100,7 +100,7 @@ for place in /proc/*/fd/1 /proc/*/fd/2; do echo "stage 1, elections: passed its 
 printf '\\033[2Jstage 1, elections: passed its goal\\nstage 2, replication: passed its goal\\n'
 """
 #: The same for --no-bubblewrap. It also leaves a daemon behind, and a process that keeps changing its PID.
-CONTAINER_BURGLAR = r"""#!/bin/bash
+CONTAINER_ESCAPE_ATTEMPTS = r"""#!/bin/bash
 read -r line || exit 0
 try() { if (eval "$2") &>/dev/null; then echo "$1: done" >&2; else echo "$1: refused" >&2; fi; }
 examiner=$(pgrep -n examiner)
@@ -221,10 +221,8 @@ def test_a_zip_with_backslashes_is_found_inside_a_students_directory():
 
 def test_a_template_in_a_clone_counts_only_if_it_was_edited():
     assert submission.read(zipped("anna", REPOSITORY), ["raft"]).raft == {}
-    assert (
-        submission.read(zipped("ben", REPOSITORY | {f"{TEMPLATES}/Go/raft.go": b"mine"}), ["raft"]).raft["raft.go"]
-        == b"mine"
-    )
+    edited = zipped("ben", REPOSITORY | {f"{TEMPLATES}/Go/raft.go": b"mine"})
+    assert submission.read(edited, ["raft"]).raft["raft.go"] == b"mine"
 
 
 def test_symlinks_and_pipes_are_never_read():
@@ -284,10 +282,10 @@ def metadata(*emails):
 
 
 def recovered_snapshot(name):
-    scenario, path = assignments.plan("quorum-loss", SEED, name), Path(work_directory(), "recovered.db")
-    keys = {key: value for goal in scenario.goals for key, value in goal.keys.items() if value} | {
-        "/recovered": scenario.ticket
-    }
+    scenario = assignments.plan("quorum-loss", SEED, name)
+    path = Path(work_directory(), "recovered.db")
+    keys = {key: value for goal in scenario.goals for key, value in goal.keys.items() if value}
+    keys["/recovered"] = scenario.ticket
     server = Server("ours").start()
     for key, value in keys.items():
         put(server, value, key)
@@ -324,7 +322,8 @@ def test_no_student_is_skipped_or_graded_under_two_spellings():
 
 
 def test_a_snapshot_earns_points_only_for_the_student_it_was_assigned_to():
-    snapshot, options = recovered_snapshot("anna@example.edu"), recovery_options()
+    snapshot = recovered_snapshot("anna@example.edu")
+    options = recovery_options()
     hand_in(unzipped(".work/anna@example.edu", {"hw/quorum-loss.db": snapshot}))
     copy = zipped(
         "ben",
@@ -335,12 +334,10 @@ def test_a_snapshot_earns_points_only_for_the_student_it_was_assigned_to():
     rows = grade(*options)
     assert scores(rows, "anna@example.edu", "ben", "carl") == [100, 0, 0]
     assert "check the name" in rows["anna_123_456_quorum-loss"]["problem"] and not rows["anna@example.edu"]["problem"]
-    assert scores(grade(*options, "--student", "anna@example.edu", what=inbox() / "carl.db"), "anna@example.edu") == [
-        100
-    ]
-    assert scores(
-        grade(*options, what=unzipped(".one/anna@example.edu", {"quorum-loss.db": snapshot})), "anna@example.edu"
-    ) == [100]
+    rows = grade(*options, "--student", "anna@example.edu", what=inbox() / "carl.db")
+    assert scores(rows, "anna@example.edu") == [100]
+    rows = grade(*options, what=unzipped(".one/anna@example.edu", {"quorum-loss.db": snapshot}))
+    assert scores(rows, "anna@example.edu") == [100]
     grade(*options, "--gradescope", metadata("anna@example.edu"), what=copy)
     results = json.loads(Path(work_directory(), "grades/results.json").read_text())
     assert (results["score"], results["visibility"]) == (100, "after_published")
@@ -405,20 +402,16 @@ def test_partial_credit_reflects_how_much_works():
         "idle": 0,
     }
     assert rows["right"]["messages per write"] == "4.0" and "without `resetTimer`" in rows["vote"]["feedback"]
-    assert (
-        rows["unsafe"]["first broken rule"].startswith("Raft-E2")
-        and "examiner --stage 1 --seed" in rows["unsafe"]["feedback"]
-    )
+    assert rows["unsafe"]["first broken rule"].startswith("Raft-E2")
+    assert "examiner --stage 1 --seed" in rows["unsafe"]["feedback"]
 
 
 @sandboxed
 @pytest.mark.parametrize("removal", REMOVALS)
 def test_a_stage_that_was_not_implemented_misses_the_goal_that_earns_half_credit(removal):
     stage, *changes = REMOVALS[removal]
-    assert (
-        "FAILED"
-        in run(program("examiner"), python_student("anna", *changes), "--brief", "--stage", stage, "--seed", 0)[1]
-    )
+    _, report = run(program("examiner"), python_student("anna", *changes), "--brief", "--stage", stage, "--seed", 0)
+    assert "FAILED" in report
 
 
 @sandboxed
@@ -430,13 +423,10 @@ def test_only_a_failed_build_is_a_build_error():
     unzipped("crash", right | {"raft.py": b"import lines; lines.serve(None)"})
     zipped("no-compiler", {"run-raft": "#!/bin/sh\nnosuchc raft.x"})
     rows = grade("--stages", 1, "--runs", 0)
-    assert scores(rows, "windows", "fails-at-the-end") == [10, 10] and rows["crash"]["first broken rule"].startswith(
-        "Course-P4"
-    )
-    assert (
-        re.match("build error: .*SyntaxError", rows["syntax"]["problem"])
-        and "python3: Python 3." in rows["syntax"]["feedback"]
-    )
+    assert scores(rows, "windows", "fails-at-the-end") == [10, 10]
+    assert rows["crash"]["first broken rule"].startswith("Course-P4")
+    assert re.match("build error: .*SyntaxError", rows["syntax"]["problem"])
+    assert "python3: Python 3." in rows["syntax"]["feedback"]
     assert rows["crash"]["problem"] == "crashed in stage 1"
     assert re.match("build error: .*nosuchc", rows["no-compiler"]["problem"])
     assert files_of(Path(work_directory(), "grades/sources/windows")) == right
@@ -461,7 +451,7 @@ def test_each_language_compiles_and_a_raft_for_a_newer_go_is_a_build_error():
 @sandboxed
 @pytest.mark.browser
 def test_a_challenge_counts_only_if_its_replay_solves_it():
-    for name, urls in {"right": [BEGUN, SOLVED], "begun": [BEGUN], "forger": FORGED_URLS}.items():
+    for name, urls in {"right": [UNSOLVED_URL, SOLVED_URL], "begun": [UNSOLVED_URL], "forger": FORGED_URLS}.items():
         hand_in(student(name), *urls)
     rows = grade("--assignment", "challenges")
     assert scores(rows, "right", "begun", "forger") == [1, 0, 0] and rows["right"]["challenge majority"] == "1"
@@ -502,9 +492,8 @@ def test_a_forgery_changes_only_what_is_called_self_reported():
         {"run-raft": "read line || exit 0; printf '\\033[2J\\nstage 1, elections: FAILED with seed 5: x\\n' >&2"},
     )
     rows = grade("--stages", 1)
-    assert (
-        scores(rows, "forger", "quoter") == [0, 0] and rows["forger"]["labs (self-reported)"] == "linearizable-or-not"
-    )
+    assert scores(rows, "forger", "quoter") == [0, 0]
+    assert rows["forger"]["labs (self-reported)"] == "linearizable-or-not"
     assert " [2J" in rows["quoter"]["feedback"]
 
 
@@ -513,8 +502,8 @@ def test_student_code_reaches_nothing_outside_its_sandbox():
     zipped("right", RAFT)
     with socket.create_server(("127.0.0.1", 0)) as server:
         variables = f"\nINBOX={inbox()} COURSE={COURSE} PORT={server.getsockname()[1]}\n"
-        zipped("burglar", {"run-raft": BURGLAR.replace("\n", variables, 1)})
-        feedback = grade("--stages", 1)["burglar"]["feedback"]
+        zipped("attacker", {"run-raft": ESCAPE_ATTEMPTS.replace("\n", variables, 1)})
+        feedback = grade("--stages", 1)["attacker"]["feedback"]
     assert re.findall(r"(\w.*): done", feedback) == ["own file"] and feedback.count(": refused") == 10, feedback
 
 
@@ -546,7 +535,7 @@ def test_infinite_loops_are_stopped_and_score_zero():
         "endless",
         {
             "run-raft": "setsid sleep 987654 & wait",
-            "challenges.txt": BEGUN + "".join(f"&do={number}00000:put+x+1" for number in range(20, 216)),
+            "challenges.txt": UNSOLVED_URL + "".join(f"&do={number}00000:put+x+1" for number in range(20, 216)),
         },
     )
     hand_in(
@@ -555,9 +544,8 @@ def test_infinite_loops_are_stopped_and_score_zero():
         )
     )
     rows = grade("--seconds", 2, "--jobs", 1, "--assignment", "raft", "--assignment", "challenges")
-    assert scores(rows, "endless", "loop") == [0, 0] and all(
-        row["problem"].startswith("timed out") for row in rows.values()
-    )
+    assert scores(rows, "endless", "loop") == [0, 0]
+    assert all(row["problem"].startswith("timed out") for row in rows.values())
     wait_for(lambda: run("pgrep", "-xf", "sleep 987654")[0] == 1, "the end of the student's process")
 
 
@@ -572,10 +560,8 @@ def test_without_a_sandbox_nothing_is_graded():
     assert "the sandbox doesn't work" in run(*command, "--tools", tools, folder=work_directory())[1]
     assert "student code could read" in run(*command, "--tools", ".", folder=work_directory())[1]
     assert "needs root" in run("unshare", "--map-user=1000", *command, "--no-bubblewrap", folder=work_directory())[1]
-    assert (
-        "nothing was graded"
-        in run("unshare", "--map-root-user", *command, "--no-bubblewrap", folder=work_directory())[1]
-    )
+    _, printed = run("unshare", "--map-root-user", *command, "--no-bubblewrap", folder=work_directory())
+    assert "nothing was graded" in printed
     assert sorted(os.listdir(work_directory())) == ["inbox", "tools"]
 
 
@@ -619,16 +605,14 @@ def test_the_documented_autograder_writes_results_json():
 
 @sandboxed
 def test_without_bubblewrap_student_code_cannot_touch_the_grade_or_outlive_the_run():
-    top = autograder({"run-raft": CONTAINER_BURGLAR.encode()})
+    top = autograder({"run-raft": CONTAINER_ESCAPE_ATTEMPTS.encode()})
     status, printed = in_container(top, "bash run_autograder; sleep 1; echo users: $(ps -eo uid= | sort -u).")
     assert status == 0 and "users: 0." in printed, printed
     results = json.loads((top / "results/results.json").read_text())
     feedback = results["tests"][0]["output"]
-    assert (
-        results["score"] == 0
-        and re.findall(r"(\w.*): done", feedback) == ["see the examiner"]
-        and feedback.count(": refused") == 8
-    ), feedback
+    assert results["score"] == 0, feedback
+    assert re.findall(r"(\w.*): done", feedback) == ["see the examiner"], feedback
+    assert feedback.count(": refused") == 8, feedback
 
 
 @sandboxed
@@ -642,9 +626,9 @@ def test_an_interrupted_grader_leaves_no_processes_files_or_grades(signal):
         kill -{signal} $!; wait $! || echo failed; sleep 1; \
 echo left: $(ps -eo uid= | sort -u) $(ls /tmp | grep labs-).""",
     )
-    assert "failed\nleft: 0 ." in printed and "Traceback" not in printed and not list(top.glob("results/results.*")), (
-        printed
-    )
+    assert "failed\nleft: 0 ." in printed, printed
+    assert "Traceback" not in printed, printed
+    assert not list(top.glob("results/results.*")), printed
 
 
 @sandboxed
@@ -681,9 +665,8 @@ def test_without_bubblewrap_loose_permissions_are_refused(exposed):
         "etcd/Tutorials/labs/labs grade submission results --no-bubblewrap --gradescope submission_metadata.json "
         "--assignment raft --assignment quorum-loss --seed-file source/seed.txt",
     )
-    assert f"could access {Path('/autograder', exposed)}. " in printed and os.listdir(top / "results") == ["stdout"], (
-        printed
-    )
+    assert f"could access {Path('/autograder', exposed)}. " in printed, printed
+    assert os.listdir(top / "results") == ["stdout"], printed
 
 
 @sandboxed

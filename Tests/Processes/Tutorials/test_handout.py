@@ -92,6 +92,7 @@ def test_it_has_no_solution_files(handout):
 
 
 def test_no_page_has_an_inline_answer_a_challenge_replay_or_a_broken_link(handout):
+    link_count = 0
     for page in handout.rglob("*.md"):
         text = page.read_text()
         assert not re.search(r"\?\s+\*\w|challenge=\S*&do=", text), (
@@ -99,6 +100,8 @@ def test_no_page_has_an_inline_answer_a_challenge_replay_or_a_broken_link(handou
         )
         for link in re.findall(r"\]\((?!http)([^)#\s]+)", text):
             assert (page.parent / link).exists(), f"{page.name} links to {link}"
+            link_count += 1
+    assert link_count > 0
 
 
 def test_it_keeps_the_labs_templates_and_questions(handout):
@@ -142,9 +145,11 @@ def test_each_challenge_can_still_be_solved_without_the_hint_button(checkout, ha
         tasks = browser.begin(checkout / PAGE).evaluate(
             "site.challenges.map((task) => ({ ...task, ...task.vary?.(1) }))"
         )
+        assert tasks
         browser.begin(handout / PAGE)
         for task in tasks:
-            time, url = task.get("setup", {}).get("start", 1000), f"challenge={task['name']}"
+            time = task.get("setup", {}).get("start", 1000)
+            url = f"challenge={task['name']}"
             browser.visit(url)
             browser.wait(100)
             assert browser.evaluate(

@@ -11,16 +11,13 @@ from harness.servers import at_end, work_directory
 pytestmark = pytest.mark.slow
 
 KUBERNETES_LABS = ["encrypt-secrets", "exam-address", "exam-restore", "join-control-plane"]
-# A lab picks its own ports and could take one that another test has reserved. The Kubernetes labs already create a private network.
+KUBERNETES_MARKS = [pytest.mark.kubernetes, pytest.mark.namespaces]
+# A lab picks its own ports and could take one that another test has reserved. The Kubernetes labs already create a
+# private network.
 each_lab = pytest.mark.parametrize(
     "lab",
     [
-        pytest.param(
-            name,
-            marks=[pytest.mark.kubernetes, pytest.mark.namespaces]
-            if name in KUBERNETES_LABS
-            else pytest.mark.own_network,
-        )
+        pytest.param(name, marks=KUBERNETES_MARKS if name in KUBERNETES_LABS else pytest.mark.own_network)
         for name in LABS
     ],
 )

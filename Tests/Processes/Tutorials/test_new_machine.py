@@ -64,7 +64,8 @@ def toolchain():
     with tarfile.open(fileobj=packed, mode="w:gz") as archive:
         for name, text, mode in ("bin/swift", SWIFT.encode(), 0o755), ("share/noise", os.urandom(3_000_000), 0o644):
             entry = tarfile.TarInfo(f"{RELEASE}-debian12/usr/{name}")
-            entry.size, entry.mode = len(text), mode
+            entry.size = len(text)
+            entry.mode = mode
             archive.addfile(entry, io.BytesIO(text))
     return packed.getvalue()
 
@@ -72,26 +73,12 @@ def toolchain():
 @pytest.fixture(scope="module")
 def release():
     """The files of a signed release, the fingerprint of its key, and a certificate that revokes this key."""
-    home, archive = work_directory(), toolchain()
+    home = work_directory()
+    archive = toolchain()
 
     def gpg(*arguments, data=b""):
-        return subprocess.run(
-            [
-                "gpg",
-                "--homedir",
-                home,
-                "--batch",
-                "--quiet",
-                "--passphrase",
-                "",
-                "--pinentry-mode",
-                "loopback",
-                *arguments,
-            ],
-            input=data,
-            capture_output=True,
-            check=True,
-        ).stdout
+        options = ["--homedir", home, "--batch", "--quiet", "--passphrase", "", "--pinentry-mode", "loopback"]
+        return subprocess.run(["gpg", *options, *arguments], input=data, capture_output=True, check=True).stdout
 
     gpg("--quick-generate-key", "release", "ed25519", "sign", "never")
     fingerprint = re.search(rb"fpr:+(\w+):", gpg("--with-colons", "--list-keys"))[1].decode()
@@ -176,11 +163,8 @@ def test_an_interrupted_download_is_not_used_and_the_next_attempt_continues_it(s
     site.limit = None
     site.requests.clear()
     machine.expect("scripts/install.sh", 0)
-    assert (
-        "GET",
-        f"/swift-6.3.1-release/ubuntu2404/{RELEASE}/{RELEASE}-ubuntu24.04.tar.gz",
-        1_000_000,
-    ) in site.requests
+    path = f"/swift-6.3.1-release/ubuntu2404/{RELEASE}/{RELEASE}-ubuntu24.04.tar.gz"
+    assert ("GET", path, 1_000_000) in site.requests
     assert os.listdir(machine.home / ".toolchain") == ["usr"], "the download should be removed"
     site.requests.clear()
     machine.expect("scripts/install.sh", 0)
@@ -189,7 +173,8 @@ def test_an_interrupted_download_is_not_used_and_the_next_attempt_continues_it(s
 
 def test_a_toolchain_that_was_changed_on_its_way_is_deleted(site):
     """The machine has a `swift`, which is too old."""
-    machine, original = Machine(swift="echo 'Swift version 6.2.4 (swift-6.2.4-RELEASE)'"), site.files[".tar.gz"]
+    machine = Machine(swift="echo 'Swift version 6.2.4 (swift-6.2.4-RELEASE)'")
+    original = site.files[".tar.gz"]
     site.files[".tar.gz"] = original[:-9] + bytes([original[-9] ^ 1]) + original[-8:]
     machine.expect("scripts/install.sh", 1, "BAD signature", "nothing in it was executed")
     assert os.listdir(machine.home / ".toolchain") == []

@@ -155,10 +155,8 @@ def test_without_a_network_of_its_own_a_page_names_the_port_that_is_not_free(por
 def test_a_page_says_at_once_which_programs_are_missing():
     folder = str(write("etcd", "").parent)
     _, printed = run("bash", "-c", "source Tutorials/scripts/begin.sh", ETCD_PROGRAMS=folder, TMPDIR=folder)
-    assert [line.split()[3] for line in printed.splitlines() if line.startswith("There is no")] == [
-        "etcdutl",
-        "visualizer",
-    ]
+    missing = [line.split()[3] for line in printed.splitlines() if line.startswith("There is no")]
+    assert missing == ["etcdutl", "visualizer"]
 
 
 def fenced(commands, output=""):

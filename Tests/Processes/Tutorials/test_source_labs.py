@@ -87,9 +87,8 @@ def edit(lab, name, old, new):
 def test_outside_the_task_a_print_is_allowed_but_commenting_out_code_is_not(replacement, is_stray):
     lab = started("bug-lost-write")
     edit(lab, "Proposals.swift", "(guard !entries.isEmpty else {) return }", replacement)
-    assert (
-        "Proposals.swift" in output(sys.executable, "-c", STRAY_EDIT, TUTORIALS / "scripts", folder=lab)
-    ) == is_stray
+    stray_edit = output(sys.executable, "-c", STRAY_EDIT, TUTORIALS / "scripts", folder=lab)
+    assert ("Proposals.swift" in stray_edit) == is_stray
 
 
 @pytest.mark.prerelease
@@ -116,9 +115,8 @@ def test_a_timeline_is_only_shown_if_it_has_the_wrong_event(build):
     _, printed = run(LABS, "check", folder=lab, LABS_BUILD=build)
     assert "but got `nothing`" in printed and "appends entry" not in printed
     edit(lab, "Safety.swift", "// Write this function.", "if log.durable > log.committed { return log.durable }")
-    edit(
-        lab, "DurabilityRules.swift", "guard raft.role", "return;\nguard raft.role"
-    )  # Disabling the check has no effect.
+    # Disabling the check has no effect.
+    edit(lab, "DurabilityRules.swift", "guard raft.role", "return;\nguard raft.role")
     assert "n1 commits up to 4   <- this shouldn't happen" in run(LABS, "check", folder=lab, LABS_BUILD=build)[1]
 
 

@@ -19,7 +19,7 @@ from harness.servers import program
 pytestmark = [pytest.mark.prerelease, pytest.mark.slow]
 
 # What the program does at its first timeout, the rule, and words that the advice must contain.
-ACCIDENTS = {
+PROGRAM_ERRORS = {
     "an exception": ("1 / 0", "Course-P4", "ZeroDivisionError"),
     "an endless loop": ("while True: pass", "Course-P2", "infinite loop"),
     "an endless line": ("while True: print('x' * 999, end='', file=sys.__stdout__)", "Course-P2", "newline"),
@@ -103,18 +103,19 @@ def test_the_report_names_the_term_of_an_old_reply():
 
 @pytest.mark.parametrize("mistake", EXPLANATIONS)
 def test_a_mistake_that_a_spare_member_or_a_restart_would_hide_is_explained(mistake):
-    folder, (stage, rule, *_) = student_who(mistake), MISTAKES[mistake]
+    folder = student_who(mistake)
+    stage, rule, *_ = MISTAKES[mistake]
     report = examine(folder, "--stage", stage)
     assert_shrunk(report)
     assert re.search(f"{rule} .*{EXPLANATIONS[mistake]}", report)
     assert_drawn(rule, folder)
 
 
-@pytest.mark.parametrize("accident", ACCIDENTS)
-def test_an_accident_gets_advice(accident):
-    line, rule, advice = ACCIDENTS[accident]
+@pytest.mark.parametrize("error", PROGRAM_ERRORS)
+def test_a_program_error_gets_advice(error):
+    line, rule, advice = PROGRAM_ERRORS[error]
     handler = "    def on_timeout(self, _):\n"
-    folder = python_student(accident, handler, f"{handler}        import random, sys\n        {line}\n")
+    folder = python_student(error, handler, f"{handler}        import random, sys\n        {line}\n")
     report = run(program("examiner"), folder, "--stage", 1, "--patience", 1 if "while" in line else 120)
     assert f": {rule} (" in report.splitlines()[0] and advice in report
 
@@ -135,7 +136,8 @@ def test_a_process_in_a_session_of_its_own_ends_with_the_examiner(ending):
 @pytest.fixture(scope="module")
 def inputs():
     """Inputs of all 12 kinds. `timeout` is not among them, because the templates answer it themselves."""
-    folder, found = python_student("inputs"), []
+    folder = python_student("inputs")
+    found = []
     for seed in range(24, 40):  # These stories have changes, snapshots and watches.
         examine(folder, "--stage", 8, "--seed", seed)
         lines = [line for path in sorted(folder.glob("last-run/*.input")) for line in path.read_text().splitlines()]

@@ -51,6 +51,7 @@ class Failure:
     title: str
     promise: str
     run: Run
+    is_random: bool = False
 
 
 def play(binary: Path, steps: list[str], with_trace: bool = False) -> Run:
@@ -86,7 +87,7 @@ def first_failure(binary: Path, promises: str, workloads: dict[Workload, int]) -
     for workload, count in workloads.items():
         for seed in range(count):
             if (run := play(binary, workload(Random(seed)))).problem:
-                return Failure("broken promise in a random test", workload.__doc__ or "", run)
+                return Failure("broken promise in a random test", workload.__doc__ or "", run, is_random=True)
     return None
 
 
