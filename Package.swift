@@ -388,7 +388,7 @@ let tools: [Target] = [
         ], path: "Sources/Tools/etcdutl", swiftSettings: unoptimized),
     .executableTarget(
         name: "examiner",
-        dependencies: ["Bytes", "CommandTree", "Course", "Disk", "Files", "OptionReader", "ProjectVersion"],
+        dependencies: ["Bytes", "CommandTree", "Course", "Disk", "Files", "JSON", "OptionReader", "ProjectVersion"],
         path: "Sources/Tools/examiner", swiftSettings: unoptimized),
     .executableTarget(
         name: "playground",

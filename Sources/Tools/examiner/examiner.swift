@@ -14,6 +14,7 @@ import CommandTree
 import Course
 import Disk
 import Files
+import JSON
 import OptionReader
 import ProjectVersion
 
@@ -31,6 +32,7 @@ struct Examiner {
           --seed N        with --stage: only this run, which is drawn even if it passes; seed 0 is the stage's goal
           --patience N    seconds to wait for an answer; the default is 5, and the first answer may take 120 more
           --brief         do not shrink or draw a failure, and write no files
+          --json          like --brief, but print each result as a line of JSON, for scripts
           --version       print the version
 
         A run is drawn in DIR/last-run. Tutorials/teaching/build-your-own/README.md explains the rest.
@@ -41,6 +43,7 @@ struct Examiner {
     var directory = "."
     var numbers = ["--patience": 5]
     var (isBrief, isThorough, printsCost) = (false, false, false)
+    var printsJSON = false
 
     static func main() {
         StandardStream.ignoreClosedPipes()
@@ -53,6 +56,9 @@ struct Examiner {
                 StandardStream.output.write(ProjectVersion.line)
                 return
             case "--brief": examiner.isBrief = true
+            case "--json":
+                examiner.printsJSON = true
+                examiner.isBrief = true
             case "--thorough": examiner.isThorough = true
             case "--cost": examiner.printsCost = true
             case "--stage", "--runs", "--seed", "--patience": examiner.numbers[option] = Int(reader.number(UInt32.self))
@@ -77,13 +83,16 @@ struct Examiner {
             for seed in numbers["--seed"].map({ $0..<($0 + 1) }) ?? 0..<(exam.firstRandomSeed + runs) {
                 let run = exam.run(seed: UInt64(seed))
                 if let finding = run.finding {
-                    Self.say("\(title): FAILED with seed \(seed): \(finding.rule)")
-                    if isBrief { Self.say(finding.what) } else { explain(run, of: exam, stage) }
+                    let headline = "\(title): FAILED with seed \(seed): \(finding.rule)"
+                    report(
+                        isBrief ? "\(headline)\n\(finding.what)" : headline,
+                        fields: ["seed": "\(seed)", "rule": finding.rule])
+                    if !isBrief { explain(run, of: exam, stage) }
                     return false
                 }
                 if numbers["--seed"] != nil, !isBrief { draw(exam.traced(run), stage, title: title) }
             }
-            Self.say(
+            report(
                 "\(title): passed "
                     + (numbers["--seed"].map { "seed \($0)" }
                         ?? "its goal, \(exam.storyCount) stories, all orderings of \(depth) steps, and \(runs) runs")
@@ -94,12 +103,31 @@ struct Examiner {
 
     private func printCost(_ exam: Exam) -> Bool {
         guard let (puts, messages, bytes) = exam.costOfWrites() else {
-            Self.say("The program does not acknowledge puts yet.")
+            report("The program does not acknowledge puts yet.")
             return false
         }
         let tenths = messages * 10 / puts
-        Self.say("per write: \(tenths / 10).\(tenths % 10) messages, \(bytes / puts) bytes")
+        let messagesPerWrite = "\(tenths / 10).\(tenths % 10)"
+        report(
+            "per write: \(messagesPerWrite) messages, \(bytes / puts) bytes",
+            fields: ["messages": messagesPerWrite, "bytes": "\(bytes / puts)"])
         return true
+    }
+
+    /// Prints a result. With `--json`, it's an object that holds both the text and `fields`, so that the grader doesn't
+    /// have to parse the text.
+    private func report(_ text: String, fields: KeyValuePairs<String, String> = [:]) {
+        guard printsJSON else { return Self.say(text) }
+        var json = JSONWriter()
+        json.beginObject()
+        json.key("text")
+        json.string(text)
+        for (name, value) in fields {
+            json.key(text: name)
+            json.string(value)
+        }
+        json.endObject()
+        Self.say(json.buffer.view.lossyText)
     }
 
     private func explain(_ failed: StudentCluster, of exam: Exam, _ stage: Stage) {

@@ -24,7 +24,7 @@ from harness.clients.go import RELEASE
 from harness.gradescope import add_autograder, run_in_container
 from harness.members import wait_for
 from harness.prerequisites import require, swift_toolchain
-from harness.servers import CHECKOUT, Server, program, work_directory
+from harness.servers import BUILT, CHECKOUT, Server, program, work_directory
 from harness.ui.cluster_page import ClusterPage
 
 with mock.patch.dict(os.environ), mock.patch.object(sys, "path", [str(TUTORIALS / "scripts"), *sys.path]):
@@ -363,14 +363,28 @@ def test_a_mistake_in_the_setup_grades_nothing():
 
 def test_a_raft_that_runs_out_of_time_after_the_goal_keeps_half_credit():
     def examine(archive, command, seconds, examiner):
-        return (
-            sandbox.Ending(0, b"passed", "", None)
-            if examiner[-2:] == ["--seed", "0"]
-            else sandbox.Ending(-9, b"", "", "timed out")
-        )
+        if examiner[-2:] == ["--seed", "0"]:
+            return sandbox.Ending(0, b'{"text":"passed"}\n', "", None)
+        return sandbox.Ending(-9, b"", "", "timed out")
 
     result = scoring.Exam(b"", mock.Mock(run=examine), 200, 0).result(2)
     assert [each.score for each in result.criteria] == [5, 0] and result.problem == "timed out in stage 1"
+
+
+def exam_without_a_sandbox(directory):
+    def examine(archive, command, seconds, examiner):
+        status, printed = run(*examiner, directory)
+        return sandbox.Ending(status, printed.encode(), "", None)
+
+    return scoring.Exam(b"", mock.Mock(run=examine), 0, 0)
+
+
+def test_the_grader_gets_the_rule_seed_and_cost_from_the_examiner(monkeypatch):
+    monkeypatch.setattr("labs.config.PROGRAMS", BUILT)
+    failed = exam_without_a_sandbox(student("untouched")).score_stage(1)
+    assert failed.rule.startswith("Simulation-C6")
+    assert "there is no leader" in failed.report and "examiner --stage 1 --seed 0" in failed.report
+    assert exam_without_a_sandbox(python_student("right")).cost()["messages per write"] == "4.0"
 
 
 @sandboxed

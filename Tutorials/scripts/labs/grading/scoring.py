@@ -15,7 +15,6 @@ READ NEXT  sandbox.py
 import argparse
 import dataclasses
 import json
-import re
 import shlex
 import time
 from pathlib import Path
@@ -37,6 +36,7 @@ NO_ANSWER_RULE = "Course-P2"
 CRASH_RULE = "Course-P4"
 BROKEN_RULE_COLUMN = "first broken rule"
 BUILD_SECONDS = 300
+MAX_REPORT_BYTES = 6000
 VERSION_COMMANDS = [
     "python3 --version",
     "go version",
@@ -73,6 +73,18 @@ class ChallengeVerdict(TypedDict):
     text: str
 
 
+class ExaminerResult(TypedDict, total=False):
+    """What `examiner --json` prints for one stage."""
+
+    text: str
+    # The run that failed, if any, and the rule it broke.
+    seed: str
+    rule: str
+    # With --cost, the averages per write.
+    messages: str
+    bytes: str
+
+
 @dataclasses.dataclass
 class StageRun:
     points: int
@@ -89,6 +101,12 @@ def compiler_versions(box: Sandbox) -> str:
         for name, flag in map(str.split, VERSION_COMMANDS)
     )
     return box.run(tar({}), script, 4 * labs.TIMEOUT).output.decode(errors="replace")
+
+
+def examiner_result(ending: Ending) -> ExaminerResult:
+    """Returns an empty result if the examiner ended before it had printed a whole line."""
+    line, newline, _ = ending.output.partition(b"\n")
+    return json.loads(line) if newline else {}
 
 
 def stage_criteria(runs: list[StageRun], stages: int) -> list[Criterion]:
@@ -156,25 +174,24 @@ class Exam:
         if ending.status == 0:
             points = GOAL_POINTS
             ending = self.examine(command, "--stage", str(stage), "--runs", str(self.random_runs))
-        report = ending.output[:6000].decode(errors="replace") + ending.errors
+        result = examiner_result(ending)
+        text = result["text"] + "\n" if result else ""
+        report = text.encode()[:MAX_REPORT_BYTES].decode(errors="replace") + ending.errors
         if ending.status == 0:
             return StageRun(STAGE_POINTS, report)
 
-        # Only the first line is the examiner's alone. The others can quote the student's output.
-        if failure := re.match(r"stage \d, \w+: FAILED with seed (\d+): (.*)", report):
-            seed, rule = failure.groups()
-            report += f"To draw this run: examiner --stage {stage} --seed {seed}\n"
+        if rule := result.get("rule"):
+            report += f"To draw this run: examiner --stage {stage} --seed {result['seed']}\n"
             return StageRun(points, report, rule, "no answer" if rule.startswith(NO_ANSWER_RULE) else "")
         limit = ending.limit or "the examiner crashed"
         return StageRun(points, f"{report}Stopped: {limit}.", limit=limit)
 
     def cost(self) -> dict[str, str]:
-        printed = self.examine("exec ./run-raft", "--cost").output.decode(errors="replace")
-        cost = re.match(r"per write: (\S+) messages, (\d+) bytes", printed)
-        return {"messages per write": cost[1], "bytes per write": cost[2]} if cost else {}
+        cost = examiner_result(self.examine("exec ./run-raft", "--cost"))
+        return {"messages per write": cost["messages"], "bytes per write": cost["bytes"]} if "messages" in cost else {}
 
     def examine(self, command: str, *arguments: str) -> Ending:
-        examiner = [labs.program("examiner"), "--brief", "--patience", str(labs.TIMEOUT), *arguments]
+        examiner = [labs.program("examiner"), "--json", "--patience", str(labs.TIMEOUT), *arguments]
         return self.box.run(self.built, command, self.deadline - time.monotonic(), examiner)
 
 
