@@ -21,6 +21,9 @@ previous step selects the latest match before that, and so on. Steps that never 
 causes the events itself sets `lab.since` to its start time, which excludes anything earlier.
 
 The list may start with `revisions of KEY`, which draws that key's history with `visualizer mvcc`.
+
+All of this relies on the visualizer's wording and layout. test_lab_patterns.py checks it against a real server, so add
+a line there when a lab selects a new kind of event.
 """
 
 from __future__ import annotations

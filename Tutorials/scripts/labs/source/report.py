@@ -13,7 +13,8 @@ import labs
 from labs.config import binaries_directory
 from labs.source import scripts
 
-#: Each problem that a timeline can show, with the line that shows it.
+#: Each problem that a timeline can show, with the line that shows it. These patterns and KEY_EVENTS match the
+#: wording of the simulator and the visualizer, so test_lab_patterns.py checks that they still fit.
 EVIDENCE = {
     r"member (\d+)\b.* committed entry (\d+)": r"n\1 commits up to \2",
     r"expected `nothing`, but got `the client of (n\d+) (receives: written|reads)": r"\1 replies to request",
@@ -21,10 +22,19 @@ EVIDENCE = {
     r"term (\d+) has the leaders \d+ and (\d+)": r"n\2 becomes leader in term \1",
     r"leader (\d+) of term (\d+) lacks": r"n\1 becomes leader in term \2",
 }
-KEY_EVENT = re.compile(
-    r"n\d+ (becomes leader|grants .* its vote|crashes|starts"
-    r"|receives the request|appends|has fsynced its WAL|commits|reads|replies)"
-)
+KEY_EVENTS = [
+    "becomes leader",
+    "grants .* its vote",
+    "crashes",
+    "starts",
+    "receives the request",
+    "appends",
+    "has fsynced its WAL",
+    "commits",
+    "reads",
+    "replies",
+]
+KEY_EVENT = re.compile(rf"n\d+ ({'|'.join(KEY_EVENTS)})")
 TRANSCRIPT_LINES = 60
 TIMELINE_LINES = 16
 
