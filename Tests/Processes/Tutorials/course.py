@@ -1,4 +1,4 @@
-"""course.py: creates the folders of students in the course Tutorials/teaching/build-your-own, and examines them."""
+"""course.py: creates student directories for the build-your-own-Raft course, and runs the examiner on them."""
 
 import os
 import re
@@ -14,7 +14,7 @@ COURSE = tutorials.TUTORIALS / "teaching/build-your-own"
 
 
 def student(name, language="python", **files):
-    """A copy of a template, with these files."""
+    """Copies a template, writes `files` into the copy, and returns its directory."""
     folder = Path(work_directory(), name.replace(" ", "-"))
     shutil.copytree(COURSE / "templates" / language.title(), folder)
     for file, text in files.items():
@@ -23,7 +23,7 @@ def student(name, language="python", **files):
 
 
 def python_student(name, *changes):
-    """The solution with changes, as in student_programs.py."""
+    """Creates a student from the Python solution, patched with `changes` (see student_programs.py)."""
     # Strip the comments, so that adding or rewording one doesn't stop a change from matching.
     text = re.sub(r"(?m)^ *#.*\n|  # .*", "", (COURSE / "solutions/raft.py").read_text())
     for old, new in zip(changes[::2], changes[1::2]):
@@ -33,7 +33,10 @@ def python_student(name, *changes):
 
 
 def run(*command, text=None, check=False):
-    """What a command prints on a student's machine. Go gets the flags of the other tests, and finds its library in their cache."""
+    """Runs a command as a student would, and returns its output.
+
+    Go gets the same flags as in the other tests, so it can reuse the standard library in their build cache.
+    """
     go = f"{RELEASE}/usr/lib/go-1.24"
     status, printed = tutorials.run(
         *command,
@@ -49,5 +52,5 @@ def run(*command, text=None, check=False):
 
 
 def examine(folder, *options, check=False):
-    """The report of the examiner. It waits longer than usual for an answer, because other tests take the processors first."""
+    """Returns the examiner's report. Its timeout is longer than usual, because other tests have priority on the CPU."""
     return run("nice", "-n2", program("examiner"), folder, "--patience", 120, *options, check=check)

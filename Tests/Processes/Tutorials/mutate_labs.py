@@ -3,9 +3,9 @@
 
     python3 Tests/Processes/Tutorials/mutate_labs.py [LAB...]
 
-It mutates both the project's solution and the exercise's OTHER_STYLE. For a find-the-bug lab, it mutates the whole function around the fix.
-As in WholeServer/plant.py, one build contains every mutant and a variable picks one. But these functions are short, so each mutant can be a
-whole copy of the body, which allows any textual change.
+It mutates both the project's solution and the exercise's OTHER_STYLE. For a find-the-bug lab, it mutates the whole
+function around the fix. As in WholeServer/plant.py, one build contains every mutant and a variable picks one. But these
+functions are short, so each mutant can be a whole copy of the body, which allows any textual change.
 
 A survivor is either a gap in the checks or just another correct solution. A person has to decide which.
 """
@@ -74,7 +74,10 @@ class Function:
 
 
 def split_at_body(text, name):
-    """Returns the text before a function's body, the body with an explicit `return`, the text after it, and whether it returns nothing."""
+    """Splits a Swift file around a function's body.
+
+    Returns the text before it, the body with an explicit `return`, the text after it, and whether it returns nothing.
+    """
     lines = text.split("\n")
     first, last = excerpts.extent(lines, name)
     start = text.index("{", len("\n".join(lines[:first]))) + 1

@@ -1,11 +1,12 @@
-"""student_programs.py: the Python solution of the course with a mistake, without a feature, or with another correct design.
+"""student_programs.py: variants of the course's Python solution, for testing the examiner.
 
-Each change is a snippet of solutions/raft.py, without its comments, and a replacement. Several such pairs can follow each other.
+A variant has a bug, lacks a feature, or uses a different but correct design. It's written as a flat list of pairs: a
+snippet of solutions/raft.py, without its comments, followed by its replacement.
 """
 
 
 def storing_members(after_write, after_snapshot):
-    """The list of members becomes a variable, which these statements keep up to date."""
+    """Returns changes that cache the member list in a variable, which the given statements update."""
     return (
         "        self.votes = set()\n",
         "        self.votes, self.stored = set(), self.members(self.last())\n",
@@ -28,7 +29,7 @@ FROM_THE_LOG = "self.stored = self.members(self.last())"
 UP_TO_DATE = '(request["lastTerm"], request["lastIndex"]) >= (self.term_at(self.last()), self.last())'
 MAY_CAMPAIGN = "        if self.id not in self.members():\n"
 
-# The stage that must find it, the rule that it must name, and the change.
+# For each bug: the stage that must catch it, the rule the examiner must report, and the changes.
 MISTAKES = {
     "votes for every candidate": (1, "Raft-E2", ' and self.vote in (0, request["from"])', ""),
     "counts a vote twice": (
@@ -287,7 +288,7 @@ MISTAKES = {
         '        request["known"] = any(put[1] == request.get("value") for put in self.store.puts)\n'
         "        self.waiting.add(",
     ),
-    # A spare member hides these.
+    # These bugs stay hidden as long as more than a bare majority is up.
     "needs one vote too many": (1, "Course-T4", "> len(self.members()) // 2:", "> (len(self.members()) + 1) // 2:"),
     "commits only what all have": (2, "Course-T4", "reached[(len(reached) - 1) // 2]", "reached[0]"),
     "does not count its own copy": (
@@ -308,7 +309,7 @@ MISTAKES = {
         "self.majority_has(self.round, self.confirmed)",
         "self.majority_has(0, self.confirmed)",
     ),
-    # A restart repairs these.
+    # These bugs leave stale state in memory, so a restart hides them.
     "relies on the first commit of its last term": (
         6,
         "Simulation-K5",
@@ -353,7 +354,7 @@ MISTAKES = {
         "            self.become_follower()\n\n",
         "            self.become_follower()\n            self.was_removed = True\n\n",
     ),
-    # Two names for one list.
+    # In these bugs, a snapshot shares the store's list instead of copying it.
     "shares its data with a snapshot that it takes": (
         5,
         "Course-R7",
@@ -378,7 +379,7 @@ MISTAKES = {
         "snapshot=self.snapshot, round",
         'snapshot={**self.snapshot, "data": self.store.puts}, round',
     ),
-    # The members.
+    # These bugs only show after a membership change.
     "never campaigns as a new member": (
         7,
         "Course-T4",

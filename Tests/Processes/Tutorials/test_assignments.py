@@ -1,6 +1,7 @@
-"""test_assignments.py: a real recovery earns full credit, shortcuts earn nothing, and no file can hang or crash the grader.
+"""test_assignments.py: tests the recovery assignments and their grader.
 
-The solvers get their diagnosis from the seed, so a student can't run them.
+A real recovery must earn full credit, shortcuts must earn nothing, and no file may hang or crash the grader. The
+solutions here get their diagnosis from the secret seed, so a student can't run them.
 """
 
 import contextlib
@@ -247,7 +248,7 @@ def branch(children):
 
 
 def database(*pages):
-    """The key bucket starts at the first of these pages, which is page 3."""
+    """Builds a bbolt file. The root of its key bucket is the first of `pages`, which becomes page 3."""
     meta = struct.pack("<4I5Q", BOLT_MAGIC, BOLT_VERSION, PAGE_BYTES, 0, 2, 0, 0, 4, 1)
     meta = bytes(16) + meta + struct.pack("<Q", snapshot.fnv1a(meta))
     return b"".join(

@@ -1,6 +1,7 @@
-"""test_book.py: the site of Tutorials/scripts/book/build is complete and works in a browser, and the workflows that publish it are valid.
+"""test_book.py: tests the website that Tutorials/scripts/book/build generates, and the workflows that publish it.
 
-The site is opened from the disk, and from a web server under a long path. Chromium can reach no other host.
+The browser tests open the site both from disk and from a web server, under a long path. Chromium can't reach any other
+host.
 """
 
 import json
@@ -52,7 +53,7 @@ MISTAKES = {
     '<a href="/index.html">a</a>': "is a broken link",
     "Type <name> here.": "unclosed HTML tag",
 }
-#: What a reader may type, and how the address of the first result starts.
+#: Search queries, each with the start of its first result's URL.
 SEARCHES = {
     # Glossary terms, also in other forms.
     "quorum": "tutorials/03",
@@ -92,7 +93,8 @@ SEARCHES = {
     "max-client-memory-bytes": "how-to/tuning.html#memory",
     "figure 8": "concepts/why-each-rule-exists",
 }
-#: Questions and pasted errors with words that no page has, and a part of an address that must be among the first five results.
+#: Questions and pasted errors that contain words found on no page. Each comes with part of a URL that must be among the
+#: first five results.
 QUESTIONS = {
     "restore process when one cluster member failed": "restore-a-single-failed-member",
     "increament a vaule": "increment-a-counter",
@@ -106,8 +108,8 @@ QUESTIONS = {
     ),
     "rpc error: code = ResourceExhausted desc = etcdserver: mvcc: database space exceeded": "how-to/full-database",
 }
-#: For the drawing that is open: the texts that are too small, cut off, or on top of each other. It is 345 pixels wide on a phone, and
-#: at most 720 high on a slide.
+#: Lists the labels in the open drawing that are too small, cut off or overlapping. A drawing is 345 pixels wide on a
+#: phone, and at most 720 pixels high on a slide.
 ILLEGIBLE_TEXTS = """(() => {
     const { width, height } = document.documentElement.viewBox.baseVal;
     const texts = [...document.querySelectorAll("text")]
@@ -126,7 +128,7 @@ def tool(name):
 
 @pytest.fixture(scope="module")
 def site():
-    """The build fails if a link leads nowhere."""
+    """Builds the site, which fails if any link is broken."""
     folder = Path(work_directory(), "any/long/path")
     output(BOOK / "build", folder)
     return folder
@@ -134,7 +136,7 @@ def site():
 
 @pytest.fixture
 def small_book():
-    """The folder Tutorials of a book with two pages."""
+    """Creates the Tutorials directory of a two-page book."""
     small = Path(work_directory(), "Tutorials")
     shutil.copytree(BOOK, small / "scripts/book")
     (small / "internals").mkdir()
@@ -307,7 +309,7 @@ def test_each_chapter_of_the_guide_has_its_parts_and_names_only_what_its_files_h
 
 @pytest.mark.browser
 def test_the_site_can_be_read_from_the_disk(site):
-    """The next chapter, excerpts, copying, the dark theme, and a phone."""
+    """Checks excerpts, copy buttons, the link to the next chapter, the dark theme and the layout on a phone."""
     with Browser(1366, 768) as browser:
         visit(browser, f"file://{site}/internals/raft.html")
         assert "func step" in "".join(browser.texts(".excerpt")), "the chapter on Raft lacks its excerpt"

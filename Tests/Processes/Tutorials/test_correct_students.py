@@ -1,6 +1,6 @@
-"""test_correct_students.py: the examiner of the course accepts correct programs, whatever their design.
+"""test_correct_students.py: checks that the course's examiner accepts correct programs, whatever their design.
 
-With ETCD_BENCH=1, they get the full examination.
+To save time, most programs run only a few stages and random seeds. ETCD_BENCH=1 runs the full examination.
 """
 
 import re
@@ -25,7 +25,7 @@ def assert_passes(folder, stages):
 
 
 def some_stages(usual, long):
-    """Each stage repeats the stories of the earlier ones, so a few stages stand for all."""
+    """Each stage repeats the scenarios of the earlier ones, so a few stages are usually enough."""
     return ALL_STAGES if JUDGES_TIMES else long if IS_LONG else usual
 
 

@@ -1,4 +1,7 @@
-"""test_grading.py: a class hands in correct, flawed, oddly packed and hostile work, and `labs grade` gives each student the right row."""
+"""test_grading.py: tests `labs grade` with correct, flawed, oddly packed and hostile submissions.
+
+Most tests put submissions in an inbox directory, grade them, and check each student's row in results.csv.
+"""
 
 import csv
 import hashlib
@@ -42,7 +45,7 @@ FORGED_URLS = [
     "javascript:document.body.className='is-won'//challenge=majority",
     '#challenge=<img src=x onerror="for(;;);">\');for(;;);//',
 ]
-#: Elections, written without the solution.
+#: A Raft that only implements elections, written independently of our solution.
 OWN_RAFT = """from lines import serve
 def member(start, emit):
     class State:
@@ -164,7 +167,7 @@ def from_windows(files):
 
 
 def grade(*options, what=None, status=0):
-    """The rows by student, each with the text of its feedback."""
+    """Runs `labs grade`, and returns each student's row with the text of their feedback."""
     out = Path(work_directory(), "grades")
     shutil.rmtree(out, ignore_errors=True)
     result = run(
@@ -583,7 +586,10 @@ def test_without_a_sandbox_nothing_is_graded():
 
 
 def autograder(files):
-    """Lays out /autograder with the scripts from grading.md. Unlike a real release archive, this one has the solutions, as bait."""
+    """Lays out /autograder with the scripts from grading.md.
+
+    Unlike a real release archive, this one includes the solutions, so we can check that student code can't read them.
+    """
     top = unzipped("autograder", below("submission", files) | {"source/seed.txt": SEED.hex().encode()})
     add_autograder(top)
     output(

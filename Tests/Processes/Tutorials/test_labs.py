@@ -1,4 +1,7 @@
-"""test_labs.py: the labs accept their solutions and name each typical mistake, and a teacher sees the results of a class."""
+"""test_labs.py: checks that each lab accepts its solutions and recognizes the typical mistakes.
+
+It also tests `labs check --all`, which shows a teacher the results of a whole class.
+"""
 
 import re
 from pathlib import Path

@@ -1,4 +1,7 @@
-"""test_labs_cli.py: `labs` explains itself, rejects bad input without changing anything, and works wherever it's installed."""
+"""test_labs_cli.py: tests the `labs` command line.
+
+It must offer help, reject bad input without changing anything, and work wherever it's installed.
+"""
 
 import ast
 import graphlib

@@ -1,9 +1,9 @@
-"""test_new_machine.py: the README's first command on machines without Swift, Linux or root rights.
+"""test_new_machine.py: tests the README's first command on machines without Swift, Linux or root privileges.
 
-A web server on this machine takes the place of swift.org. Its toolchain is signed with a key of this test, and its
-`swift build` copies the programs that exist already. Everything else is real: the scripts, the downloads, the
-signatures, and at the end a cluster. The scripts run in a copy of the checkout, and `PATH` has all programs of this
-machine except `swift`.
+A local web server stands in for swift.org. Its toolchain is signed with a test key, and its `swift build` only links to
+the binaries we've already built. Everything else is real: the scripts, the downloads, the signatures and the cluster at
+the end. The scripts run in a copy of the checkout, with all of this machine's commands on `PATH` except `swift` and
+`sudo`.
 """
 
 import http.server
@@ -36,7 +36,7 @@ OTHER_WAYS = "quickstart.sh --archive FILE", "Reopen in Container"
 
 
 class Site(http.server.BaseHTTPRequestHandler):
-    """Sends the files in `files`, whatever their folder is. Ends each connection after `limit` bytes."""
+    """Serves `files` by extension, at any path. Cuts off each toolchain download after `limit` bytes."""
 
     def log_message(self, *_):
         pass
@@ -59,7 +59,7 @@ class Site(http.server.BaseHTTPRequestHandler):
 
 
 def toolchain():
-    """An archive as swift.org has it. It is large enough for an interrupted download."""
+    """Returns an archive laid out like swift.org's, and large enough to interrupt its download."""
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:gz") as archive:
         for name, text, mode in ("bin/swift", SWIFT.encode(), 0o755), ("share/noise", os.urandom(3_000_000), 0o644):
@@ -84,7 +84,7 @@ def release():
     fingerprint = re.search(rb"fpr:+(\w+):", gpg("--with-colons", "--list-keys"))[1].decode()
     files = {".tar.gz": archive, ".tar.gz.sig": gpg("--detach-sign", data=archive), ".asc": gpg("--armor", "--export")}
     subprocess.run(["gpgconf", "--homedir", home, "--kill", "all"], check=True)
-    # gpg has prepared it, with a colon so that it is not used by mistake.
+    # gpg generates a revocation certificate with each key, and prefixes it with a colon to prevent accidental use.
     return files, fingerprint, Path(home, f"openpgp-revocs.d/{fingerprint}.rev").read_bytes().split(b"\n:")[1]
 
 
@@ -122,7 +122,7 @@ class Machine:
             for name in {*os.listdir(folder)} - {"swift", "sudo", *os.listdir(home / "path")}:
                 os.symlink(f"{folder}/{name}", home / "path" / name)
         (home / "os-release").write_text(system)
-        # /etc/os-release is another file for these processes only.
+        # A mount namespace replaces /etc/os-release for these processes only.
         self.command = [
             "unshare",
             "--mount",

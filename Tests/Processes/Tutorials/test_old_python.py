@@ -1,6 +1,7 @@
 """test_old_python.py: the Python that students and teachers run still works on 3.9, which RHEL 9 and macOS ship.
 
-No supported Debian release has that version, so these checks are static. Each one catches something that the others miss.
+No supported Debian release has that version, so these checks are static. Each one catches something that the
+others miss.
 """
 
 import ast
@@ -42,7 +43,10 @@ def test_no_newer_standard_library_api_is_used(scripts):
 
 
 def evaluated_unions(node):
-    """Yields the line of each `X | Y` on types outside an annotation, where `from __future__ import annotations` doesn't help."""
+    """Yields the line of each `X | Y` on types outside an annotation.
+
+    `from __future__ import annotations` doesn't help with those.
+    """
     if isinstance(node, ast.BinOp) and isinstance(node.op, ast.BitOr):
         if any(ast.unparse(side).partition("[")[0] in TYPES for side in (node.left, node.right)):
             yield node.lineno
@@ -57,7 +61,7 @@ def test_no_union_type_is_evaluated(scripts):
 
 
 def test_timestamps_are_not_parsed_with_fromisoformat(scripts):
-    """Before Python 3.11, it rejects the `+0100` in the server's logs, which you'd never notice on a machine that runs on UTC."""
+    """Before Python 3.11, it rejects the `+0100` in the server's logs, which goes unnoticed on a machine set to UTC."""
     assert not [file for file in scripts if "fromisoformat" in file.read_text()], "use strptime with %z"
 
 

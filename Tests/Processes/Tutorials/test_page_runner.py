@@ -1,4 +1,8 @@
-"""test_page_runner.py: Tutorials/scripts/run notices a page that does not show what happens. Each small page here has at most one mistake."""
+"""test_page_runner.py: tests Tutorials/scripts/run, which checks a page against what its commands really print.
+
+Each test page has at most one mistake, which the runner must report. The later tests cover begin.sh, which starts and
+resumes a page in the reader's shell.
+"""
 
 import os
 import pty
@@ -19,7 +23,7 @@ pytestmark = pytest.mark.prerelease
 RUNNER = TUTORIALS / "scripts/run"
 BEGINNING = "```sh run\nsource Tutorials/scripts/begin.sh\n```\n"
 
-#: A page without its beginning, and a part of the reason why it must fail; None if it must pass.
+#: The text that follows BEGINNING on each page, and part of the expected error, or None if the page must pass.
 SMALL_PAGES = {
     "equal output": (
         "```sh run\necho a; echo b >&2\n```\n```output\na\nb\n```\n```sh run\nfalse\necho $?\n```\n```output\n1\n```",

@@ -1,4 +1,7 @@
-"""test_pages.py: the pages other than tutorials show what really happens, and their links lead to files, headings and symbols."""
+"""test_pages.py: runs the commands on the book's pages, and checks their output and links.
+
+The numbered tutorials are covered by test_tutorials.py instead.
+"""
 
 import pytest
 from tutorials import PAGES, check_page

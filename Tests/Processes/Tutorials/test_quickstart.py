@@ -1,4 +1,7 @@
-"""test_quickstart.py: the README's first command works in this checkout. test_new_machine.py tries it on other machines."""
+"""test_quickstart.py: tests the README's first command and its transcript in this checkout.
+
+test_new_machine.py tries the same command on machines that lack its prerequisites.
+"""
 
 import re
 from pathlib import Path
@@ -13,7 +16,7 @@ from harness.servers import BUILT, CHECKOUT, IS_QUICK_BUILD, SANITIZE, program
 @pytest.mark.both_builds
 @pytest.mark.compilers
 def test_the_first_command_kills_a_leader_and_loses_no_write():
-    # The command makes the quick build itself. With any other build, it only takes the steps that follow.
+    # The script makes the debug build itself. When we test any other build, it skips that step.
     programs = "" if IS_QUICK_BUILD and not SANITIZE else BUILT
     # The script fails if a write is lost, and draws the election only after that check.
     assert "election.svg" in output("bash", "Tutorials/quickstart.sh", ETCD_PROGRAMS=programs)

@@ -1,4 +1,7 @@
-"""test_source_labs.py: the exercises that are cut from the source still fit it, and their promises tell right from wrong."""
+"""test_source_labs.py: tests the labs in which students write or fix part of our source code.
+
+Each exercise must still apply to the current source, and its checks must accept correct code and reject wrong code.
+"""
 
 import os
 import re
@@ -32,7 +35,7 @@ def build(tmp_path_factory):
 
 
 def started(name):
-    """Without our programs, as on a Mac."""
+    """Starts a lab without our binaries, as on a Mac, and returns its directory."""
     output(LABS, "start", name, folder=work_directory(), ETCD_PROGRAMS=work_directory())
     return Path(work_directory(), name)
 

@@ -1,4 +1,4 @@
-"""test_student_mistakes.py: the examiner of the course finds each mistake of student_programs.py, and names its rule.
+"""test_student_mistakes.py: checks that the examiner reports the right rule for each bug in student_programs.py.
 
 CI tries every tenth mistake. With ETCD_BENCH=1, each mistake is also shrunk and drawn.
 """

@@ -1,4 +1,4 @@
-"""test_students.py: the course in Tutorials/teaching/build-your-own gives a student templates and explanations.
+"""test_students.py: tests the templates in Tutorials/teaching/build-your-own, and how the examiner explains failures.
 
 READ NEXT  test_correct_students.py, test_student_mistakes.py
 """

@@ -1,4 +1,7 @@
-"""test_tutorials.py: each tutorial shows what really happens. `Tutorials/scripts/run --record 02` writes the real output into a page."""
+"""test_tutorials.py: runs the commands in each tutorial, and compares their output with what the page shows.
+
+To write the real output into a page, run `Tutorials/scripts/run --record 02`.
+"""
 
 import pytest
 from tutorials import PAGES, check_page
@@ -29,9 +32,9 @@ def test_a_tutorial_shows_what_happens(name):
     [
         pytest.param(name, marks=() if name[:2] in ("05", "06") else pytest.mark.prerelease)
         for name in NAMES
-        if "kubernetes" not in name
+        if "kubernetes" not in name  # That one runs in a shell on a node.
     ],
-)  # That one runs in a shell on a node.
+)
 @pytest.mark.programs
 def test_a_tutorial_can_be_resumed_in_a_new_terminal_at_any_block(name):
     check_page(f"tutorials/{name}", "--resume")

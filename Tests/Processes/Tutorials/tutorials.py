@@ -1,4 +1,4 @@
-"""tutorials.py: runs the scripts below Tutorials with the programs under test."""
+"""tutorials.py: runs the scripts in Tutorials against the binaries under test."""
 
 import os
 import subprocess
@@ -30,14 +30,17 @@ def run(*command, folder=CHECKOUT, text=None, **variables):
 
 
 def output(*command, **options):
-    """What a command prints. It must succeed."""
+    """Runs a command that must succeed, and returns its output."""
     status, printed = run(*command, **options)
     assert status == 0, printed
     return printed
 
 
 def check_page(page, *options, **variables):
-    """Runs a page's commands and checks its output, diagrams and links. During a refresh, updates the output and diagrams instead."""
+    """Runs a page's commands and checks its output, diagrams and links.
+
+    During a refresh, updates the output and diagrams instead.
+    """
     status, printed = run(
         TUTORIALS / "scripts/run", "--record" if IS_REFRESHING else "--mutate", *options, TUTORIALS / page, **variables
     )
