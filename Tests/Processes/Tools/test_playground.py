@@ -124,9 +124,8 @@ def test_members_are_added_removed_and_started_by_hand(desk):
     assert "postgres" in desk.run("get /config/shop/*"), "`data config`"
     desk.run("add")
     members = json.loads(desk.etcdctl(line, "member list -w json"))["members"]
-    assert [member["name"] for member in members if not member.get("isLearner")] == ["n1", "n2"] or len(members) == 2, (
-        f"`add` should add a voter, and there are {members}"
-    )
+    voters = sorted(member["name"] for member in members if not member.get("isLearner"))
+    assert voters == ["n1", "n2"], f"`add` should add a voter, and there are {members}"
     desk.run("remove n2")
     assert len(json.loads(desk.etcdctl(line, "member list -w json"))["members"]) == 1, "`remove` should remove it"
     assert not desk.processes("n2"), "a removed member should end"

@@ -653,7 +653,8 @@ def test_the_report_names_what_is_wrong_and_counts_what_cannot_be_checked():
         and "    hit" in report
         and "key0" not in report
     ), report
-    assert "no source has their names" not in report and len(Salvaged(server.directory).doubted) == 31
+    assert "even if this report cannot name them" in report, report
+    assert len(Salvaged(server.directory).doubted) == 31
 
 
 def test_a_value_from_a_backup_is_listed_although_another_key_is_in_doubt():
