@@ -88,7 +88,6 @@ def test_a_diagram_finds_each_kind_of_event(lab, etcdctl, tmp_path_factory):
     header, rows = timeline()
     assert "n1" in header
     assert [step for step in STEPS if diagram.match_steps(lab, rows, [step]) == [None]] == []
-    assert [row for row in rows if re.search("(?i)->.*heartbeat", row.description)] == []
 
 
 def test_a_table_of_revisions_names_the_compaction_and_hides_the_values(lab, etcdctl):

@@ -179,7 +179,7 @@ def timeline(lab: Lab, members: dict[str, float], directory: str) -> tuple[str, 
         event = re.match(r" *(\d[\d.]*)  (\W+)(\w.*?)(  \(\+ .*)?$", line)
         if line.startswith("    ms  "):
             names = line[8:]
-        elif event and "  heartbeat " not in line:
+        elif event:
             origin = datetime.datetime.strptime(start + "Z", "%Y-%m-%dT%H:%M:%S.%f%z").timestamp()
             moment = origin + float(event[1]) / 1000
             columns = list(event[2])
